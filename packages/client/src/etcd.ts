@@ -6,7 +6,7 @@
 import * as rpc from './generated/etcdserverpb/rpc.ts';
 import { decodeDeleteRangeResponse, decodeRangeResponse, decodeTxnResponse } from './grpc/fast-decoders.ts';
 import type { KeyRange } from './store/keyspace.ts';
-import type { Change, Waiting } from './store/types.ts';
+import type { Change, RequestOptions } from './store/types.ts';
 import { systemClock } from './support/clock.ts';
 import { ClientError } from './support/error.ts';
 import { checkOptions, is } from './support/options.ts';
@@ -82,7 +82,7 @@ export class EtcdClient {
     type: CallType,
     name: Name,
     request: Partial<EtcdRequest<Name>>,
-    options: Waiting = {},
+    options: RequestOptions = {},
   ): Promise<EtcdResponse<Name>> {
     checkOptions(name, options, ['signal', 'timeout']);
     const {

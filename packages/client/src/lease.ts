@@ -6,15 +6,15 @@ import { ClientError } from './support/error.ts';
 export { Moment } from './support/clock.ts';
 
 /** Share of the lease time after which it is renewed. */
-const RENEW_SHARE = 1 / 3;
+const RENEW_FRACTION = 1 / 3;
 /** Share of the lease time after which a keep-alive without an answer is sent again. */
-const AGAIN_SHARE = 1 / 10;
+const RETRY_FRACTION = 1 / 10;
 /**
  * Share of the lease time after which a lease that was not renewed counts as lost. The rest allows for clocks of different
  * speeds and for programs that react late.
  */
-const SURE_SHARE = 9 / 10;
-const CLOSE_MS = 2_000;
+const VALID_FRACTION = 9 / 10;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 /** `why`: a sentence part, such as "it was revoked". */
 type LossError = (why: string) => Error;
@@ -62,10 +62,10 @@ export async function requestLease(
 
 /** Renews a lease until it is closed or lost. This does not keep the process alive. */
 export function keepLease(options: KeepLeaseOptions): Lease {
-  return new KeptLease(options);
+  return new ManagedLease(options);
 }
 
-class KeptLease implements Lease {
+class ManagedLease implements Lease {
   readonly id: bigint;
   readonly lost: AbortSignal;
   readonly #options: KeepLeaseOptions;
@@ -79,7 +79,7 @@ class KeptLease implements Lease {
    * When the last keep-alive was sent that the server answered. Nobody knows how long the answer travelled, so the lease
    * counts from here.
    */
-  #confirmed: Moment;
+  #confirmedAt: Moment;
   #closing: Promise<void> | null = null;
 
   constructor(options: KeepLeaseOptions) {
@@ -90,7 +90,7 @@ class KeptLease implements Lease {
     this.#clock = clock;
     this.#lossError = options.lossError ?? lost;
     this.#ttlMs = ttlMs;
-    this.#confirmed = asked;
+    this.#confirmedAt = asked;
     const onClose = (): void => this.#lose(signal?.reason);
     signal?.addEventListener('abort', onClose, { once: true });
     this.#ended.signal.addEventListener('abort', () => signal?.removeEventListener('abort', onClose), { once: true });
@@ -114,7 +114,7 @@ class KeptLease implements Lease {
   }
 
   async #revoke(): Promise<void> {
-    const { revoke, closeMs = CLOSE_MS } = this.#options;
+    const { revoke, closeMs = CLOSE_TIMEOUT_MS } = this.#options;
     const over = new AbortController();
     const late = this.#clock.sleep(closeMs, over.signal).then(() => {
       if (over.signal.aborted) return;
@@ -130,14 +130,14 @@ class KeptLease implements Lease {
 
   async #expire(): Promise<void> {
     while (!this.#ended.signal.aborted) {
-      await this.#clock.sleep(this.#leftMs(), this.#ended.signal, true);
+      await this.#clock.sleep(this.#remainingMs(), this.#ended.signal, true);
       this.#check();
     }
   }
 
   async #keepAlive(): Promise<void> {
     for (;;) {
-      const dueMs = this.#ttlMs * RENEW_SHARE - this.#confirmed.elapsedMs();
+      const dueMs = this.#ttlMs * RENEW_FRACTION - this.#confirmedAt.elapsedMs();
       if (dueMs > 0) await this.#clock.sleep(dueMs, this.#ended.signal, true);
       // After a pause, renewing a lease that counts as lost would only delay the next holder.
       this.#check();
@@ -153,8 +153,8 @@ class KeptLease implements Lease {
     this.#ended.signal.addEventListener('abort', stop, { once: true });
     while (!answered.signal.aborted) {
       void this.#send(answered);
-      const leftMs = this.#leftMs();
-      await this.#clock.sleep(Math.min(leftMs, this.#ttlMs * AGAIN_SHARE), answered.signal, true);
+      const leftMs = this.#remainingMs();
+      await this.#clock.sleep(Math.min(leftMs, this.#ttlMs * RETRY_FRACTION), answered.signal, true);
       this.#check();
     }
     this.#ended.signal.removeEventListener('abort', stop);
@@ -166,8 +166,8 @@ class KeptLease implements Lease {
       const ttlMs = await this.#options.renew(answered.signal);
       if (ttlMs <= 0) return this.#lose(this.#lossError('it was revoked or has expired'));
       // Answers may overtake each other.
-      if (asked.elapsedMs() < this.#confirmed.elapsedMs()) {
-        this.#confirmed = asked;
+      if (asked.elapsedMs() < this.#confirmedAt.elapsedMs()) {
+        this.#confirmedAt = asked;
         this.#ttlMs = ttlMs;
       }
       answered.abort();
@@ -176,12 +176,13 @@ class KeptLease implements Lease {
     }
   }
 
-  #leftMs(): number {
-    return this.#ttlMs * SURE_SHARE - this.#confirmed.elapsedMs();
+  #remainingMs(): number {
+    return this.#ttlMs * VALID_FRACTION - this.#confirmedAt.elapsedMs();
   }
 
   #check(): void {
-    if (!this.#ended.signal.aborted && this.#leftMs() <= 0) this.#lose(this.#lossError('no member renewed it in time'));
+    if (!this.#ended.signal.aborted && this.#remainingMs() <= 0)
+      this.#lose(this.#lossError('no member renewed it in time'));
   }
 
   #lose(reason: unknown): void {

@@ -5,7 +5,7 @@ import type { TLSSocket } from 'node:tls';
 import { certificateProof, PROOF_HEADER } from './grpc/certificate-proof.ts';
 import { MAY_DISTRUST, whyNotTrusted } from './grpc/reasons.ts';
 import { MEMBERSHIP_PATH, type MembershipRequest } from './membership.ts';
-import { ClientError, misused, shownAddress } from './support/error.ts';
+import { ClientError, misused, redactAddress } from './support/error.ts';
 import { checkOptions, is } from './support/options.ts';
 import type { Certificates, User } from './transport/remote/connect-options.ts';
 
@@ -112,7 +112,7 @@ export class PolderMember {
     const method = json === undefined ? 'GET' : 'POST';
     // Node refuses these URLs, and repeats them in its errors.
     if (this.#url.includes('@') && (url.startsWith('http:') || !URL.canParse(url))) {
-      throw misused(`The URL "${shownAddress(this.#url)}" has a user. Give name and password as the option user.`);
+      throw misused(`The URL "${redactAddress(this.#url)}" has a user. Give name and password as the option user.`);
     }
     try {
       if (url.startsWith('https:')) {

@@ -1,6 +1,6 @@
 import type { Platform } from '@polder/resilience';
 import type { Entry } from '../store/types.ts';
-import { ClientError, misused, shownAddress, wrongArgument } from '../support/error.ts';
+import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
 import { type BackendStatus, Choice, type Picked } from './choice.ts';
 
 /** Addresses, or the entries of registered services as `store.follow` yields them. */
@@ -51,7 +51,7 @@ export class Backends {
 
   set(addresses: Iterable<string>): void {
     if (typeof addresses === 'string')
-      throw misused(`The backends are the text "${shownAddress(addresses)}". Give a list of addresses.`);
+      throw misused(`The backends are the text "${redactAddress(addresses)}". Give a list of addresses.`);
     if (!(Symbol.iterator in Object(addresses)))
       throw wrongArgument('The list of backends', addresses, 'iterable', USAGE);
     const list = [...new Set(addresses)];
@@ -139,7 +139,7 @@ export function originOf(address: string, protocol = 'http:'): URL {
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
   throw misused(
-    `"${shownAddress(address)}" is no address of a backend. Give host:port, or a URL that begins with http:// or https://.`,
+    `"${redactAddress(address)}" is no address of a backend. Give host:port, or a URL that begins with http:// or https://.`,
   );
 }
 

@@ -8,7 +8,7 @@ import {
   type Runtime,
   retry,
 } from '@polder/resilience';
-import { ClientError, misused, shownAddress, wrongArgument } from '../support/error.ts';
+import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
 import { type Backends, originOf } from './backends.ts';
 
 /** As for `fetch`, and whether the call may be repeated. */
@@ -111,7 +111,7 @@ export class BalancedCall {
     const url = originOf(address, this.#protocol ?? undefined);
     if (this.#protocol === 'https:' && url.protocol !== 'https:') {
       throw misused(
-        `The call asks for https, but the backend is ${shownAddress(address)}. Register it with https://, or call a path.`,
+        `The call asks for https, but the backend is ${redactAddress(address)}. Register it with https://, or call a path.`,
       );
     }
     url.pathname = url.pathname.replace(/\/$/, '') + this.#url.pathname;

@@ -1,5 +1,5 @@
-import { type PageRecipe, withPageRecipes } from '../recipes/index.ts';
-import { StoreCalls, type Transport } from '../store/basic-store.ts';
+import { type BrowserRecipe, withBrowserRecipes } from '../recipes/index.ts';
+import { type Transport, TransportStore } from '../store/basic-store.ts';
 import type { KeyRange } from '../store/keyspace.ts';
 import type { BasicStore, Change, Store } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
@@ -8,13 +8,13 @@ import { checkOptions } from '../support/options.ts';
 import { Gateways } from '../transport/json/gateways.ts';
 import { jsonMessages } from '../transport/json/json.ts';
 import type { ConnectOptions } from '../transport/remote/connect-options.ts';
-import { firstConnection } from '../transport/remote/first-connection.ts';
+import { waitForFirstConnection } from '../transport/remote/first-connection.ts';
 import { RemoteTransport } from '../transport/remote/remote-transport.ts';
 
 export type WebConnectOptions = Pick<ConnectOptions, 'signal' | 'timeout' | 'user' | 'prefix'>;
 
 /** A store as a web page can use it. `lease` always fails, and so does `transact` with `once`. */
-export type WebStore = BasicStore & Pick<Store, PageRecipe> & AsyncDisposable;
+export type WebStore = BasicStore & Pick<Store, BrowserRecipe> & AsyncDisposable;
 
 /** Browsers open six connections to a server that speaks HTTP/1.1. Each watch takes one, and calls need one. */
 const MAX_WATCHES = 5;
@@ -30,12 +30,12 @@ export async function connect(urls: readonly string[], options: WebConnectOption
   checkOptions('connect', options, ['signal', 'timeout', 'user', 'prefix']);
   const { user, prefix } = options;
   const gateways = new Gateways(urls, user, clock);
-  const store = new StoreCalls(new PageTransport(gateways), prefix);
-  await firstConnection(gateways, options);
-  return withPageRecipes(store, clock);
+  const store = new TransportStore(new BrowserTransport(gateways), prefix);
+  await waitForFirstConnection(gateways, options);
+  return withBrowserRecipes(store, clock);
 }
 
-class PageTransport extends RemoteTransport {
+class BrowserTransport extends RemoteTransport {
   #watches = 0;
 
   constructor(gateways: Gateways) {
@@ -43,7 +43,7 @@ class PageTransport extends RemoteTransport {
   }
 
   override watch(range: KeyRange, options: Parameters<Transport['watch']>[1]): AsyncIterable<Change> {
-    return this.#counted(super.watch(range, options));
+    return this.#limitWatches(super.watch(range, options));
   }
 
   /** Browsers slow down the timers of pages that nobody looks at, and freeze some of them. */
@@ -53,7 +53,7 @@ class PageTransport extends RemoteTransport {
     );
   }
 
-  async *#counted(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
+  async *#limitWatches(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
     if (this.#watches >= MAX_WATCHES) {
       throw misused(`A page can have ${MAX_WATCHES} watches. Watch a span that has several keys in it.`);
     }

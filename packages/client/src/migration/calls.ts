@@ -1,9 +1,9 @@
-import { isPassing } from '../recipes/shared/context.ts';
+import { isRetryable } from '../recipes/shared/context.ts';
 import { Backoff } from '../support/backoff.ts';
 import { type Clock, Moment } from '../support/clock.ts';
 
 /** How long a store may be unreachable before the copy gives up. */
-const PATIENCE_MS = 60_000;
+const RETRY_FOR_MS = 60_000;
 
 export interface CallContext {
   readonly clock: Clock;
@@ -11,7 +11,7 @@ export interface CallContext {
 }
 
 /** Repeats a call for up to a minute while no member can serve it. The call must be safe to repeat. */
-export async function persist<T>({ clock, signal }: CallContext, call: () => Promise<T>): Promise<T> {
+export async function retryTransient<T>({ clock, signal }: CallContext, call: () => Promise<T>): Promise<T> {
   const begun = new Moment(clock);
   for (const backoff = new Backoff(clock); ; await backoff.wait(signal)) {
     signal.throwIfAborted();
@@ -19,7 +19,7 @@ export async function persist<T>({ clock, signal }: CallContext, call: () => Pro
       return await call();
     } catch (error) {
       signal.throwIfAborted();
-      if (!isPassing(error) || begun.elapsedMs() > PATIENCE_MS) throw error;
+      if (!isRetryable(error) || begun.elapsedMs() > RETRY_FOR_MS) throw error;
     }
   }
 }

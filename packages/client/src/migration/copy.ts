@@ -9,7 +9,7 @@ import { type Clock, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions, checkStore, is, isSignal } from '../support/options.ts';
-import { type CallContext, persist } from './calls.ts';
+import { type CallContext, retryTransient } from './calls.ts';
 import { Comparison } from './comparison.ts';
 import { PendingChanges } from './pending-changes.ts';
 import { MARK, Target } from './target.ts';
@@ -162,7 +162,8 @@ class Copy {
   }
 
   async #sourceRevision(): Promise<number> {
-    return (await persist(this.#context, () => this.#source.get(MARK, { signal: this.#context.signal }))).revision;
+    return (await retryTransient(this.#context, () => this.#source.get(MARK, { signal: this.#context.signal })))
+      .revision;
   }
 
   #report(phase: CopyProgress['phase'], keys: number, revision: number): void {

@@ -1,5 +1,5 @@
-import type { BasicStore, Entry, FoundMany } from '../store/types.ts';
-import { type CallContext, persist } from './calls.ts';
+import type { BasicStore, Entry, RangeResult } from '../store/types.ts';
+import { type CallContext, retryTransient } from './calls.ts';
 
 /** Desired size of a page. */
 const PAGE_BYTES = 1_000_000;
@@ -17,7 +17,7 @@ export class Cursor {
   #page: readonly Entry[] = [];
   #at = 0;
   /** The next page, which is read ahead. null: there are no more. */
-  #next: Promise<FoundMany> | null;
+  #next: Promise<RangeResult> | null;
 
   constructor(context: CallContext, store: BasicStore) {
     this.#context = context;
@@ -54,9 +54,9 @@ export class Cursor {
     return last !== undefined;
   }
 
-  #read(from: Uint8Array): Promise<FoundMany> {
+  #read(from: Uint8Array): Promise<RangeResult> {
     const options = { limit: this.#limit, signal: this.#context.signal };
-    const page = persist(this.#context, () => this.#store.range({ from }, options));
+    const page = retryTransient(this.#context, () => this.#store.range({ from }, options));
     // `fill` gets the error, unless nobody reads any further.
     page.catch(() => undefined);
     return page;

@@ -1,4 +1,4 @@
-import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import { NO_LEASE } from '../store/operations.ts';
 import type { Change } from '../store/types.ts';
 import type { KeyChange } from './comparison.ts';
@@ -9,8 +9,8 @@ const MAX_KEYS = 5_000;
 /** The newest change of each key, collected while earlier ones are being written. */
 export class PendingChanges {
   readonly #changes = new Map<string, KeyChange>();
-  readonly #news = new Notice();
-  readonly #room = new Notice();
+  readonly #news = new WakeUpSignal();
+  readonly #room = new WakeUpSignal();
   /** The newest revision whose changes have all been read. */
   #revision = 0;
   #isOver = false;
@@ -20,7 +20,7 @@ export class PendingChanges {
     try {
       for await (const change of watch) {
         this.#add(change);
-        while (this.#changes.size >= MAX_KEYS && !this.#isOver) await this.#room.given();
+        while (this.#changes.size >= MAX_KEYS && !this.#isOver) await this.#room.wait();
       }
       return null;
     } catch (error) {
@@ -32,18 +32,18 @@ export class PendingChanges {
 
   /** Waits for changes. Resolves with null after the last one. */
   async take(): Promise<{ readonly changes: readonly KeyChange[]; readonly revision: number } | null> {
-    while (this.#changes.size === 0 && !this.#isOver) await this.#news.given();
+    while (this.#changes.size === 0 && !this.#isOver) await this.#news.wait();
     if (this.#changes.size === 0) return null;
     const changes = [...this.#changes.values()];
     this.#changes.clear();
-    this.#room.give();
+    this.#room.notify();
     return { changes, revision: this.#revision };
   }
 
   end(): void {
     this.#isOver = true;
-    this.#news.give();
-    this.#room.give();
+    this.#news.notify();
+    this.#room.notify();
   }
 
   #add(change: Change): void {
@@ -52,6 +52,6 @@ export class PendingChanges {
     // One character for each byte, so that different keys have different names.
     this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
     this.#revision = change.isLast ? revision : revision - 1;
-    this.#news.give();
+    this.#news.notify();
   }
 }

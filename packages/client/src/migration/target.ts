@@ -1,7 +1,7 @@
 import { type Condition, key, NO_LEASE, type Operation, put } from '../store/operations.ts';
-import type { BasicStore, Found, TxnAnswer } from '../store/types.ts';
+import type { BasicStore, GetResult, TxnResult } from '../store/types.ts';
 import { ClientError, misused } from '../support/error.ts';
-import { type CallContext, persist } from './calls.ts';
+import { type CallContext, retryTransient } from './calls.ts';
 import { Cursor } from './cursor.ts';
 import { checkRaise, raiseRevision } from './revision.ts';
 
@@ -71,7 +71,7 @@ export class Target {
   /** Resolves with the revision. */
   async release(): Promise<number> {
     const { signal } = this.#context;
-    return (await persist(this.#context, () => this.store.delete(MARK, { signal }))).revision;
+    return (await retryTransient(this.#context, () => this.store.delete(MARK, { signal }))).revision;
   }
 
   /** Keys with a lease belong to programs that already use the target. */
@@ -84,14 +84,14 @@ export class Target {
     return true;
   }
 
-  #get(store: BasicStore): Promise<Found> {
+  #get(store: BasicStore): Promise<GetResult> {
     const { signal } = this.#context;
-    return persist(this.#context, () => store.get(MARK, { signal }));
+    return retryTransient(this.#context, () => store.get(MARK, { signal }));
   }
 
-  #txn(when: readonly Condition[], then: readonly Operation[]): Promise<TxnAnswer> {
+  #txn(when: readonly Condition[], then: readonly Operation[]): Promise<TxnResult> {
     const { signal } = this.#context;
-    return persist(this.#context, () => this.store.txn(when, then, [], { signal }));
+    return retryTransient(this.#context, () => this.store.txn(when, then, [], { signal }));
   }
 }
 

@@ -1,6 +1,6 @@
 /** Several clusters as one store. */
 
-import { placedRecipes } from '../recipes/index.ts';
+import { routedRecipes } from '../recipes/index.ts';
 import type { Store } from '../store/types.ts';
 import { misused } from '../support/error.ts';
 import { PartitionedStore } from './partitioned-store.ts';
@@ -28,6 +28,6 @@ export async function partitioned(stores: readonly Store[]): Promise<Store> {
   // All keys of a recipe have the same first segment, so each recipe works on one cluster.
   return Object.assign(
     store,
-    placedRecipes((key) => store.storeOf(key)),
+    routedRecipes((key) => store.storeOf(key)),
   );
 }

@@ -1,5 +1,5 @@
 /** Several streams as one. */
-import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 
 interface Arrived<T> {
   readonly source: number;
@@ -16,11 +16,11 @@ export async function* merged<T>(
 ): AsyncGenerator<{ readonly source: number; readonly value: T }, void, void> {
   const iterators = sources.map((source) => source[Symbol.asyncIterator]() as AsyncIterator<T, void>);
   const arrived: Arrived<T>[] = [];
-  const news = new Notice();
+  const news = new WakeUpSignal();
   const read = (source: number): void => {
     const add = (next: Arrived<T>['next']): void => {
       arrived.push({ source, next });
-      news.give();
+      news.notify();
     };
     iterators[source]?.next().then(
       (result) => add(() => result),
@@ -32,7 +32,7 @@ export async function* merged<T>(
   };
   for (const source of iterators.keys()) read(source);
   for (let open = iterators.length; open > 0; ) {
-    await news.given();
+    await news.wait();
     for (const { source, next } of arrived.splice(0)) {
       let result: IteratorResult<T, void> | undefined = next();
       while (result !== undefined && result.done !== true) {

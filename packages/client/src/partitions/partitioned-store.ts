@@ -1,17 +1,17 @@
-import type { PlacedRecipe } from '../recipes/index.ts';
+import type { RoutedRecipe } from '../recipes/index.ts';
 import { type Condition, type KeySpan, keyBytes, type Operation, type Step, spanOf } from '../store/operations.ts';
-import { isIn } from '../store/transact.ts';
+import { spanContains } from '../store/transact.ts';
 import type {
   Bytes,
   Change,
   Entry,
-  Found,
-  FoundMany,
+  GetResult,
   Lease,
+  RangeResult,
   Span,
   Store,
   Transaction,
-  TxnAnswer,
+  TxnResult,
 } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
 import { ClientError, misused, storeClosed } from '../support/error.ts';
@@ -33,7 +33,7 @@ const ADVICE = 'Keys with the same first segment (the part before the first slas
 const PAUSE_MS = 1_000;
 
 /** Passes each call to the cluster of its keys. */
-export class PartitionedStore implements Omit<Store, PlacedRecipe> {
+export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   readonly #stores: readonly Store[];
   readonly #leases = new Map<bigint, PartitionedLease>();
   /** Aborted when the store is closed, or when the keys are being moved. */
@@ -44,12 +44,12 @@ export class PartitionedStore implements Omit<Store, PlacedRecipe> {
     void this.#watchPlacement(revision);
   }
 
-  async get(key: Bytes, options?: Options<'get'>[1]): Promise<Found> {
+  async get(key: Bytes, options?: Options<'get'>[1]): Promise<GetResult> {
     return this.storeOf(key).get(key, options);
   }
 
   /** If the span is on several clusters, `revision` is 0: there is none that all entries have in common. */
-  async range(span: Span, options: Options<'range'>[1] = {}): Promise<FoundMany> {
+  async range(span: Span, options: Options<'range'>[1] = {}): Promise<RangeResult> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.range(span, options);
     const { revision, limit = Infinity } = options;
@@ -60,7 +60,7 @@ export class PartitionedStore implements Omit<Store, PlacedRecipe> {
     const entries = found.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
     entries.sort((left, right) => Buffer.compare(left.keyBytes, right.keyBytes));
     const more = entries.length > limit || found.some((each) => each.more);
-    const hidden = isIn(spanOf(span), keyBytes(PARTITION_KEY)) ? found.length : 0;
+    const hidden = spanContains(spanOf(span), keyBytes(PARTITION_KEY)) ? found.length : 0;
     const count = found.reduce((sum, each) => sum + each.count, -hidden);
     return { entries: entries.slice(0, limit), more, count, revision: 0 };
   }
@@ -86,7 +86,7 @@ export class PartitionedStore implements Omit<Store, PlacedRecipe> {
     then: readonly Operation[],
     otherwise: readonly Operation[] = [],
     options?: Parameters<Store['txn']>[3],
-  ): Promise<TxnAnswer> {
+  ): Promise<TxnResult> {
     const store = this.#together(spansIn([...when, ...then, ...otherwise]));
     const translate = (operation: Operation): Promise<Operation> => this.#withLeaseOf(store, operation);
     return store.txn(

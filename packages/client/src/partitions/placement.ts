@@ -5,7 +5,7 @@
  */
 
 import { key, put } from '../store/operations.ts';
-import type { BasicStore, Found } from '../store/types.ts';
+import type { BasicStore, GetResult } from '../store/types.ts';
 import { type ClientError, misused, wrongArgument } from '../support/error.ts';
 import { checkStore } from '../support/options.ts';
 
@@ -24,7 +24,7 @@ interface Partition {
 
 interface Located<Store extends BasicStore> {
   readonly store: Store;
-  readonly found: Found;
+  readonly found: GetResult;
   readonly partition: Partition;
 }
 

@@ -1,4 +1,4 @@
-import { type CallContext, persist } from '../migration/calls.ts';
+import { type CallContext, retryTransient } from '../migration/calls.ts';
 import { Cursor } from '../migration/cursor.ts';
 import { raiseRevision } from '../migration/revision.ts';
 import { type Comparison, type Condition, type KeySpan, key, NO_LEASE, type Step } from '../store/operations.ts';
@@ -52,13 +52,13 @@ export async function repartition(
 
 /** Fencing tokens are revisions. They must keep growing when a lock's name is on another cluster than before. */
 async function raiseNewClusters(context: CallContext, stores: readonly BasicStore[], before: number): Promise<void> {
-  const read = (store: BasicStore) => persist(context, () => store.get(PARTITION_KEY));
+  const read = (store: BasicStore) => retryTransient(context, () => store.get(PARTITION_KEY));
   const found = await Promise.all(stores.map(read));
   const highest = Math.max(...found.map(({ revision }) => revision));
   for (const [index, { entry, revision }] of found.entries()) {
     const store = stores[index] as BasicStore;
     const value = entry?.bytes ?? '';
-    const write = () => persist(context, async () => (await store.put(PARTITION_KEY, value)).revision);
+    const write = () => retryTransient(context, async () => (await store.put(PARTITION_KEY, value)).revision);
     if (index >= before) await raiseRevision(revision, highest, write);
   }
 }
@@ -70,9 +70,9 @@ interface Cluster {
 }
 
 async function beginRound(context: CallContext, store: BasicStore): Promise<Cluster> {
-  const { entry } = await persist(context, () => store.get(PARTITION_KEY));
-  await persist(context, () => store.put(PARTITION_KEY, entry?.bytes ?? ''));
-  const found = await persist(context, () => store.get(PARTITION_KEY));
+  const { entry } = await retryTransient(context, () => store.get(PARTITION_KEY));
+  await retryTransient(context, () => store.put(PARTITION_KEY, entry?.bytes ?? ''));
+  const found = await retryTransient(context, () => store.get(PARTITION_KEY));
   return { store, isThisRound: key(PARTITION_KEY).unchangedSince(found) };
 }
 
@@ -120,7 +120,7 @@ class Batch {
     const puts = entries.map(({ keyBytes, bytes: value }): Step => {
       return { operation: true, type: 'put', key: keyBytes, value, lease: NO_LEASE };
     });
-    const { succeeded } = await persist(this.#context, () => this.#to.store.txn([this.#to.isThisRound], puts));
+    const { succeeded } = await retryTransient(this.#context, () => this.#to.store.txn([this.#to.isThisRound], puts));
     if (!succeeded) throw changed();
     const spans = entries.map(({ keyBytes }) => ({ from: keyBytes, to: null }));
     const unchanged = entries.map(({ revision }, index): Comparison => {
@@ -128,7 +128,7 @@ class Batch {
     });
     const deletions = spans.map((span): Step => ({ operation: true, type: 'delete', span }));
     // If one of them has changed, the next round moves all of them again.
-    await persist(this.#context, () => this.#from.store.txn(unchanged, deletions));
+    await retryTransient(this.#context, () => this.#from.store.txn(unchanged, deletions));
     this.moved += entries.length;
   }
 }

@@ -2,10 +2,10 @@
 
 import { QueueControl, type QueueCounts } from '../queue/control.ts';
 import { endOf, QueueKeys } from '../queue/keys.ts';
-import { JobNumbers } from '../queue/sort-keys.ts';
+import { SortKeyGenerator } from '../queue/sort-keys.ts';
 import { chunk, getSome } from '../queue/transactions.ts';
-import { checkName } from '../recipes/lock.ts';
-import type { BasicStore, FoundMany } from '../store/types.ts';
+import { checkName } from '../recipes/shared/arguments.ts';
+import type { BasicStore, RangeResult } from '../store/types.ts';
 import { systemClock } from '../support/clock.ts';
 import { ClientError, misused } from '../support/error.ts';
 
@@ -29,7 +29,7 @@ type Gap = readonly [from: string, to: string];
 
 export class Catalogue {
   readonly #store: BasicStore;
-  readonly #numbers = new JobNumbers(systemClock);
+  readonly #numbers = new SortKeyGenerator(systemClock);
   /** The queues that the program has named, or null for all. */
   readonly #chosen: ReadonlySet<string> | null;
   /** The queues that were in use at the last count. */
@@ -78,7 +78,7 @@ export class Catalogue {
   async #discover(): Promise<ReadonlySet<string>> {
     const names = new Set(this.#known);
     let foreign = 0;
-    const narrow = ([from, to]: Gap, { entries, count }: FoundMany): readonly Gap[] => {
+    const narrow = ([from, to]: Gap, { entries, count }: RangeResult): readonly Gap[] => {
       const key = entries[0]?.key;
       if (key === undefined) return [];
       const name = parseQueueName(key);
@@ -93,7 +93,7 @@ export class Catalogue {
     const search = async (batch: readonly Gap[]): Promise<readonly Gap[]> => {
       const reads = batch.map(([from, to]) => getSome({ from, to }, { limit: 1, keysOnly: true }));
       const { read } = await this.#store.txn([], reads);
-      return batch.flatMap((gap, at) => narrow(gap, read[at] as FoundMany));
+      return batch.flatMap((gap, at) => narrow(gap, read[at] as RangeResult));
     };
     const knownFolders = this.#known.flatMap((name) => new QueueKeys(name).folders);
     let gaps = subtract([[ROOT, endOf(ROOT)]], knownFolders);

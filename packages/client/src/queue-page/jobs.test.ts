@@ -31,7 +31,7 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
   const ask = await serve(queuePage(store, everybody));
   const second = await ask(addressIn(await ask('?queue=mail&list=failed'), 'Next page'));
   const retried = textOf(await press(ask, second, 'Retry all failed jobs'));
-  expect(retried).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
+  expect(retried).toMatch(/120 RequestOptions 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
   expect(retried).not.toContain('Retry all');
   expect(textOf(await press(ask, second, 'Retry all failed jobs'))).toContain('Nothing changed');
 });

@@ -2,12 +2,12 @@
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { del, get, type Operation } from '../store/operations.ts';
-import type { Entry, FoundMany } from '../store/types.ts';
+import type { Entry, RangeResult } from '../store/types.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import { parseEntry, putEntry, putMoved } from './entries.ts';
 import { parseSlotsInUse, putSlotsInUse, putWakeUp, type WakeUp } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
-import { type JobNumbers, timeOf } from './sort-keys.ts';
+import { type SortKeyGenerator, timeOf } from './sort-keys.ts';
 import { chunk, isEmpty, isUnchanged, pack, when } from './transactions.ts';
 
 /** Jobs that one transaction admits, per group and in all. A wake-up asks for the rest. */
@@ -22,20 +22,20 @@ const MAX_CURSORS = 1_000;
 interface GroupState extends WakeUp {
   readonly slots: Entry | undefined;
   readonly marker: Entry | undefined;
-  readonly backlog: FoundMany;
+  readonly backlog: RangeResult;
 }
 
 export class Admission {
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
-  readonly #numbers: JobNumbers;
+  readonly #sortKeys: SortKeyGenerator;
   /** Only for groups with a deep backlog. */
   readonly #cursors = new Map<string, FolderCursor>();
 
-  constructor(context: RecipeContext, keys: QueueKeys, numbers: JobNumbers) {
+  constructor(context: RecipeContext, keys: QueueKeys, sortKeys: SortKeyGenerator) {
     this.#context = context;
     this.#keys = keys;
-    this.#numbers = numbers;
+    this.#sortKeys = sortKeys;
   }
 
   /**
@@ -75,14 +75,14 @@ export class Admission {
       if (cursor.isDeep) this.#cursors.set(wakeUp.group, cursor);
       else this.#cursors.delete(wakeUp.group);
       const [slots, marker] = [0, 1].map((offset) => read[pages.length + 2 * at + offset]?.entries[0]);
-      return { ...wakeUp, slots, marker, backlog: read[at] as FoundMany };
+      return { ...wakeUp, slots, marker, backlog: read[at] as RangeResult };
     });
   }
 
   #admit({ group, released, slots, marker, backlog }: GroupState): Operation {
     const keys = this.#keys;
     const wakeUp = (count: number, afterMs = 0): Operation =>
-      putWakeUp(keys, this.#numbers.place(afterMs), { group, released: count });
+      putWakeUp(keys, this.#sortKeys.create(afterMs), { group, released: count });
     const before = parseSlotsInUse(slots?.text);
     if (before === null) return wakeUp(0, LEGACY_POLL_MS);
     let inUse = Math.max(0, before - released);
@@ -100,8 +100,8 @@ export class Admission {
       // At the back of the index, so that groups are served round-robin (Q9).
       const admitted = {
         ...entry,
-        place: this.#numbers.place(0),
-        joinedMs: timeOf(entry.place),
+        sortKey: this.#sortKeys.create(0),
+        joinedMs: timeOf(entry.sortKey),
         isAdmitted: true as const,
       };
       conditions.push(isUnchanged(stored.key, stored));
@@ -114,8 +114,11 @@ export class Admission {
     }
     if (inUse === 0) {
       // Legacy producers may have added jobs, which had to wait for this layout's.
-      const lines = { prefix: `${keys.legacy.lines}${group}/` };
-      operations.push(del(`${keys.slots}${group}`), when([isEmpty(lines)], [], [keys.legacy.call(group, 'more')]));
+      const legacyBacklog = { prefix: `${keys.legacy.backlog}${group}/` };
+      operations.push(
+        del(`${keys.slots}${group}`),
+        when([isEmpty(legacyBacklog)], [], [keys.legacy.putWakeUp(group, 'more')]),
+      );
     } else if (inUse !== before) operations.push(putSlotsInUse(keys, group, inUse));
     return when(conditions, pack(operations), [wakeUp(released)]);
   }

@@ -1,11 +1,11 @@
-import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import type { Clock } from '../support/clock.ts';
 
 /** Wakes one waiting loop, now or at the earliest time that was asked for. A ring is kept while nobody waits. */
 export class Alarm {
   readonly #clock: Clock;
-  readonly #notice = new Notice();
-  readonly ring = this.#notice.give;
+  readonly #notice = new WakeUpSignal();
+  readonly ring = this.#notice.notify;
   #timer: { readonly atMs: number; readonly cancel: AbortController } | null = null;
 
   constructor(clock: Clock) {
@@ -35,6 +35,6 @@ export class Alarm {
 
   /** Only the earliest time is kept, so the loop must ask for later ones again. */
   wait(): Promise<void> {
-    return this.#notice.given();
+    return this.#notice.wait();
   }
 }

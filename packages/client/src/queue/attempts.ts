@@ -1,9 +1,9 @@
 /** Runs one attempt of a job, and decides what becomes of the job. */
 
-import { jsonOf } from '../recipes/register.ts';
-import { answered, type RecipeContext } from '../recipes/shared/context.ts';
+import { toJson } from '../recipes/shared/arguments.ts';
+import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { errorDetails, errorText } from '../recipes/shared/error-text.ts';
-import { notify, OfferedSignal, warnOfCallback } from '../recipes/shared/user-callbacks.ts';
+import { notify, TrackedSignal, warnCallbackFailed } from '../recipes/shared/user-callbacks.ts';
 import { allOf, type Condition, createdAt, del, key, put } from '../store/operations.ts';
 import type { Job, JobEnd, WorkOptions } from '../store/types.ts';
 import { type BackoffPolicy, backoffDelayMs } from '../support/backoff.ts';
@@ -18,7 +18,7 @@ import { exists, type JobEntry, moveEntry, parsePayload, waitingSinceMs } from '
 import type { FailedJob } from './failed-jobs.ts';
 import type { QueueKeys } from './keys.ts';
 import type { ClaimedJob, Outcome } from './rounds.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 
 const DEFAULT_BACKOFF: BackoffPolicy = { initialMs: 1_000, maxMs: 3_600_000, jitter: [0.75, 1.25] };
 const DEFAULT_ATTEMPTS = 5;
@@ -27,15 +27,15 @@ const REMOVE: Outcome = { type: 'remove' };
 interface RunningAttempt {
   readonly job: ClaimedJob;
   readonly controller: LinkedController;
-  readonly offered: OfferedSignal;
+  readonly tracked: TrackedSignal;
   postponedMs: number | null;
 }
 
 export class Attempts<T> {
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
-  readonly #numbers: JobNumbers;
-  readonly #perform: (job: Job<T>) => unknown;
+  readonly #sortKeys: SortKeyGenerator;
+  readonly #handler: (job: Job<T>) => unknown;
   readonly #maxAttempts: number;
   readonly #timeoutMs: number | null;
   readonly #retry: WorkOptions['retry'];
@@ -45,14 +45,14 @@ export class Attempts<T> {
   constructor(
     context: RecipeContext,
     keys: QueueKeys,
-    numbers: JobNumbers,
-    perform: (job: Job<T>) => unknown,
+    sortKeys: SortKeyGenerator,
+    handler: (job: Job<T>) => unknown,
     { attempts = DEFAULT_ATTEMPTS, timeout, retry, onEnd }: WorkOptions<T>,
   ) {
     this.#context = context;
     this.#keys = keys;
-    this.#numbers = numbers;
-    this.#perform = perform;
+    this.#sortKeys = sortKeys;
+    this.#handler = handler;
     this.#maxAttempts = attempts;
     this.#timeoutMs = timeout === undefined ? null : milliseconds(timeout, 'The option timeout of work');
     this.#retry = retry;
@@ -60,7 +60,7 @@ export class Attempts<T> {
   }
 
   /** Whether the job may crash its process, and will be dead-lettered if it does. */
-  readonly isLastChance = ({ attempt = 0, crashes = 0 }: JobEntry): boolean =>
+  readonly needsQuarantine = ({ attempt = 0, crashes = 0 }: JobEntry): boolean =>
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
   /** With a single attempt, an announced job that never started would be dead-lettered (Q3). */
@@ -87,13 +87,13 @@ export class Attempts<T> {
     }
     const { held } = job.list.registration;
     const controller = new LinkedController(held.signal);
-    const offered = new OfferedSignal(checkedSignal(controller, () => void held.signal.aborted));
-    const running: RunningAttempt = { job, controller, offered, postponedMs: null };
+    const tracked = new TrackedSignal(checkedSignal(controller, () => void held.signal.aborted));
+    const running: RunningAttempt = { job, controller, tracked, postponedMs: null };
     this.#running.add(running);
     try {
       await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#call(running), controller));
       const isInterrupted =
-        held.isLost || offered.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
+        held.isLost || tracked.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
       this.#report(job, begun, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
@@ -124,13 +124,13 @@ export class Attempts<T> {
         key(markerKey(list.key, position)).isAbsent(),
         exists(keys, entry),
       );
-    return this.#perform({
+    return this.#handler({
       id: payload.id,
       value: payload.value as T,
       attempt: (entry.attempt ?? 0) + 1,
       token: list.createRevision,
       get signal() {
-        return running.offered.take();
+        return running.tracked.access();
       },
       get held() {
         return isHeld();
@@ -142,10 +142,12 @@ export class Attempts<T> {
         running.postponedMs = milliseconds(duration, 'The argument of postpone');
       },
       report: async (progress) => {
-        const write = put(progressKey(list.key, position), jsonOf(progress));
+        const write = put(progressKey(list.key, position), toJson(progress));
         const { signal } = list.registration.held;
         try {
-          await answered(this.#context, signal, (limits) => this.#context.store.txn([isHeld()], [write], [], limits));
+          await retryUntilAnswered(this.#context, signal, (limits) =>
+            this.#context.store.txn([isHeld()], [write], [], limits),
+          );
         } catch (error) {
           // Programs often do not await a report. They learn from the signal that the job is lost.
           if (!signal.aborted) throw error;
@@ -176,14 +178,14 @@ export class Attempts<T> {
 
   /** Requeues a job without charging it. With null, it keeps its place. */
   #release({ entry }: ClaimedJob, afterMs: number | null): Outcome {
-    return { type: 'requeue', next: afterMs === null ? entry : moveEntry(entry, this.#numbers.place(afterMs)) };
+    return { type: 'requeue', next: afterMs === null ? entry : moveEntry(entry, this.#sortKeys.create(afterMs)) };
   }
 
   #afterFailure(job: ClaimedJob, attempt: number, error: unknown): Outcome {
     const waitMs = attempt < this.#maxAttempts ? this.#retryDelayMs(error, attempt) : null;
     const text = errorText(error);
     if (waitMs === null) return this.#deadLetter(job, { attempts: attempt, error: text, details: errorDetails(error) });
-    return { type: 'requeue', next: { ...moveEntry(job.entry, this.#numbers.place(waitMs)), attempt }, error: text };
+    return { type: 'requeue', next: { ...moveEntry(job.entry, this.#sortKeys.create(waitMs)), attempt }, error: text };
   }
 
   /** Returns null if the job is not to be retried. A broken option `retry` must not end the worker, so the default applies then. */
@@ -194,7 +196,7 @@ export class Attempts<T> {
       Promise.resolve(own).catch(() => undefined);
       if (own !== undefined) return own === null ? null : milliseconds(own, 'What the option retry of work returns');
     } catch (callbackError) {
-      warnOfCallback('retry of work', callbackError);
+      warnCallbackFailed('retry of work', callbackError);
     }
     return backoffDelayMs(DEFAULT_BACKOFF, attempt - 1, this.#context.clock.random());
   }

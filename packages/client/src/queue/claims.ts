@@ -12,7 +12,7 @@ import type { Entry } from '../store/types.ts';
 import { deleteJob, entryAt, exists, fieldsOf, type JobEntry, parseObject, putMoved, putWaiting } from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 import { when } from './transactions.ts';
 
 export interface ListedJob {
@@ -23,7 +23,7 @@ export interface ListedJob {
 
 interface StoredList {
   readonly ms: number;
-  readonly jobs: readonly (readonly [place: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
+  readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
 }
 
 /** A listed job without a marker. It is over if its payload is missing. */
@@ -61,7 +61,7 @@ export function workerOf(folder: string, key: string): string {
 export function formatList(jobs: readonly ListedJob[], ms: number): string {
   const list: StoredList = {
     ms,
-    jobs: jobs.map(({ entry, isAnnounced }) => [entry.place, fieldsOf(entry), isAnnounced ? 1 : 0]),
+    jobs: jobs.map(({ entry, isAnnounced }) => [entry.sortKey, fieldsOf(entry), isAnnounced ? 1 : 0]),
   };
   return JSON.stringify(list);
 }
@@ -73,11 +73,11 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
     .filter(({ key }) => key.endsWith('/'))
     .flatMap((list) => {
       const { ms, jobs = [] } = parseObject<StoredList>(list) ?? {};
-      return jobs.flatMap(([place, fields, isAnnounced], position) => {
+      return jobs.flatMap(([sortKey, fields, isAnnounced], position) => {
         if (byKey.has(markerKey(list.key, position))) return [];
         const hasStarted = isAnnounced === 1 || byKey.has(startedKey(list.key, position));
         const progress = byKey.get(progressKey(list.key, position));
-        return [{ list, position, entry: entryAt(place, fields), hasStarted, claimedMs: ms, progress }];
+        return [{ list, position, entry: entryAt(sortKey, fields), hasStarted, claimedMs: ms, progress }];
       });
     });
 }
@@ -88,16 +88,16 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
  */
 export function requeue(
   keys: QueueKeys,
-  numbers: JobNumbers,
+  sortKeys: SortKeyGenerator,
   claimed: JobEntry,
   next: JobEntry,
   error?: string,
 ): Operation {
   const operations = [putWaiting(keys, error === undefined ? next : { ...next, hasError: true })];
-  if (next.place !== claimed.place) operations.push(putMoved(keys, next));
+  if (next.sortKey !== claimed.sortKey) operations.push(putMoved(keys, next));
   if (error !== undefined) operations.push(put(`${keys.errors}${claimed.job}`, error));
   return when([exists(keys, claimed)], operations, [
     ...deleteJob(keys, claimed),
-    ...releaseSlot(keys, numbers, claimed),
+    ...releaseSlot(keys, sortKeys, claimed),
   ]);
 }

@@ -1,6 +1,6 @@
 /** The calls with which operators inspect and change the jobs of a queue, in whichever layout those are. */
 
-import { checkName } from '../recipes/lock.ts';
+import { checkName } from '../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { BulkOptions, JobDetails, Queue } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
@@ -11,7 +11,7 @@ import { FailedJobs } from './failed-jobs.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
 import { LegacyLookup } from './legacy/lookup.ts';
 import { type FoundJobs, JobLookup, type JobView, MAX_REMOVED, type Removal, removalOf } from './lookup.ts';
-import { dueMsOf, type JobNumbers } from './sort-keys.ts';
+import { dueMsOf, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome } from './transactions.ts';
 
 export type { QueueCounts };
@@ -25,12 +25,12 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   readonly #legacy: LegacyLookup;
   readonly #failed: FailedJobs;
 
-  constructor(context: Pick<RecipeContext, 'store' | 'clock'>, keys: QueueKeys, numbers: JobNumbers) {
+  constructor(context: Pick<RecipeContext, 'store' | 'clock'>, keys: QueueKeys, sortKeys: SortKeyGenerator) {
     this.#context = context;
     this.#keys = keys;
-    this.#lookup = new JobLookup(context.store, keys, numbers);
-    this.#legacy = new LegacyLookup(context.store, keys, numbers);
-    this.#failed = new FailedJobs(context, keys, numbers);
+    this.#lookup = new JobLookup(context.store, keys, sortKeys);
+    this.#legacy = new LegacyLookup(context.store, keys, sortKeys);
+    this.#failed = new FailedJobs(context, keys, sortKeys);
   }
 
   async status(): ReturnType<Queue<T>['status']> {
@@ -51,12 +51,12 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
         running: [running],
       } = await this.#findNewest(id, true);
       if (waiting !== undefined) {
-        const isDelayed = dueMsOf(waiting.view.place) > this.#context.clock.wallMs();
-        return { ...this.#waitingOf(waiting.view), state: isDelayed ? 'delayed' : 'waiting' };
+        const isDelayed = dueMsOf(waiting.view.sortKey) > this.#context.clock.wallMs();
+        return { ...this.#describeWaiting(waiting.view), state: isDelayed ? 'delayed' : 'waiting' };
       }
       const view = running?.view ?? (await this.#legacyRunning()).find((job) => job.id === id);
       if (view !== undefined)
-        return { ...this.#runningOf(view), priority: view.priority, error: view.error, state: 'running' };
+        return { ...this.#describeRunning(view), priority: view.priority, error: view.error, state: 'running' };
       const failed = await this.#failed.get(id);
       if (failed === null) continue;
       const { key, priority, value, error, attempts = 0, failedMs } = failed;
@@ -70,20 +70,22 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     const { limit = DEFAULT_LISTED } = options;
     const nowMs = this.#context.clock.wallMs();
     const [legacy, current] = await Promise.all([this.#legacy.waiting(limit, nowMs), this.#lookup.waiting(limit)]);
-    const sortKey = (job: JobEntry | JobView): string => {
-      const rank = dueMsOf(job.place) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
-      return `${rank}${('order' in job && job.order) || job.place}`;
+    const listOrder = (job: JobEntry | JobView): string => {
+      const rank = dueMsOf(job.sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
+      return `${rank}${('order' in job && job.order) || job.sortKey}`;
     };
-    const front = [...legacy.front, ...current.front].sort((a, b) => (sortKey(a) < sortKey(b) ? -1 : 1));
+    const front = [...legacy.front, ...current.front].sort((a, b) => (listOrder(a) < listOrder(b) ? -1 : 1));
     const first = [...front, ...legacy.backlog, ...current.backlog].slice(0, limit);
     const loaded = await this.#lookup.load(first.filter((job) => 'job' in job));
-    return first.flatMap((job) => ('job' in job ? (loaded.get(job) ?? []) : job)).map((view) => this.#waitingOf(view));
+    return first
+      .flatMap((job) => ('job' in job ? (loaded.get(job) ?? []) : job))
+      .map((view) => this.#describeWaiting(view));
   }
 
   async running(): ReturnType<Queue<T>['running']> {
     return (await Promise.all([this.#legacyRunning(), this.#lookup.running()]))
       .flat()
-      .map((view) => this.#runningOf(view));
+      .map((view) => this.#describeRunning(view));
   }
 
   async cancel(id: string, options: Parameters<Queue<T>['cancel']>[1] = {}): Promise<boolean> {
@@ -166,13 +168,13 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
   }
 
   #hasLegacyWaiting(): Promise<boolean> {
-    const { lanes, lines, first } = this.#keys.legacy;
-    return this.#hasAny([...lanes, lines, first]);
+    const { lanes, backlog, first } = this.#keys.legacy;
+    return this.#hasAny([...lanes, backlog, first]);
   }
 
   async #legacyRunning(): Promise<readonly JobView[]> {
-    const { taken, first } = this.#keys.legacy;
-    return (await this.#hasAny([taken, first])) ? this.#legacy.running() : [];
+    const { claims, first } = this.#keys.legacy;
+    return (await this.#hasAny([claims, first])) ? this.#legacy.running() : [];
   }
 
   async #hasAny(folders: readonly string[]): Promise<boolean> {
@@ -180,11 +182,11 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     return (await this.#context.store.txn([], reads)).read.some(({ count }) => count > 0);
   }
 
-  #waitingOf({ id, key, priority, value, place, joinedMs, attempt, error }: JobView) {
-    return { id, key, priority, value: value as T, dueMs: waitingSinceMs({ place, joinedMs }), attempt, error };
+  #describeWaiting({ id, key, priority, value, sortKey, joinedMs, attempt, error }: JobView) {
+    return { id, key, priority, value: value as T, dueMs: waitingSinceMs({ sortKey, joinedMs }), attempt, error };
   }
 
-  #runningOf({ id, key, value, attempt, progress, startedMs }: JobView) {
+  #describeRunning({ id, key, value, attempt, progress, startedMs }: JobView) {
     return { id, key, value: value as T, attempt: attempt + 1, progress, startedMs };
   }
 }

@@ -2,7 +2,7 @@
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { get } from '../store/operations.ts';
-import type { FoundMany, Queue } from '../store/types.ts';
+import type { Queue, RangeResult } from '../store/types.ts';
 import { parseOpenClaims } from './claims.ts';
 import { parseEntry, waitingSinceMs } from './entries.ts';
 import { endOf, PRIORITIES, type QueueKeys } from './keys.ts';
@@ -26,20 +26,22 @@ export async function countJobs(
 ): Promise<QueueCounts> {
   const { legacy } = keys;
   const lanes = [...PRIORITIES.map((priority) => keys.lane(priority)), keys.delayed, ...legacy.lanes];
-  const backlogs = [keys.backlog, legacy.lines];
-  const fronts = [...lanes, ...backlogs, keys.wakeups, legacy.calls, keys.failed];
+  const backlogs = [keys.backlog, legacy.backlog];
+  const fronts = [...lanes, ...backlogs, keys.wakeups, legacy.wakeups, keys.failed];
   const { read } = await store.txn(
     [],
     [
       ...fronts.map((prefix) => getSome({ prefix }, { limit: 1, keysOnly: !prefix.startsWith(keys.index) })),
       get({ prefix: keys.claims }),
-      get({ prefix: legacy.taken }),
+      get({ prefix: legacy.claims }),
       getSome({ prefix: legacy.first }, { keysOnly: true }),
       getSome({ from: keys.workers, to: endOf(legacy.workers) }, { keysOnly: true }),
     ],
   );
-  const front = (folder: string): FoundMany => read[fronts.indexOf(folder)] as FoundMany;
-  const [claims = [], taken = [], first = [], registry = []] = read.slice(fronts.length).map(({ entries }) => entries);
+  const front = (folder: string): RangeResult => read[fronts.indexOf(folder)] as RangeResult;
+  const [claims = [], legacyClaims = [], first = [], registry = []] = read
+    .slice(fronts.length)
+    .map(({ entries }) => entries);
   const held = await lookup.load(
     parseOpenClaims(claims).map(({ entry }) => entry),
     true,
@@ -50,14 +52,14 @@ export async function countJobs(
   // A wake-up that no worker has answered stands for the jobs that its group could admit.
   const unadmitted = [
     ...(front(keys.backlog).count > 0 ? [keys.wakeups] : []),
-    ...(front(legacy.calls).count > 0 ? [legacy.lines] : []),
+    ...(front(legacy.wakeups).count > 0 ? [legacy.backlog] : []),
   ];
   const nowMs = clock.wallMs();
   const heads = [...lanes, ...unadmitted].flatMap((folder) => front(folder).entries.map(parseEntry));
-  const readyMs = heads.filter(({ place }) => dueMsOf(place) <= nowMs).map(waitingSinceMs);
+  const readyMs = heads.filter(({ sortKey }) => dueMsOf(sortKey) <= nowMs).map(waitingSinceMs);
   return {
     waiting: [...lanes, ...backlogs].reduce((sum, folder) => sum + front(folder).count, oldest.length - oldestRunning),
-    running: held.size + parseLegacyClaims(taken).length + oldestRunning,
+    running: held.size + parseLegacyClaims(legacyClaims).length + oldestRunning,
     isPaused: registry.some(({ key }) => key === keys.paused),
     failed: front(keys.failed).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,

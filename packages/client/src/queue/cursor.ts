@@ -2,9 +2,9 @@
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
-import type { FoundMany } from '../store/types.ts';
+import type { RangeResult } from '../store/types.ts';
 import { endOf } from './keys.ts';
-import { formatTime, placeIn, timeOf } from './sort-keys.ts';
+import { formatTime, sortKeyOf, timeOf } from './sort-keys.ts';
 import { getSome, readAtomically } from './transactions.ts';
 
 /** A range with more keys is slow to count. */
@@ -50,10 +50,10 @@ export class FolderCursor {
   }
 
   /** Returns false if the horizon may have cut the page short. It must then be read again. */
-  accept({ fromMs = 0, toMs = Number.POSITIVE_INFINITY }: PageRequest, { entries, more, count }: FoundMany): boolean {
+  accept({ fromMs = 0, toMs = Number.POSITIVE_INFINITY }: PageRequest, { entries, more, count }: RangeResult): boolean {
     const last = entries.at(-1);
     if (more && last !== undefined) {
-      this.#lastMs = timeOf(placeIn(last.key));
+      this.#lastMs = timeOf(sortKeyOf(last.key));
       if (count > DEEP_KEYS + entries.length)
         this.#windowMs = this.isDeep ? Math.ceil(this.#windowMs / 2) : FIRST_WINDOW_MS;
     } else if (this.isDeep && Math.max(this.#lastMs, fromMs) + this.#windowMs < toMs) {
@@ -71,11 +71,11 @@ export async function readPages(
   signal: AbortSignal,
   requests: readonly PageRequest[],
   others: readonly Operation[] = [],
-): Promise<readonly FoundMany[]> {
+): Promise<readonly RangeResult[]> {
   for (;;) {
     const reads = [...requests.map((request) => request.cursor.read(request)), ...others];
     const read = await readAtomically(context, signal, reads);
-    const accepted = requests.map((request, at) => request.cursor.accept(request, read[at] as FoundMany));
+    const accepted = requests.map((request, at) => request.cursor.accept(request, read[at] as RangeResult));
     if (!accepted.includes(false)) return read;
   }
 }

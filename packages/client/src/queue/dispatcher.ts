@@ -7,7 +7,7 @@ import { LegacyConverter } from './legacy/converter.ts';
 import type { JobPermits } from './permits.ts';
 import { applyQuarantine } from './quarantine.ts';
 import { ReadyIndex } from './ready-index.ts';
-import { type ClaimedJob, type Ending, type Round, Rounds } from './rounds.ts';
+import { type Ack, type ClaimedJob, type Round, Rounds } from './rounds.ts';
 import { type Demand, type Selection, select } from './selection.ts';
 import type { Slots } from './slots.ts';
 import { takeBatch } from './transactions.ts';
@@ -17,9 +17,9 @@ const ACK_DELAY_MS = 50;
 /** How often a worker with free slots reads the index while it can claim nothing from it. */
 const POLL_MS = 250;
 /** The budget for the endings of one round. The rest of a request is for claims and admissions. */
-const ENDINGS_BYTES = 400_000;
+const ACKS_BYTES = 400_000;
 /** What an ending counts beside its error and its record. This limits a round to 125 of them. */
-const ENDING_BYTES = 3_200;
+const ACK_BYTES = 3_200;
 /** Limits a round to 25 dead letters, whose conditions count toward the limit on nesting. */
 const DEAD_LETTER_BYTES = 16_000;
 /** A page has this many entries for each job that each worker wants. */
@@ -35,7 +35,7 @@ export class Dispatcher<T> {
   readonly #index: ReadyIndex;
   readonly #legacy: LegacyConverter;
   readonly #rounds: Rounds;
-  readonly #endings: Ending[] = [];
+  readonly #acks: Ack[] = [];
   #ackAtMs = 0;
   #roundMs = 0;
   /** Below 1 if the server accepts only smaller requests than usual. */
@@ -52,10 +52,10 @@ export class Dispatcher<T> {
     this.#rounds = new Rounds(scope);
   }
 
-  onEnded(ending: Ending): void {
+  onEnded(ack: Ack): void {
     // The jobs of an earlier incarnation are for the rescuer.
-    if (ending.claim.list.registration === this.#scope.registration) {
-      if (this.#endings.push(ending) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
+    if (ack.claim.list.registration === this.#scope.registration) {
+      if (this.#acks.push(ack) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }
     this.alarm.ring();
   }
@@ -71,7 +71,7 @@ export class Dispatcher<T> {
     try {
       while (!registration.isLost) {
         if (signal.aborted || registration.isPaused || this.#slots.releaseInMs <= 0) this.#slots.releasePrefetched();
-        if (signal.aborted && this.#slots.isIdle && this.#endings.length === 0 && !this.#rounds.hasGarbage) return;
+        if (signal.aborted && this.#slots.isIdle && this.#acks.length === 0 && !this.#rounds.hasGarbage) return;
         const candidates = await this.#choose();
         if (candidates.length === 0) this.#permits?.settle(0);
         const writeInMs = this.#writeInMs();
@@ -90,8 +90,8 @@ export class Dispatcher<T> {
 
   #writeInMs(): number {
     const { context, signal } = this.#scope;
-    if (this.#rounds.hasGarbage || (signal.aborted && !this.#rounds.hasToldStop)) return 0;
-    if (this.#endings.length === 0) return this.#slots.recordInMs;
+    if (this.#rounds.hasGarbage || (signal.aborted && !this.#rounds.hasReportedStop)) return 0;
+    if (this.#acks.length === 0) return this.#slots.recordInMs;
     return this.#slots.hasPrefetched
       ? Math.min(this.#slots.recordInMs, this.#ackAtMs - context.clock.monotonicMs())
       : 0;
@@ -114,8 +114,8 @@ export class Dispatcher<T> {
 
   async #choose(): Promise<Round['candidates']> {
     const { signal } = this.#scope;
-    const { aloneForMs } = this.#slots;
-    if (aloneForMs > 0) this.alarm.ringIn(aloneForMs);
+    const { exclusiveForMs } = this.#slots;
+    if (exclusiveForMs > 0) this.alarm.ringIn(exclusiveForMs);
     const wanted = this.#demand().total;
     if (wanted === 0) return [];
     try {
@@ -139,8 +139,8 @@ export class Dispatcher<T> {
     const { context, registration } = this.#scope;
     const { rank, size } = registration;
     const nowMs = context.clock.monotonicMs();
-    const { isLastChance } = this.#attempts;
-    const state = { held: this.#slots.held, hasFreeSlot: demand.free > 0, rank, nowMs, isLastChance };
+    const { needsQuarantine } = this.#attempts;
+    const state = { held: this.#slots.held, hasFreeSlot: demand.free > 0, rank, nowMs, needsQuarantine };
     const quarantine = applyQuarantine(this.#legacy.beforeUnconverted(this.#index.lanes()), state);
     if (quarantine.alone !== undefined) return { chosen: [quarantine.alone], retryInMs: 0 };
     const situation = { rank, size, isLive: this.#index.isLive, nowMs, claimMs: MIN_CLAIM_MS + 2 * this.#roundMs };
@@ -150,17 +150,16 @@ export class Dispatcher<T> {
 
   async #runRound(chosen: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
-    const endings = takeBatch(this.#endings, bytesOf, ENDINGS_BYTES * this.#batchScale);
-    const ended = new Set(endings.map(({ claim }) => claim.entry.job));
+    const acks = takeBatch(this.#acks, bytesOf, ACKS_BYTES * this.#batchScale);
+    const ended = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: endings must not pile up behind new claims.
-    const isFull =
-      this.#endings.length > 0 || endings.some((ending) => bytesOf(ending) > ENDINGS_BYTES * this.#batchScale);
+    const isFull = this.#acks.length > 0 || acks.some((ack) => bytesOf(ack) > ACKS_BYTES * this.#batchScale);
     // A stale view can list a job that this round requeues, and a transaction must not put a key that it deletes.
     const candidates = isFull ? [] : chosen.filter(({ entry }) => !ended.has(entry.job));
     const started = this.#slots.takeUnrecorded().filter(({ list }) => list.registration === registration);
     const startedMs = context.clock.monotonicMs();
     try {
-      const claims = await this.#rounds.commit({ endings, started, candidates, isStopping: signal.aborted });
+      const claims = await this.#rounds.commit({ acks, started, candidates, isStopping: signal.aborted });
       this.#roundMs += (context.clock.monotonicMs() - startedMs - this.#roundMs) / 4;
       this.#index.remove(candidates);
       // Jobs that end within a round trip leave no time to read the next page afterwards.
@@ -171,9 +170,9 @@ export class Dispatcher<T> {
       this.#start(jobs.filter((job) => job !== null));
     } catch (error) {
       const isTooLarge = error instanceof ClientError && error.code === 'TooLarge';
-      if (!isTooLarge || endings.length + candidates.length <= 1) throw error;
+      if (!isTooLarge || acks.length + candidates.length <= 1) throw error;
       this.#batchScale /= 2;
-      this.#endings.unshift(...endings);
+      this.#acks.unshift(...acks);
     }
   }
 
@@ -188,8 +187,8 @@ export class Dispatcher<T> {
   }
 }
 
-function bytesOf({ outcome }: Ending): number {
-  if (outcome.type === 'remove') return ENDING_BYTES;
-  if (outcome.type === 'requeue') return ENDING_BYTES + 2 * (outcome.error?.length ?? 0);
+function bytesOf({ outcome }: Ack): number {
+  if (outcome.type === 'remove') return ACK_BYTES;
+  if (outcome.type === 'requeue') return ACK_BYTES + 2 * (outcome.error?.length ?? 0);
   return DEAD_LETTER_BYTES + 2 * outcome.record.length;
 }

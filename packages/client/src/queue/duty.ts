@@ -5,13 +5,13 @@ import { Backoff } from '../support/backoff.ts';
 import { Alarm } from './alarm.ts';
 import type { QueueKeys } from './keys.ts';
 import type { Registration } from './registry.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 
 /** What the parts of one incarnation of a worker share. */
 export interface WorkerScope {
   readonly context: RecipeContext;
   readonly keys: QueueKeys;
-  readonly numbers: JobNumbers;
+  readonly sortKeys: SortKeyGenerator;
   readonly registration: Registration;
   /** Aborted when the incarnation stops claiming jobs. */
   readonly signal: AbortSignal;

@@ -4,7 +4,7 @@ import { MAX_ERROR_LENGTH } from '../recipes/shared/error-text.ts';
 import { type Condition, del, key, type Operation, put } from '../store/operations.ts';
 import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
-import { dueMsOf, placeIn, timeOf } from './sort-keys.ts';
+import { dueMsOf, sortKeyOf, timeOf } from './sort-keys.ts';
 
 /** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
 const MAX_NAME_LENGTH = 512;
@@ -14,7 +14,7 @@ export const SMALL_PAYLOAD_BYTES = 10_000;
 const LARGE_PAYLOAD_BYTES = 200_000;
 const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
 
-export const MAY_BE_ADDED = 'The job may have been added. With an id, it can safely be added again.';
+export const OUTCOME_UNKNOWN_ADVICE = 'The job may have been added. With an id, it can safely be added again.';
 
 /** The options of `add` that stay with a job, also while it is dead-lettered. */
 export interface JobRules {
@@ -33,7 +33,7 @@ export interface Payload extends JobRules {
 }
 
 export interface NewJob extends Omit<Payload, 'value'> {
-  readonly place: string;
+  readonly sortKey: string;
   /** The value as JSON. */
   readonly json: string;
   /** The slot of a converted job. The rescuer of legacy claims looks for it. */
@@ -42,7 +42,7 @@ export interface NewJob extends Omit<Payload, 'value'> {
 
 /** All that workers need to schedule a job without its payload. */
 export interface JobEntry {
-  readonly place: string;
+  readonly sortKey: string;
   /** JOB: the encoded id and the first place, which no other job has. */
   readonly job: string;
   readonly priority?: JobRules['priority'];
@@ -83,14 +83,14 @@ export function createJob(
   job: NewJob,
   isPadded = true,
 ): { readonly entry: JobEntry; readonly payload: Operation } {
-  const { id, place, trace, priority, atOnce, json } = job;
+  const { id, sortKey, trace, priority, atOnce, json } = job;
   const name = encodeName(id);
   const head = { id: name.includes('#') ? id : undefined, key: job.key, atOnce, priority, trace, turn: job.turn };
   const text = formatJob(head, json, isPadded);
   const entry: JobEntry = {
-    place,
+    sortKey,
     // A generated id is the place.
-    job: `${name}/${name === place ? '' : place}`,
+    job: `${name}/${name === sortKey ? '' : sortKey}`,
     priority,
     group: job.key === undefined ? undefined : encodeName(job.key),
     limit: atOnce,
@@ -121,45 +121,45 @@ export function parseObject<T>(stored: Entry): Partial<T> | null {
   }
 }
 
-export function moveEntry(entry: JobEntry, place: string): JobEntry {
-  return { ...entry, place, joinedMs: undefined };
+export function moveEntry(entry: JobEntry, sortKey: string): JobEntry {
+  return { ...entry, sortKey, joinedMs: undefined };
 }
 
 /** Returns since when a job has been due. That includes its time in the backlog of its group. */
-export function waitingSinceMs({ place, joinedMs }: Pick<JobEntry, 'place' | 'joinedMs'>): number {
-  return joinedMs ?? timeOf(place);
+export function waitingSinceMs({ sortKey, joinedMs }: Pick<JobEntry, 'sortKey' | 'joinedMs'>): number {
+  return joinedMs ?? timeOf(sortKey);
 }
 
-export function firstPlaceOf(job: string): string {
-  return placeIn(job) || job.slice(0, -1);
+export function originalSortKeyOf(job: string): string {
+  return sortKeyOf(job) || job.slice(0, -1);
 }
 
 /** Returns what is stored of an entry beside its place. That is nothing for a plain job. */
-export function fieldsOf({ place, job, ...fields }: JobEntry): Partial<JobEntry> {
-  return job === `${place}/` ? fields : { ...fields, job };
+export function fieldsOf({ sortKey, job, ...fields }: JobEntry): Partial<JobEntry> {
+  return job === `${sortKey}/` ? fields : { ...fields, job };
 }
 
-export function entryAt(place: string, fields: Partial<JobEntry> | null): JobEntry {
-  return { job: `${place}/`, ...fields, place };
+export function entryAt(sortKey: string, fields: Partial<JobEntry> | null): JobEntry {
+  return { job: `${sortKey}/`, ...fields, sortKey };
 }
 
 export function parseEntry(stored: Entry): JobEntry {
-  return entryAt(placeIn(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
+  return entryAt(sortKeyOf(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
 }
 
 export function putEntry(folder: string, entry: JobEntry): Operation {
   const text = JSON.stringify(fieldsOf(entry));
-  return put(`${folder}${entry.place}`, text === '{}' ? '' : text);
+  return put(`${folder}${entry.sortKey}`, text === '{}' ? '' : text);
 }
 
 /** Lets a job wait for its due time, or for a worker. A job with a group must be delayed or admitted. */
 export function putWaiting(keys: QueueKeys, entry: JobEntry): Operation {
-  return putEntry(dueMsOf(entry.place) > 0 ? keys.delayed : keys.lane(entry.priority), entry);
+  return putEntry(dueMsOf(entry.sortKey) > 0 ? keys.delayed : keys.lane(entry.priority), entry);
 }
 
 /** Records a new place, so that the entry can be found by the job's id. */
-export function putMoved(keys: QueueKeys, { job, place }: JobEntry): Operation {
-  return put(`${keys.moved}${job}`, place);
+export function putMoved(keys: QueueKeys, { job, sortKey }: JobEntry): Operation {
+  return put(`${keys.moved}${job}`, sortKey);
 }
 
 export function exists(keys: QueueKeys, { job }: JobEntry): Condition {
@@ -167,9 +167,9 @@ export function exists(keys: QueueKeys, { job }: JobEntry): Condition {
 }
 
 /** Deletes all keys of a job but its entry. */
-export function deleteJob(keys: QueueKeys, { job, place, hasError }: JobEntry): Operation[] {
+export function deleteJob(keys: QueueKeys, { job, sortKey, hasError }: JobEntry): Operation[] {
   const operations = [del(`${keys.data}${job}`)];
-  if (place !== firstPlaceOf(job)) operations.push(del(`${keys.moved}${job}`));
+  if (sortKey !== originalSortKeyOf(job)) operations.push(del(`${keys.moved}${job}`));
   if (hasError) operations.push(del(`${keys.errors}${job}`));
   return operations;
 }

@@ -8,7 +8,7 @@ import { checkOptions } from '../support/options.ts';
 import { type JobRules, parseObject } from './entries.ts';
 import { endOf, type QueueKeys } from './keys.ts';
 import { type QueuedJob, readLegacyUse, storeJobs } from './new-jobs.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 import { chunk, compare, getSome, isUnchanged, pack, takeBatch, when } from './transactions.ts';
 
 /** Jobs that are read and changed together. */
@@ -29,12 +29,12 @@ type Action = 'retry' | 'discard';
 export class FailedJobs {
   readonly #context: Pick<RecipeContext, 'store' | 'clock'>;
   readonly #keys: QueueKeys;
-  readonly #numbers: JobNumbers;
+  readonly #sortKeys: SortKeyGenerator;
 
-  constructor(context: Pick<RecipeContext, 'store' | 'clock'>, keys: QueueKeys, numbers: JobNumbers) {
+  constructor(context: Pick<RecipeContext, 'store' | 'clock'>, keys: QueueKeys, sortKeys: SortKeyGenerator) {
     this.#context = context;
     this.#keys = keys;
-    this.#numbers = numbers;
+    this.#sortKeys = sortKeys;
   }
 
   async list(fromId: string, limit: number | undefined): Promise<readonly (FailedJob & { readonly id: string })[]> {
@@ -114,8 +114,8 @@ export class FailedJobs {
     const operations = batch.map(({ key }) => del(key));
     if (action === 'discard') operations.push(...batch.map((stored) => this.#freeId(stored)));
     else {
-      const jobs = batch.map((stored) => this.#renew(stored));
-      operations.push(...storeJobs(this.#numbers, jobs, await readLegacyUse(store, jobs, { signal })));
+      const jobs = batch.map((stored) => this.#toNewJob(stored));
+      operations.push(...storeJobs(this.#sortKeys, jobs, await readLegacyUse(store, jobs, { signal })));
     }
     if ((await store.txn(conditions, pack(operations), [], { signal })).succeeded) return batch.length;
     let changed = 0;
@@ -123,9 +123,17 @@ export class FailedJobs {
     return changed;
   }
 
-  #renew(stored: Entry): QueuedJob {
+  #toNewJob(stored: Entry): QueuedJob {
     const { id, key, atOnce, priority, value = null } = this.#parse(stored);
-    return { keys: this.#keys, id, key, atOnce, priority, place: this.#numbers.place(0), json: JSON.stringify(value) };
+    return {
+      keys: this.#keys,
+      id,
+      key,
+      atOnce,
+      priority,
+      sortKey: this.#sortKeys.create(0),
+      json: JSON.stringify(value),
+    };
   }
 
   /** An id that was added after the failure belongs to another job. */

@@ -7,7 +7,7 @@
 import { type Comparison, key, type Operation, put } from '../store/operations.ts';
 import { type JobEntry, putEntry } from './entries.ts';
 import type { QueueKeys } from './keys.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 import { when } from './transactions.ts';
 
 /** The maximum of the option `concurrency` of `add`. */
@@ -35,19 +35,19 @@ export function parseSlotsInUse(text: string | undefined): number | null {
   return text.startsWith(SLOTS_PREFIX) ? Number.parseInt(text.slice(SLOTS_PREFIX.length), 10) : null;
 }
 
-export function putWakeUp(keys: QueueKeys, place: string, wakeUp: WakeUp): Operation {
-  return put(`${keys.wakeups}${place}`, JSON.stringify(wakeUp));
+export function putWakeUp(keys: QueueKeys, sortKey: string, wakeUp: WakeUp): Operation {
+  return put(`${keys.wakeups}${sortKey}`, JSON.stringify(wakeUp));
 }
 
 /** Appends entries of one group to its backlog, or admits the first one if the group is empty. Once per group and transaction. */
-export function joinGroup(keys: QueueKeys, numbers: JobNumbers, entries: readonly JobEntry[]): Operation[] {
+export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
   const [first, ...others] = entries as readonly [JobEntry, ...JobEntry[]];
   const group = first.group as string;
   const backlog = `${keys.backlog}${group}/`;
   const slots = key(`${keys.slots}${group}`);
   const hasNoBacklog = key(`${keys.backlogged}${group}`).isAbsent();
   const touch = put(`${keys.backlogged}${group}`, '');
-  const wakeUp = putWakeUp(keys, numbers.place(0), { group, released: 0 });
+  const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
   const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
   // Behind other waiting jobs there is no room, or somebody has to admit those anyway.
   const mayHaveRoom = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
@@ -59,8 +59,12 @@ export function joinGroup(keys: QueueKeys, numbers: JobNumbers, entries: readonl
 }
 
 /** Gives a job's slot back without reading its group. The scheduler does the rest. */
-export function releaseSlot(keys: QueueKeys, numbers: JobNumbers, { group, turn, isAdmitted }: JobEntry): Operation[] {
+export function releaseSlot(
+  keys: QueueKeys,
+  sortKeys: SortKeyGenerator,
+  { group, turn, isAdmitted }: JobEntry,
+): Operation[] {
   if (group === undefined) return [];
-  if (turn !== undefined) return [keys.legacy.call(group, turn)];
-  return [putWakeUp(keys, numbers.place(0), { group, released: isAdmitted ? 1 : 0 })];
+  if (turn !== undefined) return [keys.legacy.putWakeUp(group, turn)];
+  return [putWakeUp(keys, sortKeys.create(0), { group, released: isAdmitted ? 1 : 0 })];
 }

@@ -7,7 +7,7 @@ import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { QueueControl } from './control.ts';
 import { QueueKeys } from './keys.ts';
-import { JobNumbers } from './sort-keys.ts';
+import { SortKeyGenerator } from './sort-keys.ts';
 
 const SECOND = 1_000;
 
@@ -127,7 +127,7 @@ test('addAll of large jobs keeps pace with a slow link', async () => {
 
 test('the age of the oldest ready job counts a keyed job that no worker has seen, but none behind a running one', async () => {
   const store = connect();
-  const control = new QueueControl({ store, clock }, new QueueKeys('a'), new JobNumbers(clock));
+  const control = new QueueControl({ store, clock }, new QueueKeys('a'), new SortKeyGenerator(clock));
   await store.queue('a').addAll([1, 2].map((value) => ({ value, key: 'ann' })));
   await clock.sleep(60 * SECOND);
   expect((await control.counts()).readyForMs).toBeGreaterThanOrEqual(60 * SECOND);
@@ -181,7 +181,11 @@ test('the age of a ready job includes its time in the backlog of its group (Q11)
   const waitedMs: number[] = [];
   void queue.work(() => clock.sleep(SECOND), { onEnd: (end) => void waitedMs.push(end.waitedMs) });
   await clock.sleep(60.5 * SECOND);
-  const { readyForMs } = await new QueueControl({ store, clock }, new QueueKeys('a'), new JobNumbers(clock)).counts();
+  const { readyForMs } = await new QueueControl(
+    { store, clock },
+    new QueueKeys('a'),
+    new SortKeyGenerator(clock),
+  ).counts();
   expect(readyForMs).toBeGreaterThanOrEqual(60 * SECOND);
   expect(waitedMs.at(-1)).toBeGreaterThanOrEqual(58 * SECOND);
 });
@@ -193,10 +197,10 @@ test.each([
   const queue = connect().queue<string>('a');
   await queue.addAll(['a', 'b', 'c'].map((id) => ({ id, value: id, key: 'ann' })));
   const started: string[] = [];
-  const perform = ({ id }: { readonly id: string }): void => {
+  const handler = ({ id }: { readonly id: string }): void => {
     if (started.push(id) === 1) throw new Error('once');
   };
-  void queue.work(perform, { retry: () => '1h' });
+  void queue.work(handler, { retry: () => '1h' });
   await clock.sleep(SECOND);
   expect(await queue.reschedule('a', { after })).toBe(true);
   await clock.sleep(3 * 3_600 * SECOND);

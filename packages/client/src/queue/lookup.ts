@@ -1,15 +1,15 @@
 /** Finds and lists the jobs of today's layout. */
 import { type Condition, createdAt, del, get, key, type Operation, put } from '../store/operations.ts';
-import type { BasicStore, Entry, FoundMany, Lease } from '../store/types.ts';
+import type { BasicStore, Entry, Lease, RangeResult } from '../store/types.ts';
 import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, workerOf } from './claims.ts';
 import {
   deleteJob,
   encodeName,
   exists,
-  firstPlaceOf,
   type JobEntry,
   type JobRules,
   moveEntry,
+  originalSortKeyOf,
   parseEntry,
   parsePayload,
   putMoved,
@@ -19,7 +19,7 @@ import {
 import { releaseSlot } from './groups.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
 import { enqueue } from './new-jobs.ts';
-import { isNoLater, type JobNumbers } from './sort-keys.ts';
+import { isNoLater, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome, isUnchanged, takeBatch, when } from './transactions.ts';
 
 /** Bytes that each job counts at least in a read, so that its two reads per job fit into a transaction. */
@@ -32,7 +32,7 @@ export const MAX_REMOVED = 20;
 export interface JobView extends Pick<JobRules, 'key' | 'priority'> {
   readonly id: string;
   readonly value: unknown;
-  readonly place: string;
+  readonly sortKey: string;
   readonly joinedMs?: number | undefined;
   /** Sorts the job in a list, if its place does not. */
   readonly order?: string | undefined;
@@ -78,12 +78,12 @@ export function removalOf(jobs: readonly { readonly removal: Removal }[]): Remov
 export class JobLookup {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  readonly #numbers: JobNumbers;
+  readonly #sortKeys: SortKeyGenerator;
 
-  constructor(store: BasicStore, keys: QueueKeys, numbers: JobNumbers) {
+  constructor(store: BasicStore, keys: QueueKeys, sortKeys: SortKeyGenerator) {
     this.#store = store;
     this.#keys = keys;
-    this.#numbers = numbers;
+    this.#sortKeys = sortKeys;
   }
 
   /**
@@ -101,16 +101,18 @@ export class JobLookup {
         .flatMap((stored) => {
           const job = stored.key.slice(keys.data.length);
           const payload = parsePayload(job, stored);
-          const place = moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? firstPlaceOf(job);
+          const sortKey = moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? originalSortKeyOf(job);
           const error = errors?.find((entry) => entry.key === `${keys.errors}${job}`)?.text;
-          return payload.id === id ? [{ job, payload, place, error }] : [];
+          return payload.id === id ? [{ job, payload, sortKey, error }] : [];
         });
       const waiting: WaitingJob[] = [];
       const running: RunningJob[] = [];
       let hasMoved = false;
-      for (const { job, payload, place, error } of jobs) {
+      for (const { job, payload, sortKey, error } of jobs) {
         const backlog = payload.key === undefined ? [] : [`${keys.backlog}${encodeName(payload.key)}/`];
-        const entryKeys = [keys.lane(payload.priority), keys.delayed, ...backlog].map((folder) => `${folder}${place}`);
+        const entryKeys = [keys.lane(payload.priority), keys.delayed, ...backlog].map(
+          (folder) => `${folder}${sortKey}`,
+        );
         const claimReads = withClaims ? [get({ prefix: keys.claims }), get({ prefix: keys.workers })] : [];
         const found = await this.#read([
           get(`${keys.moved}${job}`),
@@ -118,17 +120,17 @@ export class JobLookup {
           ...claimReads,
         ]);
         const [claims = [], workers = []] = found.splice(1 + entryKeys.length);
-        const [[now] = [], ...places] = found;
-        const [stored] = places.flat();
+        const [[now] = [], ...locations] = found;
+        const [stored] = locations.flat();
         const viewOf = ({ attempt = 0, joinedMs }: JobEntry): JobView => ({
           ...payload,
-          place,
+          sortKey,
           joinedMs,
           attempt,
           error,
         });
         if (stored !== undefined) waiting.push(this.#waitingJob(stored, viewOf));
-        hasMoved ||= (now?.text ?? firstPlaceOf(job)) !== place;
+        hasMoved ||= (now?.text ?? originalSortKeyOf(job)) !== sortKey;
         const claim = parseOpenClaims(claims).find(({ entry }) => entry.job === job);
         if (claim !== undefined)
           running.push({ view: withClaim(viewOf(claim.entry), claim), removal: this.#cancellation(claim, workers) });
@@ -164,12 +166,12 @@ export class JobLookup {
       const found = await this.#read(names.map((name) => getSome(name, { keysOnly })));
       const byKey = new Map(found.flat().map((stored) => [stored.key, stored]));
       for (const entry of batch) {
-        const { job, place, joinedMs, attempt = 0 } = entry;
+        const { job, sortKey, joinedMs, attempt = 0 } = entry;
         const stored = byKey.get(`${data}${job}`);
         if (stored !== undefined)
           views.set(entry, {
             ...parsePayload(job, stored),
-            place,
+            sortKey,
             joinedMs,
             attempt,
             error: byKey.get(`${errors}${job}`)?.text,
@@ -180,21 +182,21 @@ export class JobLookup {
   }
 
   #waitingJob(stored: Entry, viewOf: (entry: JobEntry) => JobView): WaitingJob {
-    const [keys, numbers] = [this.#keys, this.#numbers];
+    const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
     // A job that leaves a backlog may have blocked one with a higher limit.
-    const leave = [del(stored.key), ...releaseSlot(keys, numbers, entry)];
+    const leave = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
     const view = viewOf(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
-      const moved = moveEntry(entry, numbers.place(afterMs));
+      const moved = moveEntry(entry, sortKeys.create(afterMs));
       // A job whose backoff is cut short keeps its slot, or the later jobs of its group would overtake it (Q5).
-      if ((entry.isAdmitted || entry.turn !== undefined) && isNoLater(moved.place, entry.place)) {
+      if ((entry.isAdmitted || entry.turn !== undefined) && isNoLater(moved.sortKey, entry.sortKey)) {
         return { conditions, operations: [del(stored.key), putMoved(keys, moved), putWaiting(keys, moved)] };
       }
       const next = { ...moved, group, isAdmitted: undefined, turn: undefined };
-      return { conditions, operations: [...leave, putMoved(keys, next), ...enqueue(keys, numbers, [next])] };
+      return { conditions, operations: [...leave, putMoved(keys, next), ...enqueue(keys, sortKeys, [next])] };
     };
     return { view, removal: { conditions, operations: [...leave, ...deleteJob(keys, entry)] }, reschedule };
   }
@@ -211,13 +213,15 @@ export class JobLookup {
     ];
     const operations = [del(`${keys.data}${entry.job}`)];
     if (registration !== undefined) {
-      const notice = put(cancellationKey(keys, list.key, position), '', { lease: { id: registration.lease } as Lease });
-      operations.push(when([key(name).exists()], [notice]));
+      const cancellation = put(cancellationKey(keys, list.key, position), '', {
+        lease: { id: registration.lease } as Lease,
+      });
+      operations.push(when([key(name).exists()], [cancellation]));
     }
     return { conditions, operations };
   }
 
-  async #read(reads: readonly Operation[]): Promise<FoundMany['entries'][]> {
+  async #read(reads: readonly Operation[]): Promise<RangeResult['entries'][]> {
     return (await this.#store.txn([], reads)).read.map(({ entries }) => entries);
   }
 }

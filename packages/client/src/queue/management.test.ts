@@ -25,14 +25,14 @@ test.each([
     );
     const producer = (await scene.open()).queue('mail');
     const startsMs: number[] = [];
-    const perform = async (): Promise<void> => {
+    const handler = async (): Promise<void> => {
       startsMs.push(clock.monotonicMs());
       await clock.sleep(jobMs);
     };
     const stop = new AbortController();
     const working = Array.from({ length: workers }, async () => {
       const queue = (await scene.open()).queue('mail', { rateLimit: { limit, per: perMs } });
-      await queue.work(perform, { concurrency, signal: stop.signal });
+      await queue.work(handler, { concurrency, signal: stop.signal });
     });
     // Idle time must not build up a burst.
     await clock.sleep(2.9 * perMs);
@@ -53,12 +53,12 @@ test('a cancelled job that ignores its signal is not reported as done', async ()
   await queue.add(1);
   const stop = new AbortController();
   const ends: JobEnd<unknown>[] = [];
-  const perform = async ({ id }: Job<unknown>): Promise<void> => {
+  const handler = async ({ id }: Job<unknown>): Promise<void> => {
     await queue.cancel(id, { running: true });
     await scene.world.clock.sleep(SECOND);
     stop.abort();
   };
-  await queue.work(perform, { signal: stop.signal, onEnd: (end) => void ends.push(end) });
+  await queue.work(handler, { signal: stop.signal, onEnd: (end) => void ends.push(end) });
   expect([ends, await queue.status()]).toMatchObject([[{ outcome: 'interrupted' }], { waiting: 0, running: 0 }]);
 });
 
@@ -71,7 +71,7 @@ const STEP = fc.record({
   key: fc.constantFrom(undefined, 'ann', 'ann', 'bob'),
   priority: fc.constantFrom(...([undefined, 'high', 'low'] as const)),
   after: fc.constantFrom(...([0, 0, '1h'] as const)),
-  endings: fc.array(fc.constantFrom(...(['done', 'fail', 'postpone', 'cancel'] as const)), {
+  acks: fc.array(fc.constantFrom(...(['done', 'fail', 'postpone', 'cancel'] as const)), {
     minLength: 5,
     maxLength: 5,
   }),
@@ -95,11 +95,11 @@ class Model {
     this.#queue = queue;
   }
 
-  async apply({ call, id, key, priority, after, endings }: Step, value: number): Promise<void> {
+  async apply({ call, id, key, priority, after, acks }: Step, value: number): Promise<void> {
     const [queue, job] = [this.#queue, this.jobs.get(id)];
     const isWaiting = job !== undefined && job.state !== 'failed';
     const state = after === 0 ? 'waiting' : 'delayed';
-    if (call === 'work') return this.work(endings);
+    if (call === 'work') return this.work(acks);
     if (call === 'replace') {
       expect(await queue.discard(id)).toBe(job?.state === 'failed');
       expect((await queue.add(value, { id, key, priority, after, replace: true })).isNew).toBe(!isWaiting);
@@ -121,20 +121,20 @@ class Model {
   }
 
   /** Runs two workers for five seconds. `endings` says how the job of each id ends. */
-  async work(endings: Step['endings']): Promise<void> {
+  async work(acks: Step['acks']): Promise<void> {
     const wrongStarts: string[] = [];
-    const perform = async ({ id, value, postpone }: Job<number>): Promise<void> => {
-      const [job, ending] = [this.jobs.get(id), endings[IDS.indexOf(id)]];
+    const handler = async ({ id, value, postpone }: Job<number>): Promise<void> => {
+      const [job, ack] = [this.jobs.get(id), acks[IDS.indexOf(id)]];
       if (job?.state !== 'waiting' || job.value !== value || this.#isBlocked(job)) return void wrongStarts.push(id);
-      if (ending === 'fail' || ending === 'postpone') job.state = ending === 'fail' ? 'failed' : 'postponed';
+      if (ack === 'fail' || ack === 'postpone') job.state = ack === 'fail' ? 'failed' : 'postponed';
       else this.jobs.delete(id);
-      if (ending === 'fail') throw new Error('no');
-      if (ending === 'postpone') postpone('1h');
-      if (ending === 'cancel') await this.#queue.cancel(id, { running: true });
+      if (ack === 'fail') throw new Error('no');
+      if (ack === 'postpone') postpone('1h');
+      if (ack === 'cancel') await this.#queue.cancel(id, { running: true });
     };
     const stop = new AbortController();
     const working = [1, 3].map((concurrency) =>
-      this.#queue.work(perform, { concurrency, attempts: 1, signal: stop.signal }),
+      this.#queue.work(handler, { concurrency, attempts: 1, signal: stop.signal }),
     );
     await this.#scene.world.clock.sleep(5 * SECOND);
     stop.abort();

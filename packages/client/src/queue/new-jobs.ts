@@ -1,10 +1,10 @@
 /** The operations that store new jobs, in the layout that the queue's workers can read. */
 import type { Condition, Operation } from '../store/operations.ts';
-import type { BasicStore, Span, Waiting } from '../store/types.ts';
+import type { BasicStore, RequestOptions, Span } from '../store/types.ts';
 import { createJob, encodeName, formatJob, type JobEntry, type NewJob, putWaiting } from './entries.ts';
 import { joinGroup } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
-import { dueMsOf, type JobNumbers } from './sort-keys.ts';
+import { dueMsOf, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome, isEmpty } from './transactions.ts';
 
 export interface QueuedJob extends NewJob {
@@ -20,7 +20,7 @@ type Probe = readonly [name: string, which: string | Span];
 export function layoutProbesOf({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
   if (key === undefined) return [workers];
-  const prefix = `${keys.legacy.lines}${encodeURIComponent(key)}/`;
+  const prefix = `${keys.legacy.backlog}${encodeURIComponent(key)}/`;
   const marker = `${keys.backlogged}${encodeName(key)}`;
   return [workers, [prefix, { prefix }], [marker, marker]];
 }
@@ -43,7 +43,7 @@ export function layoutConditions(jobs: readonly QueuedJob[], use: LegacyUse): Co
 export async function readLegacyUse(
   store: BasicStore,
   jobs: readonly QueuedJob[],
-  waiting: Waiting,
+  waiting: RequestOptions,
 ): Promise<LegacyUse> {
   const probes = [...new Map(jobs.flatMap(layoutProbesOf))];
   const reads = probes.map(([, which]) => getSome(which, { limit: 1, keysOnly: true }));
@@ -52,13 +52,13 @@ export async function readLegacyUse(
 }
 
 /** The jobs of a group must be in the order of their places. */
-export function storeJobs(numbers: JobNumbers, jobs: readonly QueuedJob[], use: LegacyUse): Operation[] {
+export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], use: LegacyUse): Operation[] {
   const operations: Operation[] = [];
   const entries: { readonly keys: QueueKeys; readonly entry: JobEntry }[] = [];
   for (const job of jobs) {
-    const { keys, place, json, id, key, atOnce, priority, trace } = job;
+    const { keys, sortKey, json, id, key, atOnce, priority, trace } = job;
     if (isLegacy(job, use)) {
-      operations.push(...keys.legacy.add(place, job, formatJob({ id, key, atOnce, priority, trace }, json)));
+      operations.push(...keys.legacy.add(sortKey, job, formatJob({ id, key, atOnce, priority, trace }, json)));
       continue;
     }
     const { entry, payload } = createJob(keys, job);
@@ -70,7 +70,7 @@ export function storeJobs(numbers: JobNumbers, jobs: readonly QueuedJob[], use: 
     operations.push(
       ...enqueue(
         keys,
-        numbers,
+        sortKeys,
         queue.map(({ entry }) => entry),
       ),
     );
@@ -79,9 +79,9 @@ export function storeJobs(numbers: JobNumbers, jobs: readonly QueuedJob[], use: 
 }
 
 /** Stores the entries of jobs that have no slot. A delayed job joins its group when it is due. */
-export function enqueue(keys: QueueKeys, numbers: JobNumbers, entries: readonly JobEntry[]): Operation[] {
-  const groups = Map.groupBy(entries, ({ group, place }) => (dueMsOf(place) > 0 ? undefined : group));
+export function enqueue(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
+  const groups = Map.groupBy(entries, ({ group, sortKey }) => (dueMsOf(sortKey) > 0 ? undefined : group));
   return [...groups].flatMap(([group, members]) =>
-    group === undefined ? members.map((entry) => putWaiting(keys, entry)) : joinGroup(keys, numbers, members),
+    group === undefined ? members.map((entry) => putWaiting(keys, entry)) : joinGroup(keys, sortKeys, members),
   );
 }

@@ -2,7 +2,7 @@
  * The scheduler promotes delayed jobs in the order of their due times, one small batch per transaction. Reading is much faster, so
  * a scan of a burst finds the jobs that should not wait for all those before them (Q8).
  */
-import { answered } from '../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
 import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
@@ -27,7 +27,7 @@ export async function findExpedited({ context, keys, signal }: WorkerScope, nowM
   let from = keys.delayed;
   for (let pages = 0; pages < MAX_PAGES; pages++) {
     const span = { from, to };
-    const page = await answered(context, signal, () => context.store.range(span, { signal, limit: PAGE }));
+    const page = await retryUntilAnswered(context, signal, () => context.store.range(span, { signal, limit: PAGE }));
     for (const stored of page.entries) {
       const entry = parseEntry(stored);
       const group = groupToJoin(entry);

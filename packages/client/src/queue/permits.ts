@@ -1,7 +1,7 @@
 /** A queue's rate limit, as one worker uses it. It reserves permits before it claims, so that no job waits for one while it is held. */
 
 import { type Reservation, SharedRateLimit } from '../recipes/rate-limit.ts';
-import { leave } from '../recipes/shared/waiter.ts';
+import { revokeInBackground } from '../recipes/shared/leases.ts';
 import { del, put } from '../store/operations.ts';
 import type { WorkerScope } from './duty.ts';
 
@@ -49,7 +49,7 @@ export class JobPermits {
   }
 
   get isExpired(): boolean {
-    return this.#reservation !== null && this.#reservation.asked.elapsedMs() > USABLE_MS;
+    return this.#reservation !== null && this.#reservation.requestedAt.elapsedMs() > USABLE_MS;
   }
 
   /** Returns how many of the wanted jobs may be claimed now. If none, `onReserved` is called when that has changed. */
@@ -67,7 +67,7 @@ export class JobPermits {
     if (reservation === null) return;
     this.#reservation = null;
     const { context } = this.#scope;
-    if (used === 0) return leave(context, reservation.lease);
+    if (used === 0) return revokeInBackground(context, reservation.lease);
     const own: Slice = { reservation, used, lastUseMs: context.clock.monotonicMs() };
     this.#recording = this.#recording.then(() => this.#record(own));
   }
@@ -75,7 +75,7 @@ export class JobPermits {
   /** Never rejects. If a write fails, more permits count than were used, which is safe. */
   async #record(own: Slice): Promise<void> {
     const { context } = this.#scope;
-    const isOpen = this.#slice !== null && this.#slice.reservation.asked.elapsedMs() < this.#perMs / SLICES;
+    const isOpen = this.#slice !== null && this.#slice.reservation.requestedAt.elapsedMs() < this.#perMs / SLICES;
     const slice = isOpen ? (this.#slice as Slice) : own;
     this.#slice = slice;
     if (slice === own) void this.#expire(own);
@@ -87,7 +87,7 @@ export class JobPermits {
         [],
         [put(key, String(slice.used), { lease }), ...(slice === own ? [] : [del(own.reservation.key)])],
       );
-      if (slice !== own) leave(context, own.reservation.lease);
+      if (slice !== own) revokeInBackground(context, own.reservation.lease);
     } catch {
       // The write may still take effect, so no other must follow it.
       this.#slice = null;
@@ -101,7 +101,7 @@ export class JobPermits {
     const leftMs = (): number => slice.lastUseMs + this.#perMs - context.clock.monotonicMs();
     while (leftMs() > 0 && !context.closing.aborted)
       await context.clock.sleep(Math.ceil(leftMs()), context.closing, true);
-    if (!context.closing.aborted) leave(context, slice.reservation.lease);
+    if (!context.closing.aborted) revokeInBackground(context, slice.reservation.lease);
   }
 
   async #reserve(): Promise<void> {

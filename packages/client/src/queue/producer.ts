@@ -1,11 +1,11 @@
 /** Adds jobs. Concurrent adds share a transaction. */
 
-import { answered, type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
+import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { type Condition, get, key, keyBytes, type Operation, put, type Step } from '../store/operations.ts';
 import type { Transaction } from '../store/types.ts';
 import { ClientError, type ErrorCode } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
-import { MAY_BE_ADDED } from './entries.ts';
+import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
 import {
   type LegacyUse,
   layoutConditions,
@@ -15,20 +15,20 @@ import {
   storeJobs,
 } from './new-jobs.ts';
 import { SharedLease } from './shared-lease.ts';
-import { dueMsOf, type JobNumbers } from './sort-keys.ts';
+import { dueMsOf, type SortKeyGenerator } from './sort-keys.ts';
 import { MAX_BATCH_BYTES, pack } from './transactions.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 /** One job with such an error makes the server reject its whole batch. */
-const ERRORS_OF_ONE_JOB: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied', 'Misused'];
+const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied', 'Misused'];
 const MAX_BATCHES_IN_FLIGHT = 2;
 const MAX_BATCH_JOBS = 250;
 const MAX_SCANNED_ADDS = 1_000;
 /** Leaves half of the 128 operations of a transaction to nesting. */
 const MAX_BATCH_CONDITIONS = 64;
 
-export interface Addition extends QueuedJob {
+export interface AddRequest extends QueuedJob {
   /** The dedup key, if the program gave an id. Its value is the place, which shows whose add stored it. */
   readonly idKey: string | null;
 }
@@ -40,9 +40,9 @@ export interface Replacement {
 }
 
 interface PendingAdd {
-  readonly job: Addition;
+  readonly job: AddRequest;
   /** Tells the batch that this caller has given up. null: the job was not sent. */
-  leave: (() => void) | null;
+  onAbandoned: (() => void) | null;
   isAbandoned: boolean;
   readonly resolve: (isNew: boolean) => void;
   readonly reject: (error: unknown) => void;
@@ -57,7 +57,7 @@ interface TransactionAdds {
 
 export class Producer {
   readonly #context: RecipeContext;
-  readonly #numbers: JobNumbers;
+  readonly #sortKeys: SortKeyGenerator;
   /** For the ids of the program, which are remembered for a day. */
   readonly #idLease: SharedLease;
   readonly #addLease: SharedLease;
@@ -65,17 +65,17 @@ export class Producer {
   readonly #inFlight = new Set<readonly PendingAdd[]>();
   readonly #transactions = new WeakMap<Transaction, TransactionAdds>();
 
-  constructor(context: RecipeContext, numbers: JobNumbers) {
+  constructor(context: RecipeContext, sortKeys: SortKeyGenerator) {
     this.#context = context;
-    this.#numbers = numbers;
+    this.#sortKeys = sortKeys;
     this.#idLease = new SharedLease(context, 25 * HOUR_MS, HOUR_MS);
     this.#addLease = new SharedLease(context, 10 * MINUTE_MS, MINUTE_MS);
   }
 
   /** Resolves with false if the id is known already. Gives up when `signal` is aborted. */
-  async add(job: Addition, signal: AbortSignal): Promise<boolean> {
+  async add(job: AddRequest, signal: AbortSignal): Promise<boolean> {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
-    const pending: PendingAdd = { job, leave: null, isAbandoned: false, resolve, reject };
+    const pending: PendingAdd = { job, onAbandoned: null, isAbandoned: false, resolve, reject };
     // The adds of one tick form a batch.
     if (this.#pending.length === 0) void Promise.resolve().then(() => this.#sendAll());
     this.#pending.push(pending);
@@ -84,14 +84,14 @@ export class Producer {
     } catch (error) {
       this.#pending = this.#pending.filter((other) => other !== pending);
       pending.isAbandoned = true;
-      pending.leave?.();
-      if (!(error instanceof ClientError) || error.code !== 'Closed' || pending.leave === null) throw error;
-      throw new ClientError('Closed', 'unknown', `The store was closed. ${MAY_BE_ADDED}`, { cause: error });
+      pending.onAbandoned?.();
+      if (!(error instanceof ClientError) || error.code !== 'Closed' || pending.onAbandoned === null) throw error;
+      throw new ClientError('Closed', 'unknown', `The store was closed. ${OUTCOME_UNKNOWN_ADVICE}`, { cause: error });
     }
   }
 
   /** As `add`, as a part of a transaction. */
-  async addIn(t: Transaction, { idKey, ...job }: Addition, signal: AbortSignal): Promise<boolean> {
+  async addInTransaction(t: Transaction, { idKey, ...job }: AddRequest, signal: AbortSignal): Promise<boolean> {
     const adds = this.#transactions.get(t) ?? { jobs: [], probed: new Set(), legacyUse: new Set() };
     this.#transactions.set(t, adds);
     if (idKey !== null && (await t.get(idKey)) !== null) return false;
@@ -104,7 +104,10 @@ export class Producer {
     if (idKey !== null) {
       // A concurrent add to the same transaction may have been faster.
       if (adds.jobs.some(({ id, keys }) => id === job.id && keys.name === job.keys.name)) return false;
-      t.include({ ...(put(idKey, job.place, { lease }) as Step), onLeaseLost: () => this.#idLease.forget() } as Step);
+      t.include({
+        ...(put(idKey, job.sortKey, { lease }) as Step),
+        onLeaseLost: () => this.#idLease.invalidate(),
+      } as Step);
     }
     adds.jobs.push(job);
     t.include(this.#stepOf(adds));
@@ -112,35 +115,35 @@ export class Producer {
   }
 
   /** Stores the job together with the replacement's operations. Resolves with false if its conditions do not hold. */
-  async replace(job: Addition, replacement: Replacement, signal: AbortSignal): Promise<boolean> {
+  async replace(job: AddRequest, replacement: Replacement, signal: AbortSignal): Promise<boolean> {
     return (await this.#commit([job], signal, replacement)) === null;
   }
 
   /** One step for all jobs, because a transaction may write the keys of a group only once. It replaces the previous one. */
   #stepOf({ jobs, legacyUse }: TransactionAdds): Step {
-    const { keys, place } = jobs[0] as QueuedJob;
-    const numbers = this.#numbers;
-    const placeAtCommit = (job: QueuedJob): QueuedJob => this.#placeAtCommit(job);
+    const { keys, sortKey } = jobs[0] as QueuedJob;
+    const sortKeys = this.#sortKeys;
+    const assignSortKey = (job: QueuedJob): QueuedJob => this.#assignCommitSortKey(job);
     return {
       operation: true,
       type: 'txn',
-      key: keyBytes(`${keys.adds}${place}`),
+      key: keyBytes(`${keys.adds}${sortKey}`),
       when: [],
       // Built once, at the commit.
       get success() {
-        const placed = jobs.toSorted((a, b) => (a.place < b.place ? -1 : 1)).map(placeAtCommit);
-        return pack(storeJobs(numbers, placed, legacyUse));
+        const placed = jobs.toSorted((a, b) => (a.sortKey < b.sortKey ? -1 : 1)).map(assignSortKey);
+        return pack(storeJobs(sortKeys, placed, legacyUse));
       },
       failure: [],
     };
   }
 
   /** Moves a grouped job behind those of all transactions whose writes its own has read (Q5). */
-  #placeAtCommit(job: QueuedJob): QueuedJob {
-    const dueMs = dueMsOf(job.place);
+  #assignCommitSortKey(job: QueuedJob): QueuedJob {
+    const dueMs = dueMsOf(job.sortKey);
     if (job.key === undefined || dueMs > this.#context.clock.wallMs()) return job;
     // A job whose delay has passed stays delayed, because the workers' clocks decide when it is due (Q7).
-    return { ...job, place: this.#numbers.place(dueMs > 0 ? 1 : 0) };
+    return { ...job, sortKey: this.#sortKeys.create(dueMs > 0 ? 1 : 0) };
   }
 
   #sendAll(): void {
@@ -188,10 +191,10 @@ export class Producer {
     // Retries end with the last caller. Otherwise an outage would end with jobs that the program has added again meanwhile.
     const limit = new LinkedController(this.#context.closing);
     let callers = batch.length;
-    const leave = (): void => {
+    const onAbandoned = (): void => {
       if (--callers === 0) limit.abort();
     };
-    for (const pending of batch) pending.leave = leave;
+    for (const pending of batch) pending.onAbandoned = onAbandoned;
     try {
       const knownIds = await this.#commit(
         batch.map(({ job }) => job),
@@ -201,7 +204,7 @@ export class Producer {
       for (const pending of batch) if (knownIds === null || isKnown(pending)) pending.resolve(knownIds === null);
       if (knownIds !== null) await this.#send(batch.filter((pending) => !isKnown(pending)));
     } catch (error) {
-      if (error instanceof ClientError && ERRORS_OF_ONE_JOB.includes(error.code) && batch.length > 1) {
+      if (error instanceof ClientError && SINGLE_JOB_ERRORS.includes(error.code) && batch.length > 1) {
         // In sequence, to keep the order of groups.
         await this.#send(batch.slice(0, batch.length >> 1));
         await this.#send(batch.slice(batch.length >> 1));
@@ -216,7 +219,7 @@ export class Producer {
    * idempotent, because one key shows whose transaction committed (Q1).
    */
   async #commit(
-    batch: readonly Addition[],
+    batch: readonly AddRequest[],
     signal: AbortSignal,
     replacement?: Replacement,
   ): Promise<ReadonlySet<string> | null> {
@@ -230,36 +233,36 @@ export class Producer {
     } catch (error) {
       // The rejection of a retry, for example by a member without space, says nothing about the attempts before it.
       if (!mayBeAdded || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
-      const text = `An attempt got no response, and its retry failed with ${error.code}. ${MAY_BE_ADDED}`;
+      const text = `An attempt got no response, and its retry failed with ${error.code}. ${OUTCOME_UNKNOWN_ADVICE}`;
       throw new ClientError(error.code, 'unknown', text, { cause: error });
     }
   }
 
   /** `onFailed` gets the error of each attempt of the transaction, and rethrows it. */
   async #commitWithRetries(
-    batch: readonly Addition[],
+    batch: readonly AddRequest[],
     signal: AbortSignal,
     onFailed: (error: unknown) => never,
     replacement?: Replacement,
   ): Promise<ReadonlySet<string> | null> {
-    const [first] = batch as readonly [Addition];
+    const [first] = batch as readonly [AddRequest];
     const ownId = batch.length === 1 && replacement === undefined ? first.idKey : null;
-    const own = ownId ?? `${first.keys.adds}${this.#numbers.next()}`;
+    const own = ownId ?? `${first.keys.adds}${this.#sortKeys.nextSuffix()}`;
     const names = [...new Set([own, ...(replacement === undefined ? batch.flatMap(({ idKey }) => idKey ?? []) : [])])];
     const conditions = [...names.map((name) => key(name).isAbsent()), ...(replacement?.conditions ?? [])];
     let use: LegacyUse = new Set();
     for (;;) {
-      const operations = [...storeJobs(this.#numbers, batch, use), ...(replacement?.operations ?? [])];
+      const operations = [...storeJobs(this.#sortKeys, batch, use), ...(replacement?.operations ?? [])];
       if (batch.some(({ idKey }) => idKey !== null)) {
         const lease = await this.#idLease.get(signal);
-        for (const { idKey, place } of batch) if (idKey !== null) operations.push(put(idKey, place, { lease }));
+        for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
       }
-      if (ownId === null) operations.push(put(own, first.place, { lease: await this.#addLease.get(signal) }));
+      if (ownId === null) operations.push(put(own, first.sortKey, { lease: await this.#addLease.get(signal) }));
       // etcd checks its quota only if a transaction has a put at its top level. The last operation is one.
       const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
       const all = [...conditions, ...layoutConditions(batch, use)];
       try {
-        const { succeeded, read } = await answered(this.#context, signal, (limits) =>
+        const { succeeded, read } = await retryUntilAnswered(this.#context, signal, (limits) =>
           this.#context.store
             .txn(
               all,
@@ -269,7 +272,7 @@ export class Producer {
             )
             .catch(onFailed),
         );
-        if (succeeded || read[0]?.entries[0]?.text === first.place) return null;
+        if (succeeded || read[0]?.entries[0]?.text === first.sortKey) return null;
         const knownIds = new Set(read.flatMap(({ entries }) => entries.map((entry) => entry.key)));
         if (knownIds.size > 0) return knownIds;
         const previous = use;
@@ -277,14 +280,14 @@ export class Producer {
         if (replacement !== undefined && use.size === previous.size) return knownIds;
       } catch (error) {
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
-        this.#idLease.forget();
-        this.#addLease.forget();
+        this.#idLease.invalidate();
+        this.#addLease.invalidate();
       }
     }
   }
 
   #readLegacyUse(jobs: readonly QueuedJob[], signal: AbortSignal): Promise<LegacyUse> {
-    return answered(this.#context, signal, () => readLegacyUse(this.#context.store, jobs, { signal }));
+    return retryUntilAnswered(this.#context, signal, () => readLegacyUse(this.#context.store, jobs, { signal }));
   }
 }
 

@@ -16,7 +16,7 @@ export interface QuarantineState {
   readonly hasFreeSlot: boolean;
   readonly rank: number;
   readonly nowMs: number;
-  readonly isLastChance: (entry: JobEntry) => boolean;
+  readonly needsQuarantine: (entry: JobEntry) => boolean;
 }
 
 export interface QuarantineDecision {
@@ -30,12 +30,12 @@ export interface QuarantineDecision {
 
 export function applyQuarantine(
   lanes: Lanes,
-  { held, hasFreeSlot, rank, nowMs, isLastChance }: QuarantineState,
+  { held, hasFreeSlot, rank, nowMs, needsQuarantine }: QuarantineState,
 ): QuarantineDecision {
   const hasCrashed = ({ crashes = 0 }: JobEntry): boolean => crashes > 0;
-  const isExcluded = held.some(isLastChance) ? hasCrashed : isLastChance;
+  const isExcluded = held.some(needsQuarantine) ? hasCrashed : needsQuarantine;
   const others = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
-  const first = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => isLastChance(entry));
+  const first = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
   if (first === undefined || held.some(hasCrashed)) return { lanes: others, retryInMs: Number.POSITIVE_INFINITY };
   // One worker drains. The others step in later, in case that one cannot take the job.
   const waitMs = held.length === 0 ? 0 : first.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;

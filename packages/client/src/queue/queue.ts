@@ -1,6 +1,5 @@
-import { checkName } from '../recipes/lock.ts';
-import { jsonOf } from '../recipes/register.ts';
-import { abortError, lasting, type RecipeContext, within } from '../recipes/shared/context.ts';
+import { checkName, toJson } from '../recipes/shared/arguments.ts';
+import { abortError, asLongRunning, type RecipeContext, withDeadline } from '../recipes/shared/context.ts';
 import type { AddOptions, Queue, QueueOptions, Transaction, WorkOptions } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
 import { ClientError, misused, wrongArgument } from '../support/error.ts';
@@ -8,15 +7,15 @@ import { checkFunction, checkOptions, is } from '../support/options.ts';
 import { inSendSpan, type SendSpan } from '../telemetry/jobs.ts';
 import { activeTrace } from '../telemetry/spans.ts';
 import type { QueueControl } from './control.ts';
-import { type JobRules, MAY_BE_ADDED } from './entries.ts';
+import { type JobRules, OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
 import { MAX_GROUP_LIMIT } from './groups.ts';
 import { QueueKeys } from './keys.ts';
 import type { QueueRate } from './permits.ts';
-import type { Addition, Producer } from './producer.ts';
+import type { AddRequest, Producer } from './producer.ts';
 import type { Replacements } from './replacements.ts';
-import { JobNumbers } from './sort-keys.ts';
+import { SortKeyGenerator } from './sort-keys.ts';
 
-const ADD_MS = 5_000;
+const ADD_TIMEOUT_MS = 5_000;
 /** Maximum adds of one `addAll` in flight: enough to fill some transactions. */
 const MAX_ADDS_IN_FLIGHT = 500;
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
@@ -26,23 +25,23 @@ const MAX_LENGTH_IN_FLIGHT = 2_000_000;
 /** What all queues of a store share. Producer, worker and control are loaded on demand, because few processes need all. */
 export class Queues {
   readonly context: RecipeContext;
-  readonly numbers: JobNumbers;
+  readonly sortKeys: SortKeyGenerator;
   #producer: Promise<Producer> | null = null;
   #replacements: Promise<Replacements> | null = null;
 
   constructor(context: RecipeContext) {
     this.context = context;
-    this.numbers = new JobNumbers(context.clock);
+    this.sortKeys = new SortKeyGenerator(context.clock);
   }
 
   producer(): Promise<Producer> {
-    this.#producer ??= import('./producer.ts').then(({ Producer }) => new Producer(this.context, this.numbers));
+    this.#producer ??= import('./producer.ts').then(({ Producer }) => new Producer(this.context, this.sortKeys));
     return this.#producer;
   }
 
   replacements(): Promise<Replacements> {
     this.#replacements ??= import('./replacements.ts').then(
-      async ({ Replacements }) => new Replacements(this.context, this.numbers, await this.producer()),
+      async ({ Replacements }) => new Replacements(this.context, this.sortKeys, await this.producer()),
     );
     return this.#replacements;
   }
@@ -50,7 +49,7 @@ export class Queues {
   queue<T>(name: string, options: QueueOptions = {}): Queue<T> {
     checkName(name, 'A queue');
     checkOptions('queue', options, [], { rateLimit: () => undefined });
-    return new StoredQueue(this, name, options.rateLimit === undefined ? null : rateOf(options.rateLimit));
+    return new StoredQueue(this, name, options.rateLimit === undefined ? null : parseRateLimit(options.rateLimit));
   }
 }
 
@@ -67,7 +66,7 @@ class StoredQueue<T> implements Queue<T> {
 
   async add(value: T, options: AddOptions = {}): ReturnType<Queue<T>['add']> {
     return inSendSpan(this.#keys.name, async (span) => {
-      const added = await this.#add(jsonOf(value), options);
+      const added = await this.#add(toJson(value), options);
       span?.setJobId(added.id);
       return added;
     });
@@ -82,14 +81,14 @@ class StoredQueue<T> implements Queue<T> {
         replace: is('boolean'),
       },
     );
-    const { context, numbers } = this.#queues;
+    const { context, sortKeys } = this.#queues;
     const afterMs = milliseconds(options.after ?? 0, 'The option after of add');
-    const place = numbers.place(afterMs);
-    const id = options.id ?? place;
+    const sortKey = sortKeys.create(afterMs);
+    const id = options.id ?? sortKey;
     checkName(id, 'A job');
     const keys = this.#keys;
     const idKey = options.id === undefined ? null : `${keys.ids}${encodeURIComponent(id)}`;
-    const job: Addition = { keys, idKey, place, id, ...rulesOf(options), trace: activeTrace(), json };
+    const job: AddRequest = { keys, idKey, sortKey, id, ...parseJobRules(options), trace: activeTrace(), json };
     const { transaction, replace = false } = options;
     if (replace && (idKey === null || transaction !== undefined)) {
       throw misused('The option replace of add needs an id, and does not work in a transaction.');
@@ -98,22 +97,26 @@ class StoredQueue<T> implements Queue<T> {
     if (transaction !== undefined && typeof (transaction as Partial<Transaction> | null)?.include !== 'function') {
       throw misused('The option transaction of add is none. Give what `transact` passes to its function.');
     }
-    const late = (): ClientError => {
+    const timeoutError = (): ClientError => {
       const text = 'No member answered in time.';
       if (transaction !== undefined) return new ClientError('Timeout', 'notApplied', `${text} Nothing was added.`);
-      return new ClientError('Timeout', 'unknown', `${text} ${MAY_BE_ADDED}`);
+      return new ClientError('Timeout', 'unknown', `${text} ${OUTCOME_UNKNOWN_ADVICE}`);
     };
     if (options.signal?.aborted === true) throw abortError(options.signal);
-    const timeoutMs = milliseconds(options.timeout ?? ADD_MS, 'The option timeout of add');
+    const timeoutMs = milliseconds(options.timeout ?? ADD_TIMEOUT_MS, 'The option timeout of add');
     const mayCoalesce = options.signal === undefined && options.timeout === undefined;
-    const isNew = await within(context, { signal: options.signal, timeoutMs, late }, async (signal) => {
+    const isNew = await withDeadline(context, { signal: options.signal, timeoutMs, timeoutError }, async (signal) => {
       if (replace) return (await this.#queues.replacements()).run(job, signal, mayCoalesce);
       const producer = await this.#queues.producer();
-      return transaction === undefined ? producer.add(job, signal) : producer.addIn(transaction, job, signal);
+      return transaction === undefined
+        ? producer.add(job, signal)
+        : producer.addInTransaction(transaction, job, signal);
     }).catch((error: unknown) => {
       if (transaction !== undefined || !(error instanceof ClientError) || error.outcome === 'unknown') throw error;
       if (error.code !== 'Aborted' && !(replace && error.code === 'Closed')) throw error;
-      throw new ClientError(error.code, 'unknown', `${error.message} ${MAY_BE_ADDED}`, { cause: error.cause });
+      throw new ClientError(error.code, 'unknown', `${error.message} ${OUTCOME_UNKNOWN_ADVICE}`, {
+        cause: error.cause,
+      });
     });
     return { id, isNew };
   }
@@ -144,7 +147,7 @@ class StoredQueue<T> implements Queue<T> {
         const maxInFlight =
           own.replace !== true ? MAX_ADDS_IN_FLIGHT : own.key === undefined ? MAX_REPLACEMENTS_IN_FLIGHT : 1;
         while (adding.length >= maxInFlight) await wait();
-        const json = jsonOf(value);
+        const json = toJson(value);
         lengthInFlight += json.length;
         const one = this.#add(json, own).finally(() => {
           lengthInFlight -= json.length;
@@ -165,8 +168,8 @@ class StoredQueue<T> implements Queue<T> {
     }
   }
 
-  async work(perform: Parameters<Queue<T>['work']>[0], given: WorkOptions<T> = {}): Promise<void> {
-    checkFunction(perform, 'The argument of work');
+  async work(handler: Parameters<Queue<T>['work']>[0], given: WorkOptions<T> = {}): Promise<void> {
+    checkFunction(handler, 'The argument of work');
     const options = checkOptions('work', given, [
       'signal',
       'concurrency',
@@ -177,10 +180,10 @@ class StoredQueue<T> implements Queue<T> {
       'ttl',
     ]);
     const { Worker } = await import('./worker.ts');
-    const { context, numbers } = this.#queues;
+    const { context, sortKeys } = this.#queues;
     await new Worker<T>(
-      { context: lasting(context), keys: this.#keys, numbers, rate: this.#rate },
-      perform,
+      { context: asLongRunning(context), keys: this.#keys, sortKeys, rate: this.#rate },
+      handler,
       options,
     ).run();
   }
@@ -239,12 +242,12 @@ class StoredQueue<T> implements Queue<T> {
 
   async #control(): Promise<QueueControl<T>> {
     const { QueueControl } = await import('./control.ts');
-    const { context, numbers } = this.#queues;
-    return new QueueControl<T>(context, this.#keys, numbers);
+    const { context, sortKeys } = this.#queues;
+    return new QueueControl<T>(context, this.#keys, sortKeys);
   }
 }
 
-function rateOf(options: NonNullable<QueueOptions['rateLimit']>): QueueRate {
+function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueRate {
   checkOptions('rateLimit', options, ['limit', 'per']);
   const { limit, per } = options;
   if (limit === undefined)
@@ -254,7 +257,7 @@ function rateOf(options: NonNullable<QueueOptions['rateLimit']>): QueueRate {
   return { limit, perMs };
 }
 
-function rulesOf({ key, concurrency, priority }: AddOptions): JobRules {
+function parseJobRules({ key, concurrency, priority }: AddOptions): JobRules {
   if (key !== undefined) checkName(key, 'The key of a job');
   if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
     throw misused(

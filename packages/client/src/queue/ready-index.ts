@@ -3,13 +3,13 @@
  * date. Otherwise the worker reads a page before each claim, and watches nothing.
  */
 
-import type { Change, Entry, FoundMany } from '../store/types.ts';
+import type { Change, Entry, RangeResult } from '../store/types.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { FolderCursor, readPages } from './cursor.ts';
 import type { WorkerScope } from './duty.ts';
 import { type JobEntry, parseEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
-import { placeIn, timeOf } from './sort-keys.ts';
+import { sortKeyOf, timeOf } from './sort-keys.ts';
 
 const MIN_PAGE = 16;
 const MAX_PAGE = 512;
@@ -95,7 +95,7 @@ export class ReadyIndex {
   insert(key: string, revision: number, entry: JobEntry): void {
     const seenMs = this.#scope.context.clock.monotonicMs();
     const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
-    lane.floorMs = Math.min(lane.floorMs, timeOf(entry.place));
+    lane.floorMs = Math.min(lane.floorMs, timeOf(entry.sortKey));
     if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, seenMs });
   }
 
@@ -128,8 +128,8 @@ export class ReadyIndex {
     this.#candidates = new Map();
     const nowMs = context.clock.wallMs();
     for (const [at, lane] of this.#lanes.entries()) {
-      const { entries, more } = pages[at] as FoundMany;
-      const frontMs = entries[0] === undefined ? nowMs : timeOf(placeIn(entries[0].key));
+      const { entries, more } = pages[at] as RangeResult;
+      const frontMs = entries[0] === undefined ? nowMs : timeOf(sortKeyOf(entries[0].key));
       lane.floorMs = Math.min(frontMs, nowMs - FLOOR_MARGIN_MS);
       lane.hasMore = more;
       for (const stored of entries) this.#set(stored, previous.get(stored.key));

@@ -1,9 +1,9 @@
 /** The worker registry: which workers of a queue are alive, and whether the queue is paused. */
 
-import { keepUp, type OnState, type State } from '../recipes/follow.ts';
-import { answered, type RecipeContext } from '../recipes/shared/context.ts';
+import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import { HeldKey } from '../recipes/shared/held-key.ts';
-import { closeLease, granted, leave } from '../recipes/shared/waiter.ts';
+import { closeLease, grantLease, revokeInBackground } from '../recipes/shared/leases.ts';
+import { listAndWatch, type OnState, type State } from '../recipes/shared/list-and-watch.ts';
 import { get, key, put } from '../store/operations.ts';
 import type { Lease } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
@@ -54,11 +54,11 @@ export class Registration {
     signal: AbortSignal,
   ): Promise<Registration> {
     for (;;) {
-      const lease = await granted(context, { signal, ttlMs });
+      const lease = await grantLease(context, { signal, ttlMs });
       try {
         const name = `${keys.workers}${nameOf(lease)}`;
         const operations = [put(name, '', { lease }), put(`${keys.rounds}${nameOf(lease)}`, '0', { lease })];
-        const { succeeded, revision, read } = await answered(context, signal, (limits) =>
+        const { succeeded, revision, read } = await retryUntilAnswered(context, signal, (limits) =>
           context.store.txn([key(name).isAbsent()], operations, [get(name)], limits),
         );
         return new Registration(
@@ -68,7 +68,7 @@ export class Registration {
           succeeded ? revision : (read[0]?.entries[0]?.createRevision ?? 0),
         );
       } catch (error) {
-        leave(context, lease);
+        revokeInBackground(context, lease);
         if (!(error instanceof ClientError && error.code === 'LeaseLost')) throw error;
       }
     }
@@ -115,7 +115,7 @@ export class Registration {
     };
     // The folder of legacy workers, which has the pause, follows that of today's.
     const span = { from: workers, to: endOf(legacy.workers) };
-    keepUp(this.#context, span, { signal: this.#left.signal }, onState).catch((error: unknown) =>
+    listAndWatch(this.#context, span, { signal: this.#left.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),
     );
   }
@@ -123,7 +123,7 @@ export class Registration {
   /** Call it when the worker has written what became of its jobs. Others rescue the rest. */
   async leave(): Promise<void> {
     this.#left.abort();
-    this.held.letGo();
+    this.held.beginRelease();
     await closeLease(this.#context, this.lease).catch(() => undefined);
     this.held.onReleased();
   }

@@ -29,12 +29,12 @@ test.each([
     await connect().addAll(Array.from({ length: JOBS }, (_, value) => ({ value })));
     const started: number[] = [];
     const stop = new AbortController();
-    const perform = async ({ value }: { readonly value: number }): Promise<void> => {
+    const handler = async ({ value }: { readonly value: number }): Promise<void> => {
       if (started.push(value) === JOBS) stop.abort();
       await clock.sleep(2 * jobMs * clock.random());
     };
     await Promise.all(
-      Array.from({ length: workers }, () => connect().work(perform, { concurrency, signal: stop.signal })),
+      Array.from({ length: workers }, () => connect().work(handler, { concurrency, signal: stop.signal })),
     );
     const overtakers = started.map((value, at) => started.slice(0, at).filter((other) => other > value).length);
     expect(Math.max(...overtakers)).toBeLessThanOrEqual(max);

@@ -1,13 +1,13 @@
 /** `add` with `replace`. Each call needs several requests. */
-import { answered, type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
+import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { QueueControl } from './control.ts';
 import { MAX_REMOVED, removalOf } from './lookup.ts';
-import { type Addition, groupOf, type Producer } from './producer.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import { type AddRequest, groupOf, type Producer } from './producer.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 import { isUnchanged } from './transactions.ts';
 
 interface PendingReplacement {
-  job: Addition;
+  job: AddRequest;
   /** Whether a later call may still exchange the job. */
   isOpen: boolean;
   readonly isNew: Promise<boolean>;
@@ -15,14 +15,14 @@ interface PendingReplacement {
 
 export class Replacements {
   readonly #context: RecipeContext;
-  readonly #numbers: JobNumbers;
+  readonly #sortKeys: SortKeyGenerator;
   readonly #producer: Producer;
   /** The last call for each id and group. */
   readonly #last = new Map<string, PendingReplacement>();
 
-  constructor(context: RecipeContext, numbers: JobNumbers, producer: Producer) {
+  constructor(context: RecipeContext, sortKeys: SortKeyGenerator, producer: Producer) {
     this.#context = context;
-    this.#numbers = numbers;
+    this.#sortKeys = sortKeys;
     this.#producer = producer;
   }
 
@@ -30,7 +30,7 @@ export class Replacements {
    * Resolves with true if no job of the id was waiting. It follows the earlier calls for the job's id and group. Of a burst for one
    * id, only the last job is stored. Coalesced calls share one signal, so a call with limits of its own must not be among them.
    */
-  async run(job: Addition, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
+  async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
     const names = [job.idKey, groupOf(job)].filter((name) => name !== null);
     const earlier = names.map((name) => this.#last.get(name));
     const [last] = earlier;
@@ -51,18 +51,20 @@ export class Replacements {
     return unlessAborted(settled, signal);
   }
 
-  async #replace(job: Addition, signal: AbortSignal): Promise<boolean> {
+  async #replace(job: AddRequest, signal: AbortSignal): Promise<boolean> {
     const context = this.#context;
-    const control = new QueueControl(context, job.keys, this.#numbers);
+    const control = new QueueControl(context, job.keys, this.#sortKeys);
     const idKey = job.idKey as string;
     for (;;) {
       // Every add of the id writes its dedup key, so two calls cannot both find that nothing waits.
-      const { entry } = await answered(context, signal, () => context.store.get(idKey, { signal }));
-      const { waiting } = await answered(context, signal, () => unlessAborted(control.find(job.id, false), signal));
+      const { entry } = await retryUntilAnswered(context, signal, () => context.store.get(idKey, { signal }));
+      const { waiting } = await retryUntilAnswered(context, signal, () =>
+        unlessAborted(control.find(job.id, false), signal),
+      );
       if (waiting.length > MAX_REMOVED) {
         // The newest jobs stay until the replacement is stored.
         const { conditions, operations } = removalOf(waiting.slice(MAX_REMOVED));
-        await answered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
+        await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
         continue;
       }
       const removal = removalOf(waiting);

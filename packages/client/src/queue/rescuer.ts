@@ -1,8 +1,8 @@
 /** Rescues stalled jobs: it requeues the claims of workers whose registration is gone. */
 
-import { answered } from '../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { createdAt, del, key, type Operation, unchangedSince } from '../store/operations.ts';
-import type { Entry, FoundMany } from '../store/types.ts';
+import type { Entry, RangeResult } from '../store/types.ts';
 import type { Alarm } from './alarm.ts';
 import { parseOpenClaims, requeue, workerOf } from './claims.ts';
 import { startDuty, type WorkerScope } from './duty.ts';
@@ -16,7 +16,7 @@ interface ClaimLayout {
   readonly lists: string;
   readonly workers: string;
   /** `found`: a list and the keys below it. */
-  readonly requeueAll: (found: FoundMany) => Promise<readonly Operation[]>;
+  readonly requeueAll: (found: RangeResult) => Promise<readonly Operation[]>;
 }
 
 /** Returns the alarm to ring when a worker has left. */
@@ -24,7 +24,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
   const { claims, workers, legacy } = scope.keys;
   const layouts: readonly ClaimLayout[] = [
     { lists: claims, workers, requeueAll: async ({ entries }) => requeueClaims(scope, entries) },
-    { lists: legacy.taken, workers: legacy.workers, requeueAll: (found) => requeueLegacyClaims(scope, found) },
+    { lists: legacy.claims, workers: legacy.workers, requeueAll: (found) => requeueLegacyClaims(scope, found) },
   ];
   return startDuty(scope, async () => {
     const { context, signal } = scope;
@@ -48,7 +48,7 @@ export function startRescuer(scope: WorkerScope): Alarm {
 }
 
 async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, prefix: string): Promise<void> {
-  const found = await answered(context, signal, () => context.store.range({ prefix }, { signal }));
+  const found = await retryUntilAnswered(context, signal, () => context.store.range({ prefix }, { signal }));
   const [list] = found.entries;
   if (list?.key !== prefix) return;
   const conditions = [
@@ -58,13 +58,13 @@ async function rescue({ context, signal }: WorkerScope, layout: ClaimLayout, pre
     unchangedSince({ prefix }, found.revision),
   ];
   const operations = pack([del({ prefix }), ...(await layout.requeueAll(found))]);
-  await answered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
+  await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
 }
 
-function requeueClaims({ keys, numbers }: WorkerScope, stored: readonly Entry[]): Operation[] {
+function requeueClaims({ keys, sortKeys }: WorkerScope, stored: readonly Entry[]): Operation[] {
   return parseOpenClaims(stored).map(({ entry, hasStarted }) => {
     const { attempt = 0, crashes = 0 } = entry;
     const charged = hasStarted ? { attempt: attempt + 1, crashes: crashes + 1 } : {};
-    return requeue(keys, numbers, entry, { ...entry, ...charged, isSuspect: true });
+    return requeue(keys, sortKeys, entry, { ...entry, ...charged, isSuspect: true });
   });
 }

@@ -4,7 +4,7 @@
  * the registration is gone.
  */
 
-import { answered } from '../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { type Condition, del, get, key, type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
@@ -43,14 +43,14 @@ export type Outcome =
   | { readonly type: 'requeue'; readonly next: JobEntry; readonly error?: string }
   | { readonly type: 'deadLetter'; readonly key: string; readonly record: string };
 
-export interface Ending {
+export interface Ack {
   readonly claim: Claim;
   readonly outcome: Outcome;
 }
 
 export interface Round {
   /** Each dead letter among them needs one of the transaction's conditions. */
-  readonly endings: readonly Ending[];
+  readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
   readonly started: readonly Claim[];
   readonly candidates: readonly (Candidate & ListedJob)[];
@@ -63,37 +63,34 @@ export class Rounds {
   /** Lists in which every claim missed. The next round deletes them. */
   readonly #emptyLists: string[] = [];
   #number = 0;
-  #hasToldStop = false;
+  #hasReportedStop = false;
 
   constructor(scope: WorkerScope) {
     this.#scope = scope;
-    this.#admission = new Admission(scope.context, scope.keys, scope.numbers);
+    this.#admission = new Admission(scope.context, scope.keys, scope.sortKeys);
   }
 
-  get hasToldStop(): boolean {
-    return this.#hasToldStop;
+  get hasReportedStop(): boolean {
+    return this.#hasReportedStop;
   }
 
   /** Resolves with the claims that succeeded. Retries until the registration is lost. */
-  async commit({ endings, started, candidates, isStopping }: Round): Promise<readonly Claim[]> {
+  async commit({ acks, started, candidates, isStopping }: Round): Promise<readonly Claim[]> {
     const { keys, registration } = this.#scope;
     const { name, lease } = registration;
     const operations = started.map(({ list, position }) => put(startedKey(list.key, position), ''));
-    if (isStopping && !this.#hasToldStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
+    if (isStopping && !this.#hasReportedStop) operations.push(put(`${keys.workers}${name}`, STOPPING, { lease }));
     const listKey = `${keys.claims}${name}/${this.#number.toString(36)}/`;
     if (candidates.length > 0) operations.push(this.#claim(listKey, candidates));
     let created: readonly Entry[] | null = null;
     while (created === null) {
-      const [deadLetters, acknowledgements] = await Promise.all([
-        this.#deadLetter(endings),
-        this.#acknowledge(endings),
-      ]);
+      const [deadLetters, acknowledgements] = await Promise.all([this.#deadLetter(acks), this.#acknowledge(acks)]);
       const all = [...deadLetters.operations, ...acknowledgements, ...operations];
       created = await this.#send(deadLetters.conditions, all, listKey);
     }
     const [stored, ...markers] = created;
-    this.#hasToldStop ||= isStopping;
-    for (const { claim } of endings) claim.list.open--;
+    this.#hasReportedStop ||= isStopping;
+    for (const { claim } of acks) claim.list.open--;
     if (stored === undefined) return [];
     const missed = new Set(markers.map((marker) => marker.key));
     const open = candidates.length - missed.size;
@@ -137,24 +134,22 @@ export class Rounds {
     const { context, keys } = this.#scope;
     const isNotPaused = key(keys.paused).isAbsent();
     const putList = put(listKey, formatList(candidates, context.clock.wallMs()));
-    const isThere = ({ key: name, revision }: Candidate) => compare(name, 'mod', 'equal', revision);
+    const isUnclaimed = ({ key: name, revision }: Candidate) => compare(name, 'mod', 'equal', revision);
     const first = candidates[0] as Candidate;
     // Reading what was written shows which branches ran. Single keys are much cheaper to read than the list's range.
     const list = [putList, getSome(listKey, { keysOnly: true })];
-    if (candidates.length === 1) return when([isNotPaused, isThere(first)], [...list, del(first.key)]);
+    if (candidates.length === 1) return when([isNotPaused, isUnclaimed(first)], [...list, del(first.key)]);
     const claims = candidates.map((candidate, position) => {
       const marker = markerKey(listKey, position);
-      return when([isThere(candidate)], [del(candidate.key)], [put(marker, ''), get(marker)]);
+      return when([isUnclaimed(candidate)], [del(candidate.key)], [put(marker, ''), get(marker)]);
     });
     return when([isNotPaused], pack([...list, ...claims]));
   }
 
   /** An earlier failure of the same id is not overwritten (Q1). */
-  async #deadLetter(endings: readonly Ending[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
-    const { context, keys, numbers, registration } = this.#scope;
-    const failed = endings.flatMap(({ claim, outcome }) =>
-      outcome.type === 'deadLetter' ? [{ claim, ...outcome }] : [],
-    );
+  async #deadLetter(acks: readonly Ack[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
+    const { context, keys, sortKeys, registration } = this.#scope;
+    const failed = acks.flatMap(({ claim, outcome }) => (outcome.type === 'deadLetter' ? [{ claim, ...outcome }] : []));
     if (failed.length === 0) return { conditions: [], operations: [] };
     const signal = registration.held.leaseLost;
     const reads = failed.map((each) => getSome(each.key, { keysOnly: true }));
@@ -162,16 +157,16 @@ export class Rounds {
     const free = new Set(failed.filter((_, at) => read[at]?.count === 0).map((each) => each.key));
     const conditions = [...free].map((name) => key(name).isAbsent());
     const operations = failed.map(({ claim, key: name, record }) =>
-      when([exists(keys, claim.entry)], [put(free.delete(name) ? name : `${name}#${numbers.next()}`, record)]),
+      when([exists(keys, claim.entry)], [put(free.delete(name) ? name : `${name}#${sortKeys.nextSuffix()}`, record)]),
     );
     return { conditions, operations };
   }
 
-  async #acknowledge(endings: readonly Ending[]): Promise<Operation[]> {
-    const { keys, numbers, registration } = this.#scope;
+  async #acknowledge(acks: readonly Ack[]): Promise<Operation[]> {
+    const { keys, sortKeys, registration } = this.#scope;
     const operations = this.#emptyLists.map((prefix) => del({ prefix }));
     const released: WakeUp[] = [];
-    for (const [list, ended] of Map.groupBy(endings, ({ claim }) => claim.list)) {
+    for (const [list, ended] of Map.groupBy(acks, ({ claim }) => claim.list)) {
       const isLast = ended.length === list.open;
       if (isLast) operations.push(del({ prefix: list.key }));
       for (const { claim, outcome } of ended) {
@@ -181,12 +176,12 @@ export class Rounds {
         const needsMarker = outcome.type === 'requeue' || entry.group !== undefined;
         if (!isLast && needsMarker) operations.push(put(markerKey(list.key, position), ''));
         if (outcome.type === 'requeue') {
-          operations.push(requeue(keys, numbers, entry, outcome.next, outcome.error));
+          operations.push(requeue(keys, sortKeys, entry, outcome.next, outcome.error));
           continue;
         }
         operations.push(...deleteJob(keys, entry));
         if (entry.isAdmitted) released.push({ group: entry.group as string, released: 1 });
-        else operations.push(...releaseSlot(keys, numbers, entry));
+        else operations.push(...releaseSlot(keys, sortKeys, entry));
       }
     }
     if (released.length > 0) operations.push(...(await this.#admission.prepare(released, registration.held.leaseLost)));
@@ -211,7 +206,7 @@ export class Rounds {
       getSome({ prefix: listKey }, { keysOnly: true }),
     ];
     try {
-      const { succeeded, read } = await answered(context, held.leaseLost, (limits) =>
+      const { succeeded, read } = await retryUntilAnswered(context, held.leaseLost, (limits) =>
         context.store.txn(conditions, success, failure, limits),
       );
       // An earlier attempt may have committed, and only its response was lost.

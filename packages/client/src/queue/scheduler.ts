@@ -1,6 +1,6 @@
 /** Moves delayed jobs on when they are due, and answers the wake-ups of groups. */
 
-import { answered } from '../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { del, type Operation } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
 import { Admission } from './admission.ts';
@@ -9,7 +9,7 @@ import { startDuty, type WorkerScope, watchPuts } from './duty.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
 import { findExpedited, groupToJoin } from './overdue.ts';
-import { dueMsOf, placeIn } from './sort-keys.ts';
+import { dueMsOf, sortKeyOf } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
 /** Each is a condition, and the rest of a transaction's 128 operations is needed for nesting. */
@@ -25,7 +25,7 @@ export function startScheduler(scope: WorkerScope): void {
   const { context, keys, registration } = scope;
   const alarm = startDuty(scope, () => scheduler.step());
   void watchPuts(scope, { prefix: keys.later }, registration.held.token, (change) =>
-    alarm.ringIn(change === null ? 0 : dueMsOf(placeIn(change.key)) - context.clock.wallMs()),
+    alarm.ringIn(change === null ? 0 : dueMsOf(sortKeyOf(change.key)) - context.clock.wallMs()),
   );
   alarm.ring();
 }
@@ -40,7 +40,7 @@ class Scheduler {
 
   constructor(scope: WorkerScope) {
     this.#scope = scope;
-    this.#admission = new Admission(scope.context, scope.keys, scope.numbers);
+    this.#admission = new Admission(scope.context, scope.keys, scope.sortKeys);
     this.#delayed = new FolderCursor(scope.keys.delayed);
     this.#wakeUps = new FolderCursor(scope.keys.wakeups);
   }
@@ -53,14 +53,14 @@ class Scheduler {
       { cursor: this.#wakeUps, limit: MAX_WAKE_UPS },
     ]);
     const nowMs = context.clock.wallMs();
-    const dueMs = ({ key }: Entry): number => dueMsOf(placeIn(key));
+    const dueMs = ({ key }: Entry): number => dueMsOf(sortKeyOf(key));
     const [delayed = [], wakeUps = []] = pages.map(({ entries }) => entries.filter((entry) => dueMs(entry) <= nowMs));
     if (delayed.length + wakeUps.length === 0) {
       return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(dueMs))) - nowMs;
     }
     const committed = await Promise.all([
       delayed.length > 0 && this.#consume(delayed, this.#promote(delayed)),
-      wakeUps.length > 0 && this.#answer(wakeUps),
+      wakeUps.length > 0 && this.#handleWakeUps(wakeUps),
     ]);
     // If another worker was faster, this one stands by again.
     if (!committed.includes(true)) return 0;
@@ -80,16 +80,16 @@ class Scheduler {
   }
 
   #promote(due: readonly Entry[]): Operation[] {
-    const { keys, numbers } = this.#scope;
+    const { keys, sortKeys } = this.#scope;
     const groups = Map.groupBy(due.map(parseEntry), groupToJoin);
     return [...groups].flatMap(([group, entries]) =>
       group === undefined
         ? entries.map((entry) => putEntry(keys.lane(entry.priority), entry))
-        : joinGroup(keys, numbers, entries),
+        : joinGroup(keys, sortKeys, entries),
     );
   }
 
-  async #answer(stored: readonly Entry[]): Promise<boolean> {
+  async #handleWakeUps(stored: readonly Entry[]): Promise<boolean> {
     const wakeUps = stored.flatMap((entry) => {
       const { group, released = 0 } = parseObject<WakeUp>(entry) ?? {};
       return group === undefined ? [] : [{ group, released }];
@@ -102,6 +102,7 @@ class Scheduler {
     const { context, signal } = this.#scope;
     const conditions = stored.map((entry) => isUnchanged(entry.key, entry));
     const all = pack([...stored.map((entry) => del(entry.key)), ...operations]);
-    return (await answered(context, signal, (limits) => context.store.txn(conditions, all, [], limits))).succeeded;
+    return (await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, all, [], limits)))
+      .succeeded;
   }
 }

@@ -8,8 +8,8 @@ import { ownerOf } from './sort-keys.ts';
 import { MAX_BATCH_BYTES } from './transactions.ts';
 
 /** How long a worker with jobs in its own share leaves a job to its owner. */
-const OVERDUE_MS = 200;
-const MAX_COURTESY_MS = 300;
+const STEAL_AFTER_MS = 200;
+const MAX_STEAL_DELAY_MS = 300;
 
 export interface Demand {
   /** Slots in which a job can start immediately. */
@@ -18,7 +18,7 @@ export interface Demand {
   readonly total: number;
 }
 
-export interface Situation {
+export interface SelectionContext {
   readonly rank: number;
   readonly size: number;
   /** Whether the view shows other workers' claims as they happen. Waiting for them is then cheaper than colliding. */
@@ -36,15 +36,19 @@ export interface Selection {
 }
 
 /** `lanes`: as `ReadyIndex.lanes` returns them. */
-export function select(lanes: readonly (readonly Candidate[])[], demand: Demand, situation: Situation): Selection {
+export function select(
+  lanes: readonly (readonly Candidate[])[],
+  demand: Demand,
+  situation: SelectionContext,
+): Selection {
   const { rank, size, isLive, nowMs, claimMs } = situation;
-  const distanceOf = ({ entry }: Candidate): number => (rank - ownerOf(entry.place, size) + size) % size;
+  const distanceOf = ({ entry }: Candidate): number => (rank - ownerOf(entry.sortKey, size) + size) % size;
   const waitMsOf = (candidate: Candidate): number => {
     const distance = distanceOf(candidate);
     if (distance === 0) return 0;
-    const liveMs = Math.min(MAX_COURTESY_MS, claimMs * Math.log2(1 + distance));
+    const liveMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
     // Without a cap, or all workers would go for the same jobs whenever the store is slow. A free slot steals without waiting.
-    const pagedMs = OVERDUE_MS + 2 * claimMs * distance;
+    const pagedMs = STEAL_AFTER_MS + 2 * claimMs * distance;
     return candidate.seenMs + (isLive ? liveMs : pagedMs) - nowMs;
   };
   const chosen: Candidate[] = [];

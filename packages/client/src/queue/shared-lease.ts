@@ -1,10 +1,10 @@
 import { type RecipeContext, unlessAborted } from '../recipes/shared/context.ts';
-import { granted } from '../recipes/shared/waiter.ts';
+import { grantLease } from '../recipes/shared/leases.ts';
 import type { Lease } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
 
 /** Uses of one lease. Its end deletes all its keys in one step. */
-const SHARED_BY = 1_000;
+const MAX_USES = 1_000;
 
 /** A lease for many keys that end at about the same time. */
 export class SharedLease {
@@ -26,17 +26,17 @@ export class SharedLease {
 
   async #newest(): Promise<Lease> {
     const current = this.#current;
-    if (current !== null && current.uses < SHARED_BY && current.since.elapsedMs() < this.#usedForMs) {
+    if (current !== null && current.uses < MAX_USES && current.since.elapsedMs() < this.#usedForMs) {
       current.uses++;
       return current.lease;
     }
-    const lease = granted(this.#context, { ttlMs: this.#ttlMs, isRenewed: false, signal: this.#context.closing });
+    const lease = grantLease(this.#context, { ttlMs: this.#ttlMs, isRenewed: false, signal: this.#context.closing });
     this.#current = { lease, since: new Moment(this.#context.clock), uses: 1 };
-    lease.catch(() => this.forget());
+    lease.catch(() => this.invalidate());
     return lease;
   }
 
-  forget(): void {
+  invalidate(): void {
     this.#current = null;
   }
 }

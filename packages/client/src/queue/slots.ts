@@ -4,7 +4,7 @@ import type { Attempts } from './attempts.ts';
 import type { JobEntry } from './entries.ts';
 import { PRIORITIES } from './keys.ts';
 import { QUARANTINE_MS } from './quarantine.ts';
-import type { ClaimedJob, Ending, Outcome } from './rounds.ts';
+import type { Ack, ClaimedJob, Outcome } from './rounds.ts';
 import type { Demand } from './selection.ts';
 
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
@@ -34,12 +34,12 @@ export class Slots<T> {
   readonly #attempts: Attempts<T>;
   readonly #concurrency: number;
   readonly #stop: AbortSignal;
-  readonly #onEnded: (ending: Ending) => void;
+  readonly #onEnded: (ack: Ack) => void;
   readonly #running = new Map<HeldJob, Promise<void>>();
   readonly #unrecorded = new Set<HeldJob>();
   #prefetched: HeldJob[] = [];
   /** Until when a quarantined job has the worker to itself. */
-  #aloneUntilMs = 0;
+  #exclusiveUntilMs = 0;
   #averageMs = 0;
   /** Jobs that have ended since the last release. Prefetching grows with it, because one short job proves little. */
   #samples = 0;
@@ -49,7 +49,7 @@ export class Slots<T> {
     attempts: Attempts<T>,
     concurrency: number,
     stop: AbortSignal,
-    onEnded: (ending: Ending) => void,
+    onEnded: (ack: Ack) => void,
   ) {
     this.#clock = clock;
     this.#attempts = attempts;
@@ -66,8 +66,8 @@ export class Slots<T> {
     return [...this.#running.keys(), ...this.#prefetched].map(({ job }) => job.entry);
   }
 
-  get aloneForMs(): number {
-    return this.#aloneUntilMs === 0 ? 0 : this.#aloneUntilMs - this.#clock.monotonicMs();
+  get exclusiveForMs(): number {
+    return this.#exclusiveUntilMs === 0 ? 0 : this.#exclusiveUntilMs - this.#clock.monotonicMs();
   }
 
   get hasPrefetched(): boolean {
@@ -96,7 +96,7 @@ export class Slots<T> {
 
   /** `roundMs`: the time of a transaction. null: no prefetching. */
   demand(roundMs: number | null): Demand {
-    if (this.aloneForMs > 0) return { free: 0, total: 0 };
+    if (this.exclusiveForMs > 0) return { free: 0, total: 0 };
     const free = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);
     const aheadMs = roundMs === null ? 0 : Math.min(MAX_PREFETCH_MS, Math.max(PREFETCH_MS, PREFETCH_ROUNDS * roundMs));
     const target = Math.min(MAX_PREFETCH, PREFETCH_PER_SAMPLE * this.#samples, this.#throughput(aheadMs));
@@ -128,7 +128,7 @@ export class Slots<T> {
     for (const { job } of this.#prefetched.splice(0)) this.#release(job);
   }
 
-  async drained(): Promise<void> {
+  async drain(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running.values());
   }
 
@@ -154,14 +154,14 @@ export class Slots<T> {
   #start(job: ClaimedJob): void {
     const held = { job, sinceMs: this.#clock.monotonicMs() };
     if (!job.isAnnounced) this.#unrecorded.add(held);
-    const isQuarantined = this.#attempts.isLastChance(job.entry);
-    if (isQuarantined && this.#running.size === 0) this.#aloneUntilMs = held.sinceMs + QUARANTINE_MS;
+    const isQuarantined = this.#attempts.needsQuarantine(job.entry);
+    if (isQuarantined && this.#running.size === 0) this.#exclusiveUntilMs = held.sinceMs + QUARANTINE_MS;
     const running = this.#attempts.run(job).then((outcome: Outcome) => {
       const tookMs = this.#clock.monotonicMs() - held.sinceMs;
       this.#averageMs += (this.#samples++ === 0 ? 1 : SMOOTHING) * (tookMs - this.#averageMs);
       this.#running.delete(held);
       this.#unrecorded.delete(held);
-      if (isQuarantined) this.#aloneUntilMs = 0;
+      if (isQuarantined) this.#exclusiveUntilMs = 0;
       this.#onEnded({ claim: job, outcome });
       this.#fill();
     });

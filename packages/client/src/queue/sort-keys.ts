@@ -10,11 +10,11 @@ const TIME_DIGITS = 15;
 const COUNTER_DIGITS = 5;
 const PROCESS_DIGITS = 8;
 /** How far a clock can be set back without changing the order of its jobs. */
-const SET_BACK_MS = 60_000;
+const MAX_CLOCK_REWIND_MS = 60_000;
 const GOLDEN_RATIO_32 = 0x9e3779b9;
 
 /** Generates the unique, ascending numbers and places of one store. */
-export class JobNumbers {
+export class SortKeyGenerator {
   readonly #clock: Clock;
   /** Random, because processes do not know each other. */
   #process = '';
@@ -26,16 +26,16 @@ export class JobNumbers {
   }
 
   /** Returns the place of a job that is due after this time. */
-  place(afterMs: number): string {
+  create(afterMs: number): string {
     const nowMs = this.#clock.wallMs();
-    if (afterMs > 0) return `${formatTime(nowMs + afterMs)}_${this.next()}`;
-    if (nowMs > this.#lastMs || nowMs < this.#lastMs - SET_BACK_MS) this.#lastMs = nowMs;
+    if (afterMs > 0) return `${formatTime(nowMs + afterMs)}_${this.nextSuffix()}`;
+    if (nowMs > this.#lastMs || nowMs < this.#lastMs - MAX_CLOCK_REWIND_MS) this.#lastMs = nowMs;
     // The counter wraps around, which must not reverse the order within a millisecond.
     if (this.#counter % 36 ** COUNTER_DIGITS === 0 && this.#counter > 0) this.#lastMs++;
-    return `${formatTime(this.#lastMs)}-${this.next()}`;
+    return `${formatTime(this.#lastMs)}-${this.nextSuffix()}`;
   }
 
-  next(): string {
+  nextSuffix(): string {
     if (this.#process === '') {
       const random = Math.floor(this.#clock.random() * 36 ** PROCESS_DIGITS);
       this.#process = random.toString(36).padStart(PROCESS_DIGITS, '0');
@@ -51,27 +51,27 @@ export function formatTime(ms: number): string {
 }
 
 /** Returns the place at the end of a key. */
-export function placeIn(key: string): string {
+export function sortKeyOf(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1);
 }
 
-export function timeOf(place: string): number {
-  return Number(place.slice(0, TIME_DIGITS)) || 0;
+export function timeOf(sortKey: string): number {
+  return Number(sortKey.slice(0, TIME_DIGITS)) || 0;
 }
 
 /** Returns when the job may start, or 0 if it need not wait. */
-export function dueMsOf(place: string): number {
-  return place[TIME_DIGITS] === '_' ? timeOf(place) : 0;
+export function dueMsOf(sortKey: string): number {
+  return sortKey[TIME_DIGITS] === '_' ? timeOf(sortKey) : 0;
 }
 
 /**
  * Returns the rank of the worker whose share the job is in. Fibonacci hashing spreads a producer's jobs evenly, also when its
  * counter advances in steps.
  */
-export function ownerOf(place: string, workers: number): number {
+export function ownerOf(sortKey: string, workers: number): number {
   const process = -PROCESS_DIGITS;
-  const counter = Number.parseInt(place.slice(process - COUNTER_DIGITS, process), 36);
-  const hash = Math.imul(counter + Number.parseInt(place.slice(process), 36), GOLDEN_RATIO_32) >>> 0;
+  const counter = Number.parseInt(sortKey.slice(process - COUNTER_DIGITS, process), 36);
+  const hash = Math.imul(counter + Number.parseInt(sortKey.slice(process), 36), GOLDEN_RATIO_32) >>> 0;
   return Math.floor((hash / 2 ** 32) * workers);
 }
 

@@ -1,6 +1,6 @@
 /** Builds nested transactions within etcd's limits. Every comparison, even a nested one, sees the state before the transaction. */
 
-import { answered, type RecipeContext } from '../recipes/shared/context.ts';
+import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
 import {
   type Comparison,
   type Condition,
@@ -10,7 +10,7 @@ import {
   type Step,
   spanOf,
 } from '../store/operations.ts';
-import type { Entry, FoundMany, Span } from '../store/types.ts';
+import type { Entry, RangeResult, Span } from '../store/types.ts';
 
 /** Maximum bytes in a transaction of several jobs. A request may have 1.5 MiB. */
 export const MAX_BATCH_BYTES = 1_000_000;
@@ -59,8 +59,8 @@ export async function readAtomically(
   context: RecipeContext,
   signal: AbortSignal,
   reads: readonly Operation[],
-): Promise<readonly FoundMany[]> {
-  return (await answered(context, signal, () => context.store.txn([], reads, [], { signal }))).read;
+): Promise<readonly RangeResult[]> {
+  return (await retryUntilAnswered(context, signal, () => context.store.txn([], reads, [], { signal }))).read;
 }
 
 /** Holds while the key is as it was read. With null: while it is absent. */

@@ -1,7 +1,7 @@
 /** One call of `work`. It registers, runs its dispatcher and its duties, and registers again if it loses its lease. */
 
 import { type RecipeContext, track } from '../recipes/shared/context.ts';
-import { DEFAULT_TTL_MS } from '../recipes/shared/waiter.ts';
+import { DEFAULT_TTL_MS } from '../recipes/shared/leases.ts';
 import type { Job, WorkOptions } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
@@ -15,7 +15,7 @@ import { startRescuer } from './rescuer.ts';
 import { startScheduler } from './scheduler.ts';
 import { Semaphore } from './semaphore.ts';
 import { Slots } from './slots.ts';
-import type { JobNumbers } from './sort-keys.ts';
+import type { SortKeyGenerator } from './sort-keys.ts';
 
 /**
  * Maximum workers of one store that register concurrently. A worker's start takes about ten requests. Without a limit, those of a
@@ -24,15 +24,15 @@ import type { JobNumbers } from './sort-keys.ts';
 const MAX_REGISTERING = 16;
 const registering = new WeakMap<RecipeContext['store'], Semaphore>();
 
-export interface WorkedQueue {
+export interface QueueBinding {
   readonly context: RecipeContext;
   readonly keys: QueueKeys;
-  readonly numbers: JobNumbers;
+  readonly sortKeys: SortKeyGenerator;
   readonly rate: QueueRate | null;
 }
 
 export class Worker<T> {
-  readonly #queue: WorkedQueue;
+  readonly #queue: QueueBinding;
   readonly #attempts: Attempts<T>;
   readonly #slots: Slots<T>;
   readonly #ttlMs: number;
@@ -41,15 +41,15 @@ export class Worker<T> {
   #dispatcher: Dispatcher<T> | null = null;
   #failure: { readonly error: unknown } | null = null;
 
-  constructor(queue: WorkedQueue, perform: (job: Job<T>) => unknown, options: WorkOptions<T>) {
-    const { context, keys, numbers } = queue;
+  constructor(queue: QueueBinding, handler: (job: Job<T>) => unknown, options: WorkOptions<T>) {
+    const { context, keys, sortKeys } = queue;
     const { signal, concurrency = 1, ttl = DEFAULT_TTL_MS } = options;
     this.#queue = queue;
     this.#ttlMs = milliseconds(ttl, 'The option ttl of work');
-    this.#attempts = new Attempts(context, keys, numbers, perform, options);
+    this.#attempts = new Attempts(context, keys, sortKeys, handler, options);
     this.#stop = new LinkedController(context.closing, signal);
-    this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stop.signal, (ending) =>
-      this.#dispatcher?.onEnded(ending),
+    this.#slots = new Slots(context.clock, this.#attempts, concurrency, this.#stop.signal, (ack) =>
+      this.#dispatcher?.onEnded(ack),
     );
   }
 
@@ -77,7 +77,7 @@ export class Worker<T> {
     } catch (error) {
       if (!signal.aborted) this.#fail(error);
     }
-    await this.#slots.drained();
+    await this.#slots.drain();
     if (registration?.isLost === false) await registration.leave();
   }
 
@@ -90,9 +90,9 @@ export class Worker<T> {
   }
 
   async #serve(registration: Registration): Promise<void> {
-    const { context, keys, numbers, rate } = this.#queue;
+    const { context, keys, sortKeys, rate } = this.#queue;
     const claiming = new LinkedController(this.#stop.signal, registration.held.signal);
-    const scope: WorkerScope = { context, keys, numbers, registration, signal: claiming.signal };
+    const scope: WorkerScope = { context, keys, sortKeys, registration, signal: claiming.signal };
     const permits = rate === null ? null : new JobPermits(scope, rate, (error) => this.#fail(error));
     const dispatcher = new Dispatcher(scope, this.#slots, this.#attempts, permits);
     this.#dispatcher = dispatcher;

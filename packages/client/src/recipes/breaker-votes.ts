@@ -3,29 +3,30 @@ import type { BreakerVote, BreakerVotes } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
 import { ClientError, wrongArgument } from '../support/error.ts';
 import { checkFunction } from '../support/options.ts';
-import { keepUp, type State } from './follow.ts';
-import { answered, type RecipeContext, within } from './shared/context.ts';
-import { granted } from './shared/waiter.ts';
+import { type RecipeContext, retryUntilAnswered, withDeadline } from './shared/context.ts';
+import { grantLease } from './shared/leases.ts';
+import { listAndWatch, type State } from './shared/list-and-watch.ts';
 
-const CAST_MS = 5_000;
+const CAST_TIMEOUT_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";
 
 /** Lets the processes of a `sharedBreaker` see each other's votes. A vote is a key whose lease ends with it. */
 export function breakerVotes(context: RecipeContext): BreakerVotes {
-  const prefixOf = (target: string): string => `breakers/${encoded(target, 'The target')}/`;
-  const keyOf = (target: string, observer: string): string => prefixOf(target) + encoded(observer, 'The observer');
-  const late = (): ClientError =>
+  const prefixOf = (target: string): string => `breakers/${encodeSegment(target, 'The target')}/`;
+  const keyOf = (target: string, observer: string): string =>
+    prefixOf(target) + encodeSegment(observer, 'The observer');
+  const timeoutError = (): ClientError =>
     new ClientError('Timeout', 'unknown', 'No member answered in time. The vote may not count.');
   return {
     cast: (target, given) =>
-      within(context, { timeoutMs: CAST_MS, late }, async (signal) => {
+      withDeadline(context, { timeoutMs: CAST_TIMEOUT_MS, timeoutError }, async (signal) => {
         if (typeof given?.forMs !== 'number')
           throw wrongArgument('The vote', given, '{ observer, sequence, forMs }', USAGE);
         const { observer, sequence, forMs } = given;
         const key = keyOf(target, observer);
-        const lease = await granted(context, { ttlMs: forMs, isRenewed: false, signal });
+        const lease = await grantLease(context, { ttlMs: forMs, isRenewed: false, signal });
         const vote = put(key, JSON.stringify({ sequence, forMs }), { lease });
-        await answered(context, signal, (limits) => context.store.txn([], [vote], [], limits));
+        await retryUntilAnswered(context, signal, (limits) => context.store.txn([], [vote], [], limits));
       }),
     withdraw: async (target, observer) => void (await context.store.delete(keyOf(target, observer))),
     watch: (target, listener) => {
@@ -33,7 +34,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
       const released = new AbortController();
       const seen = new SeenVotes(context, prefixOf(target).length);
       const onState = (state: State): void => listener(seen.update(state));
-      void keepUp(
+      void listAndWatch(
         context,
         { prefix: prefixOf(target) },
         { signal: released.signal, isBackground: true },
@@ -48,7 +49,7 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
   };
 }
 
-function encoded(name: string, what: string): string {
+function encodeSegment(name: string, what: string): string {
   if (typeof name !== 'string') throw wrongArgument(what, name, 'a string', USAGE);
   return encodeURIComponent(name);
 }

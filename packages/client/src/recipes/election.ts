@@ -3,10 +3,12 @@ import type { Held, Store } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
-import { type State, statesOf } from './follow.ts';
-import { checkName } from './lock.ts';
-import { lasting, type RecipeContext, track } from './shared/context.ts';
-import { DEFAULT_TTL_MS, firstPlace, isPlace, type Place, type PlaceOptions } from './shared/waiter.ts';
+import { watchStates } from './follow.ts';
+import { checkName } from './shared/arguments.ts';
+import { asLongRunning, type RecipeContext, track } from './shared/context.ts';
+import { DEFAULT_TTL_MS } from './shared/leases.ts';
+import { type State } from './shared/list-and-watch.ts';
+import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './shared/waiter.ts';
 
 type Work = (term: Held) => unknown;
 
@@ -28,7 +30,7 @@ export async function lead(
   await campaign(context, name, work, { value, signal, ttlMs: milliseconds(ttl, 'The option ttl of lead') });
 }
 
-interface CampaignOptions extends Pick<PlaceOptions, 'ttlMs' | 'value' | 'sharesPrefix'> {
+interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'sharesPrefix'> {
   readonly signal: AbortSignal | undefined;
 }
 
@@ -36,14 +38,14 @@ interface CampaignOptions extends Pick<PlaceOptions, 'ttlMs' | 'value' | 'shares
 export async function campaign(
   context: RecipeContext,
   name: string,
-  work: (term: Place) => unknown,
+  work: (term: Ownership) => unknown,
   { signal, ...options }: CampaignOptions,
 ): Promise<void> {
   const until = new LinkedController(context.closing, signal);
   try {
     while (!until.signal.aborted) {
-      const place = { ...options, signal: until.signal, until: until.signal };
-      const term = await firstPlace(lasting(context), name, place);
+      const acquireOptions = { ...options, signal: until.signal, until: until.signal };
+      const term = await acquire(asLongRunning(context), name, acquireOptions);
       if (await track(context, serve(term, work, until.signal))) return;
     }
   } catch (error) {
@@ -54,7 +56,7 @@ export async function campaign(
 }
 
 /** Resolves with false if the term was lost. What `work` returns or throws then has no meaning. */
-async function serve(term: Place, work: (term: Place) => unknown, until: AbortSignal): Promise<boolean> {
+async function serve(term: Ownership, work: (term: Ownership) => unknown, until: AbortSignal): Promise<boolean> {
   try {
     if (!until.aborted) await work(term);
     return !term.isLost;
@@ -79,7 +81,7 @@ export function leader(
 ): AsyncIterable<Leader | null> {
   checkName(name, 'An election');
   checkOptions('leader', options, ['signal']);
-  return leaders(name, statesOf(context, { prefix: `${name}/` }, options.signal));
+  return leaders(name, watchStates(context, { prefix: `${name}/` }, options.signal));
 }
 
 async function* leaders(name: string, states: AsyncIterable<State>): AsyncGenerator<Leader | null, void, void> {
@@ -95,7 +97,7 @@ async function* leaders(name: string, states: AsyncIterable<State>): AsyncGenera
 function leaderOf(name: string, candidates: State): Leader | null {
   let first: { readonly createRevision: number; readonly text: string } | null = null;
   for (const entry of candidates.values()) {
-    if (!isPlace(name, entry.key)) continue;
+    if (!isDirectChild(name, entry.key)) continue;
     if (first === null || entry.createRevision < first.createRevision) first = entry;
   }
   return first === null ? null : { value: first.text, token: first.createRevision };

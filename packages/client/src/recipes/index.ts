@@ -1,7 +1,7 @@
 /** All recipes: what a `Store` has beside the calls of a `BasicStore`. */
 
 import { Queues } from '../queue/queue.ts';
-import { Markers } from '../store/commit-markers.ts';
+import { CommitMarkers } from '../store/commit-markers.ts';
 import { transact } from '../store/transact.ts';
 import type { BasicStore, Bytes, Store } from '../store/types.ts';
 import { type Clock, systemClock } from '../support/clock.ts';
@@ -14,58 +14,58 @@ import { rateLimit } from './rate-limit.ts';
 import { register } from './register.ts';
 import { schedule } from './schedule/schedule.ts';
 import type { RecipeContext } from './shared/context.ts';
-import { Pulse } from './shared/health-probe.ts';
+import { HealthProbe } from './shared/health-probe.ts';
 import { value } from './value.ts';
 
 /** What also works where no lease can be kept, as in web pages. */
-export type PageRecipe = keyof ReturnType<typeof recipesOfPages>;
+export type BrowserRecipe = keyof ReturnType<typeof browserRecipes>;
 
 /** These may use keys of several clusters, so a partitioned store has its own. */
-type SpreadRecipe = 'transact' | 'follow';
+type CrossPartitionRecipe = 'transact' | 'follow';
 /** What a partitioned store leaves to one cluster. */
-export type PlacedRecipe = Exclude<keyof Store, keyof BasicStore | SpreadRecipe | symbol>;
+export type RoutedRecipe = Exclude<keyof Store, keyof BasicStore | CrossPartitionRecipe | symbol>;
 
-interface Placement {
+interface Route {
   /** The cluster of the name that the program gives, or that of this key. */
-  readonly home: 'name' | `${string}/`;
+  readonly routingKey: 'name' | `${string}/`;
   /** Whether the recipe returns a promise, which then also has its errors. */
   readonly isAsync: boolean;
 }
 
-const PLACEMENTS: Readonly<Record<PlacedRecipe, Placement>> = {
-  leader: { home: 'name', isAsync: false },
-  value: { home: 'name', isAsync: true },
-  lock: { home: 'name', isAsync: true },
-  lead: { home: 'name', isAsync: true },
-  register: { home: 'services/', isAsync: true },
-  queue: { home: 'queues/', isAsync: false },
-  schedule: { home: 'schedules/', isAsync: true },
-  rateLimit: { home: 'rates/', isAsync: false },
-  breakerVotes: { home: 'breakers/', isAsync: false },
+const ROUTES: Readonly<Record<RoutedRecipe, Route>> = {
+  leader: { routingKey: 'name', isAsync: false },
+  value: { routingKey: 'name', isAsync: true },
+  lock: { routingKey: 'name', isAsync: true },
+  lead: { routingKey: 'name', isAsync: true },
+  register: { routingKey: 'services/', isAsync: true },
+  queue: { routingKey: 'queues/', isAsync: false },
+  schedule: { routingKey: 'schedules/', isAsync: true },
+  rateLimit: { routingKey: 'rates/', isAsync: false },
+  breakerVotes: { routingKey: 'breakers/', isAsync: false },
 };
 
 /** Longest time that closing waits for work that is still running. */
-const CLOSE_MS = 2_000;
+const CLOSE_TIMEOUT_MS = 2_000;
 
 /** Adds all recipes to the calls. Closing the result closes `store`. */
 export function withRecipes(store: BasicStore, clock: Clock = systemClock): Store {
   const closing = new AbortController();
-  const context: RecipeContext = { store, clock, closing: closing.signal, running: new Set() };
-  const markers = new Markers(store, () => clock.random());
+  const context: RecipeContext = { store, clock, closing: closing.signal, pendingWork: new Set() };
+  const markers = new CommitMarkers(store, () => clock.random());
   const queues = new Queues(context);
   const close = async (): Promise<void> => {
     if (!closing.signal.aborted) {
       closing.abort(storeClosed());
       const late = new AbortController();
-      const ended = idle(context).then(() => markers.close());
-      await Promise.race([ended, clock.sleep(CLOSE_MS, late.signal)]);
+      const ended = drainPendingWork(context).then(() => markers.close());
+      await Promise.race([ended, clock.sleep(CLOSE_TIMEOUT_MS, late.signal)]);
       late.abort();
     }
     await store.close();
   };
   return {
-    ...callsOf(store),
-    ...recipesOfPages(context, markers),
+    ...bindBasicCalls(store),
+    ...browserRecipes(context, markers),
     lock: (...input) => lock(context, ...input),
     lead: (...input) => lead(context, ...input),
     register: (...input) => register(context, ...input),
@@ -78,18 +78,18 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
   };
 }
 
-async function idle({ running }: RecipeContext): Promise<void> {
+async function drainPendingWork({ pendingWork }: RecipeContext): Promise<void> {
   // What ends may begin something else, such as giving a lease back.
-  while (running.size > 0) await Promise.all(running);
+  while (pendingWork.size > 0) await Promise.all(pendingWork);
 }
 
 /** As `withRecipes`, for web pages. Programs without a compiler learn from an error which recipes a page does not have. */
-export function withPageRecipes(
+export function withBrowserRecipes(
   store: BasicStore,
   clock: Clock,
-): BasicStore & Pick<Store, PageRecipe> & AsyncDisposable {
+): BasicStore & Pick<Store, BrowserRecipe> & AsyncDisposable {
   const closing = new AbortController();
-  const context: RecipeContext = { store, clock, closing: closing.signal, running: new Set() };
+  const context: RecipeContext = { store, clock, closing: closing.signal, pendingWork: new Set() };
   const close = async (): Promise<void> => {
     closing.abort(storeClosed());
     await store.close();
@@ -99,35 +99,35 @@ export function withPageRecipes(
     await store.lease({ ttl: '1s' });
     return null;
   };
-  const refused = Object.keys(PLACEMENTS).map((name) => {
-    const refuse = (): never => {
+  const unsupported = Object.keys(ROUTES).map((name) => {
+    const reject = (): never => {
       throw misused(`A web page has no "${name}", because browsers stop pages in the background. Use a server for it.`);
     };
-    return [name, refuse];
+    return [name, reject];
   });
   return {
     // Replaced below by what a page has.
-    ...(Object.fromEntries(refused) as object),
-    ...callsOf(store),
-    ...recipesOfPages(context, { commit: noMarkers }),
+    ...(Object.fromEntries(unsupported) as object),
+    ...bindBasicCalls(store),
+    ...browserRecipes(context, { commit: noMarkers }),
     close,
     [Symbol.asyncDispose]: close,
   };
 }
 
 /** The recipes of a store of several clusters. `storeOf`: the cluster of a key. */
-export function placedRecipes(storeOf: (key: Bytes) => Store): Pick<Store, PlacedRecipe> {
-  const recipes = Object.entries(PLACEMENTS).map(([name, { home, isAsync }]) => {
+export function routedRecipes(storeOf: (key: Bytes) => Store): Pick<Store, RoutedRecipe> {
+  const recipes = Object.entries(ROUTES).map(([name, { routingKey, isAsync }]) => {
     const run = (...input: readonly unknown[]): unknown => {
-      const store = storeOf(home === 'name' ? (input[0] as Bytes) : home);
-      return (store[name as PlacedRecipe] as (...input: readonly unknown[]) => unknown)(...input);
+      const store = storeOf(routingKey === 'name' ? (input[0] as Bytes) : routingKey);
+      return (store[name as RoutedRecipe] as (...input: readonly unknown[]) => unknown)(...input);
     };
     return [name, isAsync ? async (...input: readonly unknown[]) => run(...input) : run];
   });
-  return Object.fromEntries(recipes) as Pick<Store, PlacedRecipe>;
+  return Object.fromEntries(recipes) as Pick<Store, RoutedRecipe>;
 }
 
-function callsOf(store: BasicStore): Omit<BasicStore, 'close'> {
+function bindBasicCalls(store: BasicStore): Omit<BasicStore, 'close'> {
   return {
     get: (...input) => store.get(...input),
     range: (...input) => store.range(...input),
@@ -139,12 +139,12 @@ function callsOf(store: BasicStore): Omit<BasicStore, 'close'> {
   };
 }
 
-function recipesOfPages(
+function browserRecipes(
   context: RecipeContext,
-  markers: Pick<Markers, 'commit'>,
+  markers: Pick<CommitMarkers, 'commit'>,
 ): Pick<Store, 'transact' | 'follow' | 'leader' | 'value'> {
   const runTransaction: Store['transact'] = (...input) => transact(context, markers, ...input);
-  const values = { ...context, pulse: new Pulse(context), transact: runTransaction };
+  const values = { ...context, probe: new HealthProbe(context), transact: runTransaction };
   return {
     transact: runTransaction,
     follow: (...input) => follow(values, ...input),

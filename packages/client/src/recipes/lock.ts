@@ -1,12 +1,13 @@
 import type { Held, Store } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
-import { misused, typeOf } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
-import { type RecipeContext, within } from './shared/context.ts';
-import { DEFAULT_TTL_MS, firstPlace, timedOut } from './shared/waiter.ts';
+import { checkName } from './shared/arguments.ts';
+import { type RecipeContext, withDeadline } from './shared/context.ts';
+import { DEFAULT_TTL_MS } from './shared/leases.ts';
+import { acquire, acquireTimeoutError } from './shared/waiter.ts';
 
 /** Longest time for the answers of the members when the program does not want to wait for the lock. */
-const TRY_MS = 5_000;
+const TRY_LOCK_TIMEOUT_MS = 5_000;
 
 /** Waits for the lock, first come, first served. With `holders`, that many have it at a time. Default `ttl`: 10 s. */
 export async function lock(
@@ -19,16 +20,13 @@ export async function lock(
   const { ttl = DEFAULT_TTL_MS, timeout, signal, holders } = options;
   const ttlMs = milliseconds(ttl, 'The option ttl of lock');
   const timeoutMs = timeout === undefined ? null : milliseconds(timeout, 'The option timeout of lock');
-  const isOnlyTried = timeoutMs === 0;
-  const limits = { signal, timeoutMs: isOnlyTried ? TRY_MS : timeoutMs, late: () => timedOut(name) };
-  return within(context, limits, (signal) =>
-    firstPlace(context, name, { ttlMs, value: '', signal, isOnlyTried, holders }),
+  const isTryOnly = timeoutMs === 0;
+  const limits = {
+    signal,
+    timeoutMs: isTryOnly ? TRY_LOCK_TIMEOUT_MS : timeoutMs,
+    timeoutError: () => acquireTimeoutError(name),
+  };
+  return withDeadline(context, limits, (signal) =>
+    acquire(context, name, { ttlMs, value: '', signal, isTryOnly, holders }),
   );
-}
-
-export function checkName(name: string, what: string): void {
-  if (typeof name !== 'string' || name === '')
-    throw misused(`${what} needs a name, which is ${typeOf(name)}. Give a string that is not empty.`);
-  if (!name.isWellFormed())
-    throw misused(`${what} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }

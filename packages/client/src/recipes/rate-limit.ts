@@ -1,18 +1,19 @@
 import { get, put } from '../store/operations.ts';
-import type { Change, Entry, Lease, RateLimit, Store, Waiting } from '../store/types.ts';
+import type { Change, Entry, Lease, RateLimit, RequestOptions, Store } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';
 import { Moment } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
 import { ClientError, misused } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
-import { untilChange } from './follow.ts';
-import { checkName } from './lock.ts';
-import { answered, isPassing, type RecipeContext, unlessAborted, within } from './shared/context.ts';
-import { granted, isPlace, leave } from './shared/waiter.ts';
+import { checkName } from './shared/arguments.ts';
+import { isRetryable, type RecipeContext, retryUntilAnswered, unlessAborted, withDeadline } from './shared/context.ts';
+import { grantLease, revokeInBackground } from './shared/leases.ts';
+import { waitForChange } from './shared/list-and-watch.ts';
+import { isDirectChild } from './shared/waiter.ts';
 
 /** How much longer than `per` a permit counts, because some time passes before it is used. */
-const SPARE_MS = 1_000;
+const MARGIN_MS = 1_000;
 
 /**
  * Allows `limit` calls in any time of the length `per`, in all processes together. Each permit is a key on a lease of that
@@ -31,7 +32,7 @@ export interface Reservation {
   readonly count: number;
   readonly key: string;
   readonly lease: Lease;
-  readonly asked: Moment;
+  readonly requestedAt: Moment;
 }
 
 export class SharedRateLimit implements RateLimit {
@@ -41,25 +42,25 @@ export class SharedRateLimit implements RateLimit {
   readonly #prefix: string;
   readonly #limit: number;
   readonly #perMs: number;
-  readonly #spareMs: number;
+  readonly #marginMs: number;
   /** Calls in this process. One write gets the permits for all that wait. */
   readonly #waiting = new Set<PromiseWithResolvers<void>>();
-  #asking: LinkedController | null = null;
+  #reserving: LinkedController | null = null;
 
-  constructor(context: RecipeContext, name: string, limit: number, perMs: number, spareMs = SPARE_MS) {
+  constructor(context: RecipeContext, name: string, limit: number, perMs: number, marginMs = MARGIN_MS) {
     this.#context = context;
     this.#name = name;
     this.#prefix = `${name}/`;
     this.#limit = limit;
     this.#perMs = perMs;
-    this.#spareMs = spareMs;
+    this.#marginMs = marginMs;
   }
 
-  async take(options: Waiting = {}): Promise<void> {
+  async take(options: RequestOptions = {}): Promise<void> {
     checkOptions('take', options, ['signal', 'timeout']);
     const { signal, timeout } = options;
     const timeoutMs = timeout === undefined ? null : milliseconds(timeout, 'The option timeout of take');
-    const late = (): ClientError =>
+    const timeoutError = (): ClientError =>
       new ClientError(
         'Timeout',
         'notApplied',
@@ -68,31 +69,34 @@ export class SharedRateLimit implements RateLimit {
       );
     const permit = Promise.withResolvers<void>();
     this.#waiting.add(permit);
-    if (this.#asking === null) void this.#ask();
+    if (this.#reserving === null) void this.#serveWaiters();
     try {
-      await within(this.#context, { signal, timeoutMs, late }, (signal) => unlessAborted(permit.promise, signal));
+      await withDeadline(this.#context, { signal, timeoutMs, timeoutError }, (signal) =>
+        unlessAborted(permit.promise, signal),
+      );
     } finally {
       this.#waiting.delete(permit);
-      if (this.#waiting.size === 0) this.#asking?.abort();
+      if (this.#waiting.size === 0) this.#reserving?.abort();
     }
   }
 
-  async #ask(): Promise<void> {
-    const asking = new LinkedController(this.#context.closing);
-    this.#asking = asking;
+  async #serveWaiters(): Promise<void> {
+    const reserving = new LinkedController(this.#context.closing);
+    this.#reserving = reserving;
     try {
       while (this.#waiting.size > 0) {
-        let permits = (await this.reserve(() => this.#waiting.size, asking.signal)).count;
+        let permits = (await this.reserve(() => this.#waiting.size, reserving.signal)).count;
         for (const { resolve } of this.#waiting) if (permits-- > 0) resolve();
         // Lets those that have a permit leave the set.
         await this.#context.clock.sleep(0);
       }
     } catch (error) {
-      if (!asking.signal.aborted) for (const { reject } of this.#waiting) reject(error);
+      if (!reserving.signal.aborted) for (const { reject } of this.#waiting) reject(error);
     } finally {
-      asking.release();
-      this.#asking = null;
-      if (this.#waiting.size > 0 && asking.signal.aborted && !this.#context.closing.aborted) void this.#ask();
+      reserving.release();
+      this.#reserving = null;
+      if (this.#waiting.size > 0 && reserving.signal.aborted && !this.#context.closing.aborted)
+        void this.#serveWaiters();
     }
   }
 
@@ -102,45 +106,45 @@ export class SharedRateLimit implements RateLimit {
     const span = { prefix: this.#prefix };
     const backoff = new Backoff(clock);
     for (;;) {
-      const found = await answered(this.#context, signal, () => store.range(span, { signal }));
+      const found = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
       const free = this.#limit - this.#countPermits(found.entries);
       if (free <= 0) {
         // A queue's worker returns unused permits by rewriting its key with a lower count.
         const mayFree = (change: Change): boolean => change.type === 'delete' || change.entry.version > 1;
-        await untilChange(this.#context, span, found.revision, signal, mayFree);
+        await waitForChange(this.#context, span, found.revision, signal, mayFree);
         continue;
       }
-      const reservation = await this.#take(Math.min(free, wanted()), signal);
+      const reservation = await this.#tryReserve(Math.min(free, wanted()), signal);
       if (reservation !== null) return reservation;
       await backoff.wait(signal);
     }
   }
 
   #countPermits(entries: readonly Entry[]): number {
-    return entries.reduce((sum, { key, text }) => sum + (isPlace(this.#name, key) ? Number(text) : 0), 0);
+    return entries.reduce((sum, { key, text }) => sum + (isDirectChild(this.#name, key) ? Number(text) : 0), 0);
   }
 
   /**
    * Writes the permits, and counts all in the same transaction. A comparison of the range instead would fail whenever a limit with a
    * longer name is busy. Resolves with null if another process was faster, or the answer too slow.
    */
-  async #take(permits: number, signal: AbortSignal): Promise<Reservation | null> {
-    const asked = new Moment(this.#context.clock);
-    const lease = await granted(this.#context, { ttlMs: this.#perMs + this.#spareMs, isRenewed: false, signal });
+  async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
+    const requestedAt = new Moment(this.#context.clock);
+    const lease = await grantLease(this.#context, { ttlMs: this.#perMs + this.#marginMs, isRenewed: false, signal });
     const key = `${this.#prefix}${lease.id.toString(16)}`;
     const permit = put(key, String(permits), { lease });
     try {
       const { read } = await this.#context.store.txn([], [permit, get({ prefix: this.#prefix })], [], { signal });
       const isAllowed = this.#countPermits(read.flatMap(({ entries }) => entries)) <= this.#limit;
       // A permit that was used later would end less than `per` after its use.
-      if (isAllowed && asked.elapsedMs() <= this.#spareMs) return { count: permits, key, lease, asked };
+      if (isAllowed && requestedAt.elapsedMs() <= this.#marginMs) return { count: permits, key, lease, requestedAt };
     } catch (error) {
       // The lease may have ended before the permit was written.
       const isLeaseLost = error instanceof ClientError && error.code === 'LeaseLost';
-      if (!isLeaseLost && !isPassing(error)) throw error;
+      if (!isLeaseLost && !isRetryable(error)) throw error;
     }
     // Without its lease, the permit is gone, even if the answer was lost.
-    leave(this.#context, lease);
+    revokeInBackground(this.#context, lease);
     return null;
   }
 }

@@ -1,17 +1,26 @@
 import { key, put } from '../store/operations.ts';
-import type { Found, Lease, Registration, Store } from '../store/types.ts';
+import type { GetResult, Lease, Registration, Store } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
-import { ClientError, misused, typeOf } from '../support/error.ts';
+import { ClientError, misused } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
-import { keepUp, oneKey, SERVICES, untilDeletion } from './follow.ts';
-import { checkName } from './lock.ts';
-import { abortError, answered, lasting, type RecipeContext, track, unlessAborted, within } from './shared/context.ts';
-import { closeLease, DEFAULT_TTL_MS, granted } from './shared/waiter.ts';
-import { Notice } from './shared/wake-up-signal.ts';
+import { SERVICES_PREFIX } from './follow.ts';
+import { checkName, toJson } from './shared/arguments.ts';
+import {
+  abortError,
+  asLongRunning,
+  type RecipeContext,
+  retryUntilAnswered,
+  track,
+  unlessAborted,
+  withDeadline,
+} from './shared/context.ts';
+import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
+import { listAndWatch, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
+import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
 /** How much longer than the lease of an earlier process a new one waits for its id. */
-const PATIENCE_MS = 5_000;
-const UPDATE_MS = 5_000;
+const EXPIRY_GRACE_MS = 5_000;
+const UPDATE_TIMEOUT_MS = 5_000;
 
 /** Keeps `services/SERVICE/ID` until the registration is closed or this process dies. Default `ttl`: 10 s. */
 export async function register(
@@ -25,11 +34,11 @@ export async function register(
   checkName(id, `A service of ${service}`);
   checkOptions('register', options, ['signal', 'timeout', 'ttl']);
   const ttlMs = milliseconds(options.ttl ?? DEFAULT_TTL_MS, 'The option ttl of register');
-  const timeoutMs = milliseconds(options.timeout ?? ttlMs + PATIENCE_MS, 'The option timeout of register');
-  const registration = new KeptRegistration(context, `${SERVICES}${service}/${id}`, jsonOf(value), ttlMs);
-  const limits = { signal: options.signal, timeoutMs, late: () => registration.whyNot() };
+  const timeoutMs = milliseconds(options.timeout ?? ttlMs + EXPIRY_GRACE_MS, 'The option timeout of register');
+  const registration = new ServiceRegistration(context, `${SERVICES_PREFIX}${service}/${id}`, toJson(value), ttlMs);
+  const limits = { signal: options.signal, timeoutMs, timeoutError: () => registration.timeoutError() };
   try {
-    await within(context, limits, (signal) => registration.begin(signal));
+    await withDeadline(context, limits, (signal) => registration.begin(signal));
     return registration;
   } catch (error) {
     void track(context, registration.close()).catch(() => undefined);
@@ -37,34 +46,20 @@ export async function register(
   }
 }
 
-export function jsonOf(value: unknown): string {
-  let json: string | undefined;
-  try {
-    json = JSON.stringify(value);
-  } catch (error) {
-    throw misused(`JSON cannot hold this value: ${(error as Error).message}`);
-  }
-  if (json === undefined)
-    throw misused(
-      `The value is ${typeOf(value)}, which JSON cannot hold. Give an object, a list, a text, a number, true, false or null.`,
-    );
-  return json;
-}
-
-class KeptRegistration implements Registration {
+class ServiceRegistration implements Registration {
   readonly lost: AbortSignal;
   #context: RecipeContext;
   readonly #key: string;
   readonly #ttlMs: number;
   readonly #lost = new AbortController();
   readonly #ended = new AbortController();
-  readonly #toDo = new Notice();
+  readonly #wakeUp = new WakeUpSignal();
   /** All leases that this registration ever had. An entry on another lease belongs to another process. */
   readonly #leases = new Set<bigint>();
   #lease: Lease | null = null;
   #json: string;
   #isTaken = false;
-  readonly #waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
+  readonly #pendingUpdates: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
 
   constructor(context: RecipeContext, key: string, json: string, ttlMs: number) {
     this.lost = this.#lost.signal;
@@ -74,8 +69,8 @@ class KeptRegistration implements Registration {
     this.#ttlMs = ttlMs;
   }
 
-  whyNot(): ClientError {
-    if (this.#isTaken) return taken(this.#key);
+  timeoutError(): ClientError {
+    if (this.#isTaken) return idTakenError(this.#key);
     return new ClientError('Timeout', 'notApplied', `No member answered in time, so ${this.#key} was not registered.`);
   }
 
@@ -83,7 +78,7 @@ class KeptRegistration implements Registration {
   async begin(signal: AbortSignal): Promise<void> {
     for (let other = await this.#write(signal); other !== null; other = await this.#write(signal)) {
       this.#isTaken = true;
-      await untilDeletion(this.#context, this.#key, other.revision, signal);
+      await waitForDeletion(this.#context, this.#key, other.revision, signal);
     }
     const { closing } = this.#context;
     const onClose = (): void => {
@@ -91,27 +86,29 @@ class KeptRegistration implements Registration {
       void track(this.#context, this.close()).catch(() => undefined);
     };
     closing.addEventListener('abort', onClose, { once: true, signal: this.#ended.signal });
-    this.#context = lasting(this.#context);
-    void this.#keep();
+    this.#context = asLongRunning(this.#context);
+    void this.#maintain();
   }
 
   async update(value: unknown): Promise<void> {
-    this.#json = jsonOf(value);
+    this.#json = toJson(value);
     if (this.lost.aborted) throw abortError(this.lost);
     if (this.#ended.signal.aborted) throw misused(`The registration ${this.#key} is closed. Register again.`);
-    const written = new Promise<void>((resolve, reject) => this.#waiting.push({ resolve, reject }));
-    this.#toDo.give();
-    const late = (): ClientError => {
+    const written = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
+    this.#wakeUp.notify();
+    const timeoutError = (): ClientError => {
       const message = `No member answered in time. ${this.#key} gets the new value as soon as one does.`;
       return new ClientError('Timeout', 'unknown', message);
     };
-    await within(this.#context, { timeoutMs: UPDATE_MS, late }, (signal) => unlessAborted(written, signal));
+    await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, timeoutError }, (signal) =>
+      unlessAborted(written, signal),
+    );
   }
 
   /** Removes the entry. Rejects if no member answers within 2 s; it can then be called again. */
   async close(): Promise<void> {
     this.#ended.abort();
-    this.#toDo.give();
+    this.#wakeUp.notify();
     if (this.#lease !== null) await closeLease(this.#context, this.#lease);
   }
 
@@ -120,39 +117,42 @@ class KeptRegistration implements Registration {
   }
 
   /** Restores the entry whenever it changes, and when its lease was lost. */
-  async #keep(): Promise<void> {
+  async #maintain(): Promise<void> {
     const { signal } = this.#ended;
-    void keepUp(this.#context, oneKey(this.#key), { signal, isBackground: true }, this.#toDo.give).catch(
-      () => undefined,
-    );
+    void listAndWatch(
+      this.#context,
+      singleKeySpan(this.#key),
+      { signal, isBackground: true },
+      this.#wakeUp.notify,
+    ).catch(() => undefined);
     try {
       for (;;) {
-        await this.#toDo.given();
-        const { length } = this.#waiting;
-        if ((await this.#write(signal)) !== null) throw taken(this.#key);
-        for (const { resolve } of this.#waiting.splice(0, length)) resolve();
+        await this.#wakeUp.wait();
+        const { length } = this.#pendingUpdates;
+        if ((await this.#write(signal)) !== null) throw idTakenError(this.#key);
+        for (const { resolve } of this.#pendingUpdates.splice(0, length)) resolve();
       }
     } catch (error) {
       const isClosed = signal.aborted;
       this.#ended.abort();
-      for (const { reject } of this.#waiting) reject(error);
+      for (const { reject } of this.#pendingUpdates) reject(error);
       if (!isClosed) this.#lost.abort(error);
     }
   }
 
   /** Resolves with null when the entry is written, or with what was found if it belongs to another process. */
-  async #write(signal: AbortSignal): Promise<Found | null> {
+  async #write(signal: AbortSignal): Promise<GetResult | null> {
     const { store } = this.#context;
     for (;;) {
-      const lease = await this.#validLease(signal);
+      const lease = await this.#ensureLease(signal);
       const json = this.#json;
-      const found = await answered(this.#context, signal, () => store.get(this.#key, { signal }));
+      const found = await retryUntilAnswered(this.#context, signal, () => store.get(this.#key, { signal }));
       const { entry } = found;
       if (entry !== null && !this.#leases.has(entry.lease)) return found;
       if (entry?.lease === lease.id && entry.text === json) return null;
       try {
         // If an earlier attempt took effect, this one fails, and the next look shows the entry.
-        await answered(this.#context, signal, (limits) =>
+        await retryUntilAnswered(this.#context, signal, (limits) =>
           store.txn([key(this.#key).unchangedSince(found)], [put(this.#key, json, { lease })], [], limits),
         );
       } catch (error) {
@@ -162,17 +162,17 @@ class KeptRegistration implements Registration {
     }
   }
 
-  async #validLease(signal: AbortSignal): Promise<Lease> {
+  async #ensureLease(signal: AbortSignal): Promise<Lease> {
     if (this.#lease !== null && !this.#lease.lost.aborted) return this.#lease;
-    const lease = await granted(this.#context, { signal, ttlMs: this.#ttlMs });
-    lease.lost.addEventListener('abort', this.#toDo.give, { once: true });
+    const lease = await grantLease(this.#context, { signal, ttlMs: this.#ttlMs });
+    lease.lost.addEventListener('abort', this.#wakeUp.notify, { once: true });
     this.#leases.add(lease.id);
     this.#lease = lease;
     return lease;
   }
 }
 
-function taken(key: string): ClientError {
+function idTakenError(key: string): ClientError {
   const message = `${key} belongs to another running process. Give each process its own id.`;
   return new ClientError('Taken', 'notApplied', message);
 }

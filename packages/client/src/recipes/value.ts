@@ -1,12 +1,12 @@
 import { keyBytes } from '../store/operations.ts';
-import type { Entry, Found, Store, Value } from '../store/types.ts';
+import type { Entry, GetResult, Store, Value } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
-import { keepUp, oneKey } from './follow.ts';
-import { jsonOf } from './register.ts';
+import { toJson } from './shared/arguments.ts';
 import type { RecipeContext } from './shared/context.ts';
-import type { Pulse } from './shared/health-probe.ts';
-import { Latest } from './shared/latest.ts';
+import type { HealthProbe } from './shared/health-probe.ts';
+import { LatestValue } from './shared/latest.ts';
+import { listAndWatch, singleKeySpan } from './shared/list-and-watch.ts';
 
 interface Options<T> {
   readonly parse: (json: unknown) => T;
@@ -15,7 +15,7 @@ interface Options<T> {
 }
 
 interface ValueContext extends RecipeContext {
-  readonly pulse: Pulse;
+  readonly probe: HealthProbe;
   readonly transact: Store['transact'];
 }
 
@@ -25,32 +25,32 @@ export async function value<T>(context: ValueContext, key: string, options: Opti
   const resolved = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
   // Fails if no member answers.
-  return new KeptValue(context, key, resolved, await context.store.get(key));
+  return new WatchedValue(context, key, resolved, await context.store.get(key));
 }
 
-class KeptValue<T> implements Value<T> {
+class WatchedValue<T> implements Value<T> {
   readonly #context: ValueContext;
   readonly #key: string;
   readonly #options: Options<T>;
   readonly #ended = new AbortController();
-  readonly #readers = new Set<Latest<T>>();
+  readonly #readers = new Set<LatestValue<T>>();
   #value: T;
   #revision = 0;
   /** Revision of the value that was refused last, which is reported once however often it is read. */
-  #refused = 0;
+  #invalidRevision = 0;
   /** Revision of the store up to which changes are known. */
-  #seen = 0;
+  #seenRevision = 0;
   #hasChanged = false;
   #end: { readonly error?: unknown } | null = null;
 
-  constructor(context: ValueContext, key: string, options: Options<T>, { entry, revision }: Found) {
+  constructor(context: ValueContext, key: string, options: Options<T>, { entry, revision }: GetResult) {
     this.#context = context;
     this.#key = key;
     this.#options = options;
     this.#value = options.initial;
-    this.#show(entry, revision);
+    this.#apply(entry, revision);
     this.#hasChanged = false;
-    context.pulse.begin(key);
+    context.probe.addKey(key);
     void this.#follow();
   }
 
@@ -63,14 +63,14 @@ class KeptValue<T> implements Value<T> {
   }
 
   get isCurrent(): boolean {
-    return this.#end === null && this.#context.pulse.isCurrent;
+    return this.#end === null && this.#context.probe.isCurrent;
   }
 
   async update(change: (value: T) => T): Promise<T> {
     checkFunction(change, 'The argument of update, which returns the new value,');
     const written = await this.#context.transact(
       async (t) => {
-        const json = jsonOf(change(this.#valueOf(await t.get(this.#key))));
+        const json = toJson(change(this.#parseOrThrow(await t.get(this.#key))));
         t.put(this.#key, json);
         // What others would refuse must not be written.
         return this.#options.parse(JSON.parse(json));
@@ -85,7 +85,7 @@ class KeptValue<T> implements Value<T> {
   async #readBack(): Promise<void> {
     try {
       const { entry, revision } = await this.#context.store.get(this.#key);
-      if (revision > this.#seen) this.#show(entry, revision);
+      if (revision > this.#seenRevision) this.#apply(entry, revision);
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
       // The read had no effect, but the update had one.
@@ -96,7 +96,7 @@ class KeptValue<T> implements Value<T> {
 
   /** Yields the value after each change since this object was created. A slow reader skips values. */
   async *[Symbol.asyncIterator](): AsyncGenerator<T, void, void> {
-    const latest = new Latest<T>();
+    const latest = new LatestValue<T>();
     if (this.#hasChanged) latest.set(this.#value);
     if (this.#end !== null) latest.end(this.#end);
     this.#readers.add(latest);
@@ -120,10 +120,15 @@ class KeptValue<T> implements Value<T> {
     const onClose = (): void => this.#finish({ error: closing.reason });
     closing.addEventListener('abort', onClose, { once: true, signal: this.#ended.signal });
     try {
-      await keepUp(this.#context, oneKey(this.#key), { signal: this.#ended.signal }, (state, revision, changed) => {
-        // After a restore, the store may be at an earlier revision.
-        if (revision >= this.#seen || changed === null) this.#show(state.get(this.#key) ?? null, revision);
-      });
+      await listAndWatch(
+        this.#context,
+        singleKeySpan(this.#key),
+        { signal: this.#ended.signal },
+        (state, revision, changed) => {
+          // After a restore, the store may be at an earlier revision.
+          if (revision >= this.#seenRevision || changed === null) this.#apply(state.get(this.#key) ?? null, revision);
+        },
+      );
     } catch (error) {
       this.#finish({ error });
     }
@@ -133,30 +138,30 @@ class KeptValue<T> implements Value<T> {
     if (this.#end !== null) return;
     this.#end = end;
     this.#ended.abort();
-    this.#context.pulse.end(this.#key);
+    this.#context.probe.removeKey(this.#key);
     for (const reader of this.#readers) reader.end(end);
   }
 
-  #show(entry: Entry | null, revision: number): void {
-    this.#seen = revision;
-    const shown = entry?.revision ?? 0;
-    if (shown === this.#revision || (shown !== 0 && shown === this.#refused)) return;
+  #apply(entry: Entry | null, revision: number): void {
+    this.#seenRevision = revision;
+    const modRevision = entry?.revision ?? 0;
+    if (modRevision === this.#revision || (modRevision !== 0 && modRevision === this.#invalidRevision)) return;
     try {
       this.#value = entry === null ? this.#options.initial : this.#options.parse(entry.json());
     } catch (error) {
-      this.#refused = shown;
+      this.#invalidRevision = modRevision;
       const { onInvalid } = this.#options;
       // What the program's function throws must not end the watch.
       if (onInvalid !== undefined) queueMicrotask(() => onInvalid(error));
       return;
     }
-    this.#revision = shown;
+    this.#revision = modRevision;
     this.#hasChanged = true;
     for (const reader of this.#readers) reader.set(this.#value);
   }
 
   /** Throws if `parse` refuses the value: a newer version of the program may have written it. */
-  #valueOf(entry: Entry | null): T {
+  #parseOrThrow(entry: Entry | null): T {
     if (entry === null) return this.#options.initial;
     try {
       return this.#options.parse(entry.json());

@@ -1,9 +1,9 @@
 /** The calls of every store, whatever leads to it. */
-import { nextTurn } from '../support/clock.ts';
+import { yieldToEventLoop } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import type { MemberOperation } from '../transport/in-process/embedded-member.ts';
-import { type ArrivedEntry, entryOf } from './entry.ts';
+import { toEntry, type WireEntry } from './entry.ts';
 import { type KeyRange, Keyspace } from './keyspace.ts';
 import {
   bytes,
@@ -18,10 +18,21 @@ import {
   type Step,
   spanOf,
 } from './operations.ts';
-import type { BasicStore, Bytes, Change, Entry, Found, FoundMany, Lease, Span, TxnAnswer, Waiting } from './types.ts';
+import type {
+  BasicStore,
+  Bytes,
+  Change,
+  Entry,
+  GetResult,
+  Lease,
+  RangeResult,
+  RequestOptions,
+  Span,
+  TxnResult,
+} from './types.ts';
 
 /** They take a few milliseconds. */
-const PIECE_ENTRIES = 5_000;
+const ENTRIES_PER_TICK = 5_000;
 
 /** `value` is what the field `target` is compared with. */
 export type StoreComparison = KeyRange & Pick<Comparison, 'result' | 'target' | 'value'>;
@@ -36,8 +47,8 @@ export interface StoreTxn {
 /** A call as transports get it: checked, and with the store's prefix in its keys. */
 export type StoreRequest = MemberOperation | StoreTxn;
 
-export interface FoundRange {
-  readonly kvs: readonly ArrivedEntry[];
+export interface RangeResponse {
+  readonly kvs: readonly WireEntry[];
   readonly more: boolean;
   /** Of the whole range, whatever the limit. */
   readonly count: number | bigint;
@@ -49,12 +60,12 @@ export interface LeaseOptions {
 }
 
 /** Which fields have a meaning depends on the request. */
-export interface StoreAnswer extends FoundRange {
+export interface StoreResponse extends RangeResponse {
   readonly revision: number;
   readonly deleted: number;
   readonly succeeded: boolean;
   /** One for each read in the transaction, nested or not. */
-  readonly read: readonly FoundRange[];
+  readonly read: readonly RangeResponse[];
 }
 
 /**
@@ -65,7 +76,10 @@ export interface Transport {
   /** Aborted with the error for later calls when the transport is closed. */
   readonly closed: AbortSignal;
   /** Repeats a call that certainly had no effect until its time is up. `allowStale`: any member may answer a read by itself. */
-  call(request: StoreRequest, options: Waiting & { readonly allowStale?: boolean | undefined }): Promise<StoreAnswer>;
+  call(
+    request: StoreRequest,
+    options: RequestOptions & { readonly allowStale?: boolean | undefined },
+  ): Promise<StoreResponse>;
   /** Without `from`, reports all changes after this call, even if its loop starts later. */
   watch(
     range: KeyRange,
@@ -82,7 +96,7 @@ export function isRead(request: StoreRequest): boolean {
   return [...request.success, ...request.failure].every(({ type }) => type === 'range');
 }
 
-export class StoreCalls implements BasicStore {
+export class TransportStore implements BasicStore {
   readonly #transport: Transport;
   readonly #keyspace: Keyspace;
 
@@ -92,13 +106,13 @@ export class StoreCalls implements BasicStore {
     this.#keyspace = new Keyspace(prefix);
   }
 
-  async get(key: Bytes, options: Parameters<BasicStore['get']>[1] = {}): Promise<Found> {
+  async get(key: Bytes, options: Parameters<BasicStore['get']>[1] = {}): Promise<GetResult> {
     const resolved = checkOptions('get', options, ['signal', 'timeout', 'revision', 'allowStale']);
     const { entries, revision } = await this.#read({ from: keyBytes(key), to: null }, resolved);
     return { entry: entries[0] ?? null, revision };
   }
 
-  async range(span: Span, options: Parameters<BasicStore['range']>[1] = {}): Promise<FoundMany> {
+  async range(span: Span, options: Parameters<BasicStore['range']>[1] = {}): Promise<RangeResult> {
     checkOptions('range', options, ['signal', 'timeout', 'revision', 'limit']);
     return this.#read(spanOf(span), options);
   }
@@ -111,7 +125,7 @@ export class StoreCalls implements BasicStore {
     return { revision };
   }
 
-  async delete(which: Bytes | Span, options: Waiting = {}): Promise<{ revision: number; deleted: number }> {
+  async delete(which: Bytes | Span, options: RequestOptions = {}): Promise<{ revision: number; deleted: number }> {
     checkOptions('delete', options, ['signal', 'timeout']);
     const request = { type: 'deleteRange', ...this.#keyspace.range(spanOf(which)) } as const;
     const { revision, deleted } = await this.#transport.call(request, options);
@@ -122,8 +136,8 @@ export class StoreCalls implements BasicStore {
     when: readonly Condition[],
     then: readonly Operation[],
     otherwise: readonly Operation[] = [],
-    options: Waiting = {},
-  ): Promise<TxnAnswer> {
+    options: RequestOptions = {},
+  ): Promise<TxnResult> {
     checkParts(when, 'The first argument of txn', 'condition');
     checkParts(then, 'The second argument of txn', 'operation');
     checkParts(otherwise, 'The third argument of txn', 'operation');
@@ -159,7 +173,7 @@ export class StoreCalls implements BasicStore {
       limit,
       ...options
     }: NonNullable<Parameters<BasicStore['get']>[1]> & { readonly limit?: number | undefined },
-  ): Promise<FoundMany> {
+  ): Promise<RangeResult> {
     const answer = await this.#transport.call(
       {
         type: 'range',
@@ -170,17 +184,18 @@ export class StoreCalls implements BasicStore {
       options,
     );
     const { kvs, more, count } = answer;
-    const entries = this.#entries(kvs.length <= PIECE_ENTRIES ? kvs : kvs.slice(0, PIECE_ENTRIES));
+    const entries = this.#entries(kvs.length <= ENTRIES_PER_TICK ? kvs : kvs.slice(0, ENTRIES_PER_TICK));
     // Lets the program do other work meanwhile: a million entries take half a second.
     while (entries.length < kvs.length) {
-      await nextTurn();
-      for (const entry of this.#entries(kvs.slice(entries.length, entries.length + PIECE_ENTRIES))) entries.push(entry);
+      await yieldToEventLoop();
+      for (const entry of this.#entries(kvs.slice(entries.length, entries.length + ENTRIES_PER_TICK)))
+        entries.push(entry);
     }
     return { entries, more, count: Number(count), revision: answer.revision };
   }
 
-  #entries(kvs: readonly ArrivedEntry[]): Entry[] {
-    return kvs.map((kv) => entryOf(kv, this.#keyspace.prefixBytes));
+  #entries(kvs: readonly WireEntry[]): Entry[] {
+    return kvs.map((kv) => toEntry(kv, this.#keyspace.prefixBytes));
   }
 
   #txn(when: readonly Condition[], then: readonly Operation[], otherwise: readonly Operation[]): StoreTxn {

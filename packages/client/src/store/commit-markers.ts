@@ -8,7 +8,7 @@
  */
 import { ClientError } from '../support/error.ts';
 import { type Comparison, type Condition, get, keyBytes, type Operation, put } from './operations.ts';
-import type { BasicStore, Lease, TxnAnswer, Waiting } from './types.ts';
+import type { BasicStore, Lease, RequestOptions, TxnResult } from './types.ts';
 
 const PREFIX = 'polder/once/';
 const TTL = '60s';
@@ -22,10 +22,10 @@ interface Marker {
   /** Revision of its last change; 0: there is none yet. */
   revision: number;
   /** Whether a transaction may still change it, because its caller stopped waiting. */
-  isDoubtful: boolean;
+  isInDoubt: boolean;
 }
 
-export class Markers {
+export class CommitMarkers {
   readonly #store: BasicStore;
   readonly #random: () => number;
   readonly #free: Marker[] = [];
@@ -47,10 +47,10 @@ export class Markers {
   async commit(
     when: readonly Condition[],
     then: readonly Operation[],
-    waiting: () => Waiting,
-  ): Promise<Pick<TxnAnswer, 'succeeded'> | null> {
-    const lease = await this.#validLease();
-    const marker = await this.#take(lease, waiting);
+    waiting: () => RequestOptions,
+  ): Promise<Pick<TxnResult, 'succeeded'> | null> {
+    const lease = await this.#ensureLease();
+    const marker = await this.#acquire(lease, waiting);
     const id = String(this.#random());
     const mark = put(marker.name, id, { lease });
     try {
@@ -71,10 +71,10 @@ export class Markers {
         this.#lease = null;
         return null;
       }
-      marker.isDoubtful = isUnknown(error);
+      marker.isInDoubt = isUnknown(error);
       try {
-        if (!marker.isDoubtful) throw error;
-        return (await this.#settle(marker, id, waiting, error)) ? { succeeded: true } : null;
+        if (!marker.isInDoubt) throw error;
+        return (await this.#resolveOutcome(marker, id, waiting, error)) ? { succeeded: true } : null;
       } finally {
         this.#free.push(marker);
       }
@@ -82,23 +82,23 @@ export class Markers {
   }
 
   /** Uses markers again, because each is a key that stays until this client ends. */
-  async #take(lease: Lease, waiting: () => Waiting): Promise<Marker> {
+  async #acquire(lease: Lease, waiting: () => RequestOptions): Promise<Marker> {
     for (let marker = this.#free.pop(); marker !== undefined; marker = this.#free.pop()) {
       if (marker.lease !== lease) continue;
-      if (marker.isDoubtful) await this.#settle(marker, '', waiting, null).catch(() => undefined);
-      if (!marker.isDoubtful) return marker;
+      if (marker.isInDoubt) await this.#resolveOutcome(marker, '', waiting, null).catch(() => undefined);
+      if (!marker.isInDoubt) return marker;
       this.#free.unshift(marker);
       break;
     }
     const name = `${PREFIX}${lease.id.toString(16)}/${++this.#created}`;
-    return { name, lease, revision: 0, isDoubtful: false };
+    return { name, lease, revision: 0, isInDoubt: false };
   }
 
   /** Returns whether the transaction `id` happened. If it did not, it never will. */
-  async #settle(marker: Marker, id: string, waiting: () => Waiting, lost: unknown): Promise<boolean> {
+  async #resolveOutcome(marker: Marker, id: string, waiting: () => RequestOptions, lost: unknown): Promise<boolean> {
     const change = put(marker.name, NEVER, { lease: marker.lease });
     for (;;) {
-      let answer: TxnAnswer;
+      let answer: TxnResult;
       try {
         answer = await this.#store.txn([unchanged(marker)], [change], [get(marker.name)], waiting());
       } catch (error) {
@@ -108,14 +108,14 @@ export class Markers {
       }
       const found = answer.read[0]?.entries[0];
       marker.revision = answer.succeeded ? answer.revision : (found?.revision ?? 0);
-      marker.isDoubtful = false;
+      marker.isInDoubt = false;
       // The marker disappeared with its lease.
       if (!answer.succeeded && found === undefined) throw lost;
       return found?.text === id;
     }
   }
 
-  async #validLease(): Promise<Lease> {
+  async #ensureLease(): Promise<Lease> {
     const granted = this.#lease ?? this.#store.lease({ ttl: TTL });
     this.#lease = granted;
     const lease = await granted.catch((error: unknown) => {
@@ -124,7 +124,7 @@ export class Markers {
     });
     if (!lease.lost.aborted) return lease;
     if (this.#lease === granted) this.#lease = null;
-    return this.#validLease();
+    return this.#ensureLease();
   }
 }
 

@@ -12,33 +12,33 @@ export interface StoredEntry {
 }
 
 /** An entry as it arrives. gRPC and JSON have 64-bit numbers. */
-export type ArrivedEntry = {
+export type WireEntry = {
   readonly [Field in keyof StoredEntry]: StoredEntry[Field] extends number ? number | bigint : StoredEntry[Field];
 };
 
-export interface ArrivedEvent {
+export interface WireEvent {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly isLast: boolean;
   /** Missing: the key was deleted. */
-  readonly kv?: ArrivedEntry;
+  readonly kv?: WireEntry;
   /** null: there was none, or nobody asked for it. */
-  readonly previous: ArrivedEntry | null;
+  readonly previous: WireEntry | null;
 }
 
 const KEY = new TextDecoder('utf-8', { ignoreBOM: true });
 const VALUE = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
 /** `prefixBytes`: length of the store's prefix, which programs do not see. */
-export function entryOf(stored: ArrivedEntry, prefixBytes: number): Entry {
+export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
   return new ReadEntry(stored, prefixBytes);
 }
 
-export function changeOf({ key, revision, isLast, kv, previous }: ArrivedEvent, prefixBytes: number): Change {
+export function toChange({ key, revision, isLast, kv, previous }: WireEvent, prefixBytes: number): Change {
   const where = { ...keyOf(key, prefixBytes), revision, isLast };
-  const before = previous === null ? {} : { previous: entryOf(previous, prefixBytes) };
+  const before = previous === null ? {} : { previous: toEntry(previous, prefixBytes) };
   if (kv === undefined) return { type: 'delete', ...where, ...before };
-  return { type: 'put', ...where, entry: entryOf(kv, prefixBytes), ...before };
+  return { type: 'put', ...where, entry: toEntry(kv, prefixBytes), ...before };
 }
 
 /** The key as programs see it. */
@@ -56,7 +56,7 @@ class ReadEntry implements Entry {
   readonly version: number;
   readonly lease: bigint;
 
-  constructor({ key: stored, value, modRevision, createRevision, version, lease }: ArrivedEntry, prefixBytes: number) {
+  constructor({ key: stored, value, modRevision, createRevision, version, lease }: WireEntry, prefixBytes: number) {
     const { key, keyBytes } = keyOf(stored, prefixBytes);
     this.key = key;
     this.keyBytes = keyBytes;

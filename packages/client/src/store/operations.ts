@@ -2,7 +2,7 @@
 
 import { misused, wrongArgument } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
-import type { Bytes, Found, Lease, Span } from './types.ts';
+import type { Bytes, GetResult, Lease, Span } from './types.ts';
 
 /** What must hold for a transaction to happen. Made by `key(…)`, or taken from a lock's `held`. */
 export interface Condition {
@@ -96,7 +96,7 @@ export function key(name: Bytes): {
   isAbsent(): Condition;
   exists(): Condition;
   is(value: Bytes): Condition;
-  unchangedSince(read: Found): Condition;
+  unchangedSince(read: GetResult): Condition;
 } {
   const span: KeySpan = { from: keyBytes(name), to: null };
   const compare = (result: Comparison['result'], target: Target): Comparison => {
@@ -203,12 +203,12 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export function keyBytes(name: Bytes): Uint8Array {
   const key = bytes(name);
   if (key.length === 0) throw misused('A key is empty. Give at least one character.');
-  if (typeof name !== 'string') checkText(key);
+  if (typeof name !== 'string') checkUtf8(key);
   return key;
 }
 
 /** Entries have their key as a text. */
-function checkText(key: Uint8Array): void {
+function checkUtf8(key: Uint8Array): void {
   try {
     UTF8.decode(key);
   } catch {

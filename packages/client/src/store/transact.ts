@@ -9,8 +9,8 @@ import { Moment } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
 import { ClientError, misused, wrongArgument } from '../support/error.ts';
 import { checkFunction, checkOptions } from '../support/options.ts';
-import type { Markers } from './commit-markers.ts';
-import { entryOf } from './entry.ts';
+import type { CommitMarkers } from './commit-markers.ts';
+import { toEntry } from './entry.ts';
 import {
   type Comparison,
   type Condition,
@@ -22,14 +22,14 @@ import {
   type Step,
   spanOf,
 } from './operations.ts';
-import type { BasicStore, Bytes, Entry, FoundMany, Span, Store, Transaction, Waiting } from './types.ts';
+import type { BasicStore, Bytes, Entry, RangeResult, RequestOptions, Span, Store, Transaction } from './types.ts';
 
 const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 5, maxMs: 500 };
 
 export async function transact<T>(
   { store, clock }: RecipeContext,
-  markers: Pick<Markers, 'commit'>,
+  markers: Pick<CommitMarkers, 'commit'>,
   work: (t: Transaction) => Promise<T>,
   options: Parameters<Store['transact']>[1] = {},
 ): Promise<T> {
@@ -45,7 +45,7 @@ export async function transact<T>(
     if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: leftMs() }));
     // With `once`, half of the time is left to find out what happened.
-    const waiting = (): Waiting => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
+    const waiting = (): RequestOptions => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
     const startedMs = leftMs();
     try {
       const outcome = await attempt.run(work);
@@ -53,23 +53,23 @@ export async function transact<T>(
     } catch (error) {
       const isLate = error instanceof ClientError && error.code === 'Timeout' && leftMs() === 0;
       if (!isLate) throw error;
-      throw attempts > 0 && error.outcome === 'notApplied' ? conflict(limitMs) : late(limitMs, error);
+      throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(limitMs) : timeoutError(limitMs, error);
     }
     slowestMs = Math.max(slowestMs, startedMs - leftMs());
     const waitMs = backoff.nextDelayMs();
     // An attempt that runs out of time while it writes would have an unknown outcome.
-    if (waitMs + slowestMs >= leftMs()) throw conflict(limitMs);
+    if (waitMs + slowestMs >= leftMs()) throw conflictError(limitMs);
     await clock.sleep(waitMs, signal);
   }
 }
 
-function conflict(limitMs: number): ClientError {
+function conflictError(limitMs: number): ClientError {
   const text = `Others changed what the transaction had read, in each attempt within ${limitMs} ms. Nothing was written.`;
   return new ClientError('Conflict', 'notApplied', text);
 }
 
 /** `cause` names only the time that was left for its call. */
-function late(limitMs: number, cause: ClientError): ClientError {
+function timeoutError(limitMs: number, cause: ClientError): ClientError {
   const effect =
     cause.outcome === 'notApplied'
       ? 'Nothing was written.'
@@ -81,7 +81,7 @@ function late(limitMs: number, cause: ClientError): ClientError {
 
 class Attempt implements Transaction {
   readonly #store: BasicStore;
-  readonly #waiting: () => Waiting;
+  readonly #waiting: () => RequestOptions;
   /** Revision that all reads see. The first read determines it. */
   #revision: Promise<number> | null = null;
   /** Whether a compaction removed that revision before the last read. */
@@ -92,7 +92,7 @@ class Attempt implements Transaction {
   /** By their keys. */
   readonly #writes = new Map<string, Step>();
 
-  constructor(store: BasicStore, waiting: () => Waiting) {
+  constructor(store: BasicStore, waiting: () => RequestOptions) {
     this.#store = store;
     this.#waiting = waiting;
   }
@@ -111,7 +111,7 @@ class Attempt implements Transaction {
   async get(key: Bytes): Promise<Entry | null> {
     const name = keyBytes(key);
     const written = this.#writes.get(name.join());
-    if (written !== undefined) return pending(written);
+    if (written !== undefined) return pendingEntry(written);
     const span: KeySpan = { from: name, to: null };
     const { entries } = await this.#read((waiting) =>
       this.#store.get(key, waiting).then(({ entry, revision }) => {
@@ -156,7 +156,7 @@ class Attempt implements Transaction {
   }
 
   /** Returns false if something that was read has changed. */
-  async commit(waiting: () => Waiting, markers: Pick<Markers, 'commit'> | null): Promise<boolean> {
+  async commit(waiting: () => RequestOptions, markers: Pick<CommitMarkers, 'commit'> | null): Promise<boolean> {
     const writes = [...this.#writes.values()];
     // All reads saw one revision.
     if (writes.length + this.#included.length === 0) return true;
@@ -181,8 +181,8 @@ class Attempt implements Transaction {
   }
 
   async #read(
-    read: (waiting: Waiting & { readonly revision?: number | undefined }) => Promise<Omit<FoundMany, 'count'>>,
-  ): Promise<Omit<FoundMany, 'count'>> {
+    read: (waiting: RequestOptions & { readonly revision?: number | undefined }) => Promise<Omit<RangeResult, 'count'>>,
+  ): Promise<Omit<RangeResult, 'count'>> {
     if (this.#revision === null) {
       const first = read(this.#waiting());
       this.#revision = first.then(({ revision }) => revision);
@@ -200,12 +200,12 @@ class Attempt implements Transaction {
   }
 
   #withWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
-    const mine = [...this.#writes].filter(([, step]) => isIn(span, keyOf(step)));
+    const mine = [...this.#writes].filter(([, step]) => spanContains(span, keyOf(step)));
     if (mine.length === 0) return [...entries];
     // By bytes, because keys of other clients may be no text.
     const all = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
     for (const [name, step] of mine) {
-      const entry = pending(step);
+      const entry = pendingEntry(step);
       if (entry === null) all.delete(name);
       else all.set(name, entry);
     }
@@ -228,12 +228,12 @@ function keyOf(step: Step): Uint8Array {
 }
 
 /** An entry that this transaction has put: it has no revision yet. null: it was deleted. */
-function pending(step: Step): Entry | null {
+function pendingEntry(step: Step): Entry | null {
   if (step.type !== 'put') return null;
-  return entryOf({ ...step, createRevision: 0, modRevision: 0, version: 0 }, 0);
+  return toEntry({ ...step, createRevision: 0, modRevision: 0, version: 0 }, 0);
 }
 
-export function isIn({ from, to }: KeySpan, key: Uint8Array): boolean {
+export function spanContains({ from, to }: KeySpan, key: Uint8Array): boolean {
   if (to === null) return compareBytes(from, key) === 0;
   return compareBytes(from, key) <= 0 && (to.length === 0 || compareBytes(key, to) < 0);
 }

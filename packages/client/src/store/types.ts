@@ -9,7 +9,7 @@ export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly
 /** '5s', '200ms', or milliseconds. */
 export type Duration = number | string;
 
-export interface Waiting {
+export interface RequestOptions {
   readonly signal?: AbortSignal | undefined;
   readonly timeout?: Duration | undefined;
 }
@@ -31,12 +31,12 @@ export interface Entry {
 }
 
 /** `revision` is the store's, even if nothing was found: a watch from `revision + 1` misses nothing. */
-export interface Found {
+export interface GetResult {
   readonly entry: Entry | null;
   readonly revision: number;
 }
 
-export interface FoundMany {
+export interface RangeResult {
   readonly entries: readonly Entry[];
   /** Whether the range has more entries than `limit`. */
   readonly more: boolean;
@@ -156,7 +156,7 @@ export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
 
 export type Priority = 'high' | 'normal' | 'low';
 
-export interface AddOptions extends Waiting, ConcurrencyAlias {
+export interface AddOptions extends RequestOptions, ConcurrencyAlias {
   /** With an id, repeating the call within a day adds no second job. */
   readonly id?: string | undefined;
   /** Jobs with the same key run one after the other, in the order in which they were added, by the clocks of their processes. */
@@ -174,7 +174,7 @@ export interface AddOptions extends Waiting, ConcurrencyAlias {
 }
 
 /** One of the jobs of `addAll`. */
-export type NewJob<T> = Omit<AddOptions, 'transaction' | keyof Waiting> & { readonly value: T };
+export type NewJob<T> = Omit<AddOptions, 'transaction' | keyof RequestOptions> & { readonly value: T };
 
 export interface QueueOptions {
   /** All workers together start at most `limit` attempts in any time of the length `per`. Give every worker the same. */
@@ -290,7 +290,7 @@ export interface ScheduledRun extends Held {
 
 export interface RateLimit {
   /** Waits until one more call is allowed. */
-  take(options?: Waiting): Promise<void>;
+  take(options?: RequestOptions): Promise<void>;
 }
 
 /** An observer's word that a target is failing. */
@@ -318,41 +318,44 @@ export interface Transaction {
   include(...parts: readonly (Condition | Operation)[]): void;
 }
 
-export interface TxnAnswer {
+export interface TxnResult {
   readonly succeeded: boolean;
   readonly revision: number;
   /** One answer for each `get` among the operations that ran. */
-  readonly read: readonly FoundMany[];
+  readonly read: readonly RangeResult[];
 }
 
 /** The calls that every kind of store has: a remote cluster, or a member in the same process. All recipes use only these. */
 export interface BasicStore {
   get(
     key: Bytes,
-    options?: Waiting & {
+    options?: RequestOptions & {
       readonly revision?: number | undefined;
       /** Lets any member serve the read from its own state, which may be stale (etcd: serializable). Default: false. */
       readonly allowStale?: boolean | undefined;
       /** @deprecated Use `allowStale`. */
       readonly mayBeOld?: boolean | undefined;
     },
-  ): Promise<Found>;
+  ): Promise<GetResult>;
   range(
     span: Span,
-    options?: Waiting & { readonly limit?: number | undefined; readonly revision?: number | undefined },
-  ): Promise<FoundMany>;
+    options?: RequestOptions & { readonly limit?: number | undefined; readonly revision?: number | undefined },
+  ): Promise<RangeResult>;
   put(
     key: Bytes,
     value: Bytes,
-    options?: Waiting & { readonly lease?: Lease | undefined },
+    options?: RequestOptions & { readonly lease?: Lease | undefined },
   ): Promise<{ readonly revision: number }>;
-  delete(which: Bytes | Span, options?: Waiting): Promise<{ readonly revision: number; readonly deleted: number }>;
+  delete(
+    which: Bytes | Span,
+    options?: RequestOptions,
+  ): Promise<{ readonly revision: number; readonly deleted: number }>;
   txn(
     when: readonly Condition[],
     then: readonly Operation[],
     otherwise?: readonly Operation[],
-    options?: Waiting,
-  ): Promise<TxnAnswer>;
+    options?: RequestOptions,
+  ): Promise<TxnResult>;
   watch(
     which: Bytes | Span,
     options?: {
@@ -372,7 +375,7 @@ export interface Store extends BasicStore, AsyncDisposable {
   /** Runs `work` on one state of the store and writes what it put, unless something that it read has changed. */
   transact<T>(
     work: (t: Transaction) => Promise<T>,
-    options?: Waiting & { readonly once?: boolean | undefined },
+    options?: RequestOptions & { readonly once?: boolean | undefined },
   ): Promise<T>;
   /**
    * Yields all entries of the span, first at once and then after each change. Registered services stay in their map while the
@@ -388,7 +391,7 @@ export interface Store extends BasicStore, AsyncDisposable {
    */
   lock(
     name: string,
-    options?: Waiting & { readonly ttl?: Duration | undefined; readonly holders?: number | undefined },
+    options?: RequestOptions & { readonly ttl?: Duration | undefined; readonly holders?: number | undefined },
   ): Promise<Held>;
   /**
    * Runs `work` whenever this process leads, until `work` ends while it leads or `signal` is aborted. `value` is what
@@ -425,7 +428,7 @@ export interface Store extends BasicStore, AsyncDisposable {
     service: string,
     id: string,
     value: unknown,
-    options?: Waiting & { readonly ttl?: Duration | undefined },
+    options?: RequestOptions & { readonly ttl?: Duration | undefined },
   ): Promise<Registration>;
   /** Jobs that survive the processes that add and run them. */
   queue<T>(name: string, options?: QueueOptions): Queue<T>;
@@ -474,7 +477,16 @@ export type MemberStatus =
 
 /** A store over connections to a cluster. */
 export interface RemoteStore extends Store {
-  members(options?: Waiting): Promise<readonly ClusterMember[]>;
+  members(options?: RequestOptions): Promise<readonly ClusterMember[]>;
   /** Asks each member that the client knows. Never rejects because of a member. */
   status(): Promise<readonly MemberStatus[]>;
 }
+
+/** @deprecated Use `RequestOptions`. */
+export type Waiting = RequestOptions;
+/** @deprecated Use `GetResult`. */
+export type Found = GetResult;
+/** @deprecated Use `RangeResult`. */
+export type FoundMany = RangeResult;
+/** @deprecated Use `TxnResult`. */
+export type TxnAnswer = TxnResult;

@@ -44,7 +44,7 @@ export const systemClock: Clock = {
 };
 
 /** Lets the program do what else it has to do. Browsers have only timers for this. */
-export function nextTurn(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => void ('setImmediate' in globalThis ? setImmediate(resolve) : setTimeout(resolve)));
 }
 

@@ -53,7 +53,7 @@ export class ClientError extends Error {
 }
 
 /** Shows an address without the name and the password that may stand before its host, because errors go to logs. */
-export function shownAddress(address: unknown): string {
+export function redactAddress(address: unknown): string {
   return String(address).replace(/^.*@/s, '…@');
 }
 

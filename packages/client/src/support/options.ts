@@ -6,10 +6,10 @@ import { misused, typeOf, wrongArgument } from './error.ts';
 
 type Check = (value: unknown, name: string) => void;
 
-const isWhole = (least: number): Check => {
+const isInteger = (min: number): Check => {
   return (value, name) => {
-    if (Number.isSafeInteger(value) && (value as number) >= least) return;
-    throw misused(`${name} is ${String(value)}. Give a whole number from ${least} on.`);
+    if (Number.isSafeInteger(value) && (value as number) >= min) return;
+    throw misused(`${name} is ${String(value)}. Give a whole number from ${min} on.`);
   };
 };
 export const is = (type: string): Check => {
@@ -23,12 +23,12 @@ export const isSignal: Check = (value, name) => {
 const isDuration: Check = (value, name) => void milliseconds(value as Duration, name);
 
 /** An object with texts. */
-function texts(allowed: readonly string[]): Check {
+function hasStringFields(allowed: readonly string[]): Check {
   return (value, name) => {
     const entries = typeof value === 'object' && value !== null ? Object.entries(value) : [['', null] as const];
-    const isRight = ([key, text]: readonly [string, unknown]): boolean =>
+    const isValid = ([key, text]: readonly [string, unknown]): boolean =>
       allowed.includes(key) && (text === undefined || typeof text === 'string');
-    if (!entries.every(isRight))
+    if (!entries.every(isValid))
       throw misused(`${name} is wrong. Give an object with the texts ${allowed.join(', ')}.`);
   };
 }
@@ -41,12 +41,12 @@ const OPTIONS = {
   after: isDuration,
   every: isDuration,
   per: isDuration,
-  revision: isWhole(1),
-  from: isWhole(1),
-  limit: isWhole(1),
-  concurrency: isWhole(1),
-  attempts: isWhole(1),
-  holders: isWhole(1),
+  revision: isInteger(1),
+  from: isInteger(1),
+  limit: isInteger(1),
+  concurrency: isInteger(1),
+  attempts: isInteger(1),
+  holders: isInteger(1),
   allowStale: is('boolean'),
   previous: is('boolean'),
   once: is('boolean'),
@@ -72,9 +72,9 @@ const OPTIONS = {
   transaction: () => undefined,
   priority: () => undefined,
   tls: (value, name) => {
-    if (typeof value !== 'function') texts(['ca', 'cert', 'key'])(value, name);
+    if (typeof value !== 'function') hasStringFields(['ca', 'cert', 'key'])(value, name);
   },
-  user: texts(['name', 'password']),
+  user: hasStringFields(['name', 'password']),
   onConnection: is('function'),
   /** Checked by the queue page. */
   queues: () => undefined,

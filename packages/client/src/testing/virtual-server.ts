@@ -11,7 +11,7 @@ import {
   upperBound,
   Watches,
 } from '@polder/core/kv';
-import { Notice } from '../recipes/shared/wake-up-signal.ts';
+import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import { bytes } from '../store/operations.ts';
 import type { Clock } from '../support/clock.ts';
 import type {
@@ -208,19 +208,19 @@ export class VirtualProcess implements EmbeddedMember {
     const from = bytes(isKey ? which : which.from);
     const rangeEnd = isKey ? undefined : which.to === undefined ? new Uint8Array([0]) : bytes(which.to);
     const keys = { from, to: upperBound(from, rangeEnd) };
-    const news = new Notice();
-    const watch = this.#server.watches.open({ keys, fromRevision, withPrevious: previous }, news.give);
+    const news = new WakeUpSignal();
+    const watch = this.#server.watches.open({ keys, fromRevision, withPrevious: previous }, news.notify);
     return this.#events(watch, news, signal);
   }
 
   async *#events(
     watch: ReturnType<Watches['open']>,
-    change: Notice,
+    change: WakeUpSignal,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<MemberEvent, void, void> {
     const aborted = Promise.withResolvers<void>();
     const onAbort = (): void => {
-      change.give();
+      change.notify();
       aborted.resolve();
     };
     signal?.addEventListener('abort', onAbort);
@@ -235,7 +235,7 @@ export class VirtualProcess implements EmbeddedMember {
           if (isAborted(signal)) return;
           yield { ...event, isLast: news.events[at + 1]?.revision !== event.revision };
         }
-        if (!news.more) await change.given();
+        if (!news.more) await change.wait();
       }
     } finally {
       signal?.removeEventListener('abort', onAbort);

@@ -3,7 +3,7 @@
  * A job keeps its place, and with it its order among newer jobs.
  */
 
-import { answered } from '../../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, del, get, type Operation, put } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
@@ -13,7 +13,7 @@ import { createJob, type JobEntry, putEntry, putWaiting } from '../entries.ts';
 import { endOf } from '../keys.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
-import { dueMsOf, ownerOf, placeIn, timeOf } from '../sort-keys.ts';
+import { dueMsOf, ownerOf, sortKeyOf, timeOf } from '../sort-keys.ts';
 import { isUnchanged, MAX_BATCH_BYTES, pack, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';
@@ -29,7 +29,7 @@ const NORMAL_RANK = 1;
 /** A legacy job, and what removes it from its layout. */
 export interface Convertible {
   readonly job: LegacyJob;
-  readonly place: string;
+  readonly sortKey: string;
   readonly bytes: number;
   readonly conditions: readonly Condition[];
   readonly removal: Operation;
@@ -52,7 +52,7 @@ export class LegacyConverter {
 
   /** `alarm` rings when there may be something to convert. */
   constructor(scope: WorkerScope, index: ReadyIndex, alarm: Alarm) {
-    const { calls, due, high, low, next, lanes } = scope.keys.legacy;
+    const { wakeups, due, high, low, next, lanes } = scope.keys.legacy;
     this.#scope = scope;
     this.#index = index;
     this.#alarm = alarm;
@@ -60,10 +60,11 @@ export class LegacyConverter {
     this.#first = new FirstLayout(scope, alarm.ring);
     const admission = startLegacyAdmission(scope);
     // Adjacent folders share a watch.
-    for (const span of [{ from: calls, to: endOf(due) }, { prefix: high }, { from: low, to: endOf(next) }]) {
+    for (const span of [{ from: wakeups, to: endOf(due) }, { prefix: high }, { from: low, to: endOf(next) }]) {
       void watchPuts(scope, span, scope.registration.held.token, (change) => {
-        if (change === null || change.key.startsWith(calls)) admission.ring();
-        if (change?.key.startsWith(calls) !== true) this.#expectAt(change === null ? 0 : dueMsOf(placeIn(change.key)));
+        if (change === null || change.key.startsWith(wakeups)) admission.ring();
+        if (change?.key.startsWith(wakeups) !== true)
+          this.#expectAt(change === null ? 0 : dueMsOf(sortKeyOf(change.key)));
       });
     }
   }
@@ -75,16 +76,16 @@ export class LegacyConverter {
     if (this.#readyMs <= clock.wallMs()) await this.#write(await this.#readSecondLayout(count));
     await this.#first.loaded;
     if (this.#first.hasJobs) {
-      const front = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.place;
+      const front = this.#index.lanes()[NORMAL_RANK]?.[0]?.entry.sortKey;
       const frontMs = Math.min(
         clock.wallMs(),
         this.#oldestMs,
         front === undefined ? Number.POSITIVE_INFINITY : timeOf(front),
       );
-      const taken = this.#first.take(count, frontMs);
-      const last = taken.findLast(({ place }) => dueMsOf(place) === 0);
-      if (taken.length === count && last !== undefined) this.#barriers.push(orderOf(NORMAL_RANK, last.place));
-      await this.#write(taken);
+      const batch = this.#first.take(count, frontMs);
+      const last = batch.findLast(({ sortKey }) => dueMsOf(sortKey) === 0);
+      if (batch.length === count && last !== undefined) this.#barriers.push(orderOf(NORMAL_RANK, last.sortKey));
+      await this.#write(batch);
     }
     this.#alarm.ringIn(this.#readyMs - clock.wallMs());
   }
@@ -93,7 +94,7 @@ export class LegacyConverter {
   beforeUnconverted(lanes: Lanes): Lanes {
     if (this.#barriers.length === 0) return lanes;
     return lanes.map((lane, rank) =>
-      lane.filter(({ entry }) => this.#barriers.every((barrier) => orderOf(rank, entry.place) <= barrier)),
+      lane.filter(({ entry }) => this.#barriers.every((barrier) => orderOf(rank, entry.sortKey) <= barrier)),
     );
   }
 
@@ -115,20 +116,22 @@ export class LegacyConverter {
     );
     const nowMs = context.clock.wallMs();
     const found = pages.flatMap(({ entries }, at) =>
-      entries.map(({ key }) => ({ key, place: placeIn(key), rank: LANE_RANKS[at] ?? 0 })),
+      entries.map(({ key }) => ({ key, sortKey: sortKeyOf(key), rank: LANE_RANKS[at] ?? 0 })),
     );
-    this.#readyMs = Math.min(this.#readyMs, ...found.map(({ place }) => dueMsOf(place)));
-    const ready = found.filter(({ place }) => dueMsOf(place) <= nowMs);
-    this.#oldestMs = Math.min(...ready.filter(({ rank }) => rank === NORMAL_RANK).map(({ place }) => timeOf(place)));
-    const isOthers = ({ place }: { readonly place: string }): number =>
-      Number(ownerOf(place, registration.size) !== registration.rank);
-    ready.sort((a, b) => a.rank - b.rank || isOthers(a) - isOthers(b) || (a.place < b.place ? -1 : 1));
+    this.#readyMs = Math.min(this.#readyMs, ...found.map(({ sortKey }) => dueMsOf(sortKey)));
+    const ready = found.filter(({ sortKey }) => dueMsOf(sortKey) <= nowMs);
+    this.#oldestMs = Math.min(
+      ...ready.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => timeOf(sortKey)),
+    );
+    const isOthers = ({ sortKey }: { readonly sortKey: string }): number =>
+      Number(ownerOf(sortKey, registration.size) !== registration.rank);
+    ready.sort((a, b) => a.rank - b.rank || isOthers(a) - isOthers(b) || (a.sortKey < b.sortKey ? -1 : 1));
     const chosen = ready.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#jobBytes)));
     if (chosen.length === 0) return [];
     if (ready.length > chosen.length || pages.some(({ more }) => more)) {
       this.#barriers.push(
         chosen
-          .map(({ rank, place }) => orderOf(rank, place))
+          .map(({ rank, sortKey }) => orderOf(rank, sortKey))
           .sort()
           .at(-1) as string,
       );
@@ -145,27 +148,29 @@ export class LegacyConverter {
     while (jobs.length > 0) {
       const batch = takeBatch(jobs, ({ bytes }) => bytes).map((job) => this.#convert(job));
       const operations = pack(batch.map(({ operation }) => operation));
-      const { revision } = await answered(context, signal, (limits) => context.store.txn([], operations, [], limits));
+      const { revision } = await retryUntilAnswered(context, signal, (limits) =>
+        context.store.txn([], operations, [], limits),
+      );
       for (const { entry } of batch) {
-        if (entry !== null) this.#index.insert(`${keys.lane(entry.priority)}${entry.place}`, revision, entry);
+        if (entry !== null) this.#index.insert(`${keys.lane(entry.priority)}${entry.sortKey}`, revision, entry);
       }
     }
   }
 
   /** `entry`: null if the job is not ready afterwards. */
-  #convert({ job, place, conditions, removal }: Convertible): {
+  #convert({ job, sortKey, conditions, removal }: Convertible): {
     readonly operation: Operation;
     readonly entry: JobEntry | null;
   } {
     const { context, keys } = this.#scope;
     const { value, turn, attempt, crashes, error, ...head } = job;
     if (job.key !== undefined && turn === undefined) {
-      const join = keys.legacy.join(place, job.key, JSON.stringify(job));
+      const join = keys.legacy.join(sortKey, job.key, JSON.stringify(job));
       return { operation: when(conditions, [removal, ...join]), entry: null };
     }
     const { entry: created, payload } = createJob(
       keys,
-      { ...head, turn, place, json: JSON.stringify(value ?? null) },
+      { ...head, turn, sortKey, json: JSON.stringify(value ?? null) },
       false,
     );
     const entry: JobEntry = {
@@ -178,7 +183,7 @@ export class LegacyConverter {
       isSuspect: crashes === undefined ? undefined : true,
       hasError: error === undefined ? undefined : true,
     };
-    const isReady = dueMsOf(place) <= context.clock.wallMs();
+    const isReady = dueMsOf(sortKey) <= context.clock.wallMs();
     const operations = [
       removal,
       payload,
@@ -189,8 +194,8 @@ export class LegacyConverter {
   }
 }
 
-function orderOf(rank: number, place: string): string {
-  return `${rank}${place}`;
+function orderOf(rank: number, sortKey: string): string {
+  return `${rank}${sortKey}`;
 }
 
 function convertibleOf(stored: Entry): Convertible {
@@ -198,7 +203,7 @@ function convertibleOf(stored: Entry): Convertible {
   const job = parseLegacyJob(stored);
   return {
     job,
-    place: placeIn(key),
+    sortKey: sortKeyOf(key),
     bytes: bytes.length + 8 * key.length,
     conditions: [isUnchanged(key, stored)],
     removal: del(key),

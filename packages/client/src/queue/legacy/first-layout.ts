@@ -8,7 +8,7 @@
  * - `tick`: on a lease that ends when another part of a long delay is over.
  */
 
-import { keepUp, type State } from '../../recipes/follow.ts';
+import { listAndWatch, type State } from '../../recipes/shared/list-and-watch.ts';
 import { type Condition, del } from '../../store/operations.ts';
 import type { Entry } from '../../store/types.ts';
 import type { WorkerScope } from '../duty.ts';
@@ -78,7 +78,7 @@ export class FirstLayout {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#scope = scope;
     this.loaded = promise;
-    void keepUp(context, { prefix: keys.legacy.first }, { signal, isBackground: true }, (state) => {
+    void listAndWatch(context, { prefix: keys.legacy.first }, { signal, isBackground: true }, (state) => {
       this.#state = state;
       this.#hasChanged = true;
       resolve();
@@ -92,10 +92,10 @@ export class FirstLayout {
 
   /** Returns the oldest jobs that nobody runs, with places that sort before all others from `frontMs` on. */
   take(count: number, frontMs: number): Convertible[] {
-    const { context, keys, numbers } = this.#scope;
-    const taken: Convertible[] = [];
-    while (taken.length < count) {
-      if (this.#remaining.length === 0 && this.#hasChanged && taken.length === 0) {
+    const { context, keys, sortKeys } = this.#scope;
+    const batch: Convertible[] = [];
+    while (batch.length < count) {
+      if (this.#remaining.length === 0 && this.#hasChanged && batch.length === 0) {
         this.#remaining = firstLayoutPrefixes(keys.legacy.first, this.#state.values()).reverse();
         this.#hasChanged = false;
       }
@@ -105,10 +105,17 @@ export class FirstLayout {
       if (found === null || found.isClaimed || found.waitMs === null) continue;
       const { job, value, waitMs, conditions } = found;
       // `+` sorts before the separators of all other places.
-      const readyPlace = `${formatTime(frontMs)}+${formatTime(value.createRevision)}${numbers.next()}`;
-      const place = waitMs > 0 ? `${formatTime(context.clock.wallMs() + waitMs)}_${numbers.next()}` : readyPlace;
-      taken.push({ job, place, bytes: value.bytes.length + 16 * prefix.length, conditions, removal: del({ prefix }) });
+      const readySortKey = `${formatTime(frontMs)}+${formatTime(value.createRevision)}${sortKeys.nextSuffix()}`;
+      const sortKey =
+        waitMs > 0 ? `${formatTime(context.clock.wallMs() + waitMs)}_${sortKeys.nextSuffix()}` : readySortKey;
+      batch.push({
+        job,
+        sortKey,
+        bytes: value.bytes.length + 16 * prefix.length,
+        conditions,
+        removal: del({ prefix }),
+      });
     }
-    return taken;
+    return batch;
   }
 }

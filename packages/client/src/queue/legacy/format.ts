@@ -13,7 +13,7 @@
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';
 import type { Payload } from '../entries.ts';
-import { dueMsOf, placeIn } from '../sort-keys.ts';
+import { dueMsOf, sortKeyOf } from '../sort-keys.ts';
 
 export interface LegacyJob extends Payload {
   /** The job's slot of its group. */
@@ -23,17 +23,17 @@ export interface LegacyJob extends Payload {
   readonly error?: string | undefined;
 }
 
-export type LegacyClaimList = readonly (readonly [place: string, job: LegacyJob])[];
+export type LegacyClaimList = readonly (readonly [sortKey: string, job: LegacyJob])[];
 
 export class LegacyKeys {
   readonly due: string;
   readonly next: string;
   readonly high: string;
   readonly low: string;
-  readonly lines: string;
-  readonly calls: string;
+  readonly backlog: string;
+  readonly wakeups: string;
   readonly workers: string;
-  readonly taken: string;
+  readonly claims: string;
   /** The jobs of the first layout (`first-layout.ts`). */
   readonly first: string;
 
@@ -43,15 +43,15 @@ export class LegacyKeys {
     this.next = `${root}next/`;
     this.high = `${root}high/`;
     this.low = `${root}low/`;
-    this.lines = `${root}lines/`;
-    this.calls = `${root}calls/`;
+    this.backlog = `${root}lines/`;
+    this.wakeups = `${root}calls/`;
     this.workers = `${root}workers/`;
-    this.taken = `${root}taken/`;
+    this.claims = `${root}taken/`;
     this.first = `queues/${name}/jobs/`;
   }
 
   get folders(): readonly string[] {
-    return [...this.lanes, this.lines, this.calls, this.workers, this.taken, this.first];
+    return [...this.lanes, this.backlog, this.wakeups, this.workers, this.claims, this.first];
   }
 
   /** The folders in which jobs wait for a worker or for their due time. */
@@ -64,36 +64,36 @@ export class LegacyKeys {
     return { from: this.workers, to: `${this.workers}g` };
   }
 
-  waiting({ turn, priority }: Pick<LegacyJob, 'turn' | 'priority'>, place: string): string {
-    return `${this[priority ?? (turn === undefined ? 'due' : 'next')]}${place}`;
+  waiting({ turn, priority }: Pick<LegacyJob, 'turn' | 'priority'>, sortKey: string): string {
+    return `${this[priority ?? (turn === undefined ? 'due' : 'next')]}${sortKey}`;
   }
 
   /** Stores a job that has no slot. `text`: the JSON of a `LegacyJob`. */
-  add(place: string, { key, priority }: Pick<LegacyJob, 'key' | 'priority'>, text: string | Uint8Array): Operation[] {
+  add(sortKey: string, { key, priority }: Pick<LegacyJob, 'key' | 'priority'>, text: string | Uint8Array): Operation[] {
     // A delayed job joins its group when it is due.
-    if (key === undefined || dueMsOf(place) > 0) return [put(this.waiting({ priority }, place), text)];
-    return this.join(place, key, text);
+    if (key === undefined || dueMsOf(sortKey) > 0) return [put(this.waiting({ priority }, sortKey), text)];
+    return this.join(sortKey, key, text);
   }
 
-  join(place: string, key: string, text: string | Uint8Array): Operation[] {
+  join(sortKey: string, key: string, text: string | Uint8Array): Operation[] {
     const group = encodeURIComponent(key);
-    return [put(`${this.lines}${group}/${place}`, text), this.call(group, place)];
+    return [put(`${this.backlog}${group}/${sortKey}`, text), this.putWakeUp(group, sortKey)];
   }
 
   /** Idempotent. */
   releaseSlot({ key, turn }: LegacyJob): Operation[] {
-    return key === undefined || turn === undefined ? [] : [this.call(encodeURIComponent(key), turn)];
+    return key === undefined || turn === undefined ? [] : [this.putWakeUp(encodeURIComponent(key), turn)];
   }
 
-  call(group: string, place: string): Operation {
-    return put(`${this.calls}${group}/${place}`, '');
+  putWakeUp(group: string, sortKey: string): Operation {
+    return put(`${this.wakeups}${group}/${sortKey}`, '');
   }
 }
 
 export function parseLegacyJob(stored: Entry): LegacyJob {
   const value = parseValue(stored);
   const isJob = typeof (value as Partial<LegacyJob> | null)?.id === 'string';
-  return isJob ? (value as LegacyJob) : { id: placeIn(stored.key), value };
+  return isJob ? (value as LegacyJob) : { id: sortKeyOf(stored.key), value };
 }
 
 /** Only a program that writes the queue's keys itself can store something other than JSON. */

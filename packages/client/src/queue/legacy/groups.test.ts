@@ -5,28 +5,28 @@ import { VirtualClock } from '../../testing/virtual-clock.ts';
 import { VirtualServer } from '../../testing/virtual-server.ts';
 import { embeddedStore } from '../../transport/in-process/in-process.ts';
 import { QueueKeys } from '../keys.ts';
-import { JobNumbers } from '../sort-keys.ts';
+import { SortKeyGenerator } from '../sort-keys.ts';
 
 const keys = new QueueKeys('mail');
 
 let clock: VirtualClock;
 let store: Store;
-let numbers: JobNumbers;
+let sortKeys: SortKeyGenerator;
 
 beforeEach(() => {
   clock = new VirtualClock();
   const process = new VirtualServer(clock).connect();
   process.maxLatencyMs = 10;
   store = withRecipes(embeddedStore(process, { clock }), clock);
-  numbers = new JobNumbers(clock);
+  sortKeys = new SortKeyGenerator(clock);
 });
 afterEach(() => clock.stop());
 
 /** Adds a job as a producer of the second layout does. */
 async function addLegacy(value: number, atOnce = 1): Promise<void> {
-  const place = numbers.place(0);
-  const job = { id: place, key: 'ann', atOnce, value };
-  await store.txn([], keys.legacy.add(place, job, JSON.stringify(job)));
+  const sortKey = sortKeys.create(0);
+  const job = { id: sortKey, key: 'ann', atOnce, value };
+  await store.txn([], keys.legacy.add(sortKey, job, JSON.stringify(job)));
 }
 
 test('a legacy job keeps its slot while it waits for a retry (Q5, Q8)', async () => {

@@ -1,13 +1,13 @@
 /** Admits the jobs of groups in the second layout. A wake-up stays stored until it is answered. */
 
-import { answered } from '../../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, del, key, type Operation, put, unchangedSince } from '../../store/operations.ts';
-import type { Entry, FoundMany, Span } from '../../store/types.ts';
+import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
 import { startDuty, type WorkerScope } from '../duty.ts';
 import { parseSlotsInUse } from '../groups.ts';
 import { endOf } from '../keys.ts';
-import { placeIn } from '../sort-keys.ts';
+import { sortKeyOf } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { parseLegacyJob } from './format.ts';
 
@@ -16,15 +16,15 @@ const GROUPS_IN_FLIGHT = 30;
 
 /** Returns the alarm to ring after each wake-up. */
 export function startLegacyAdmission(scope: WorkerScope): Alarm {
-  const { calls } = scope.keys.legacy;
-  let from = calls;
+  const { wakeups } = scope.keys.legacy;
+  let from = wakeups;
   const alarm = startDuty(scope, async () => {
-    const isFromStart = from === calls;
-    const { entries, more } = await read(scope, { from, to: endOf(calls) }, WAKE_UPS_PER_READ);
-    const found = [...new Set(entries.map((entry) => entry.key.slice(calls.length, entry.key.lastIndexOf('/'))))];
+    const isFromStart = from === wakeups;
+    const { entries, more } = await read(scope, { from, to: endOf(wakeups) }, WAKE_UPS_PER_READ);
+    const found = [...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/'))))];
     const groups = found.slice(0, GROUPS_IN_FLIGHT);
     // Round-robin: each read continues after the last group, so that busy groups cannot starve those later in the alphabet.
-    from = more || found.length > groups.length ? endOf(`${calls}${groups.at(-1)}/`) : calls;
+    from = more || found.length > groups.length ? endOf(`${wakeups}${groups.at(-1)}/`) : wakeups;
     if (entries.length === 0) return isFromStart ? Number.POSITIVE_INFINITY : 'again';
     const committed = await Promise.all(groups.map((group) => admit(scope, group)));
     return committed.includes(true) ? 'again' : 0;
@@ -37,7 +37,11 @@ export function startLegacyAdmission(scope: WorkerScope): Alarm {
 async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const { keys } = scope;
   const { legacy } = keys;
-  const [backlog, slotsKey, calls] = [`${legacy.lines}${group}/`, `${keys.slots}${group}`, `${legacy.calls}${group}/`];
+  const [backlog, slotsKey, wakeups] = [
+    `${legacy.backlog}${group}/`,
+    `${keys.slots}${group}`,
+    `${legacy.wakeups}${group}/`,
+  ];
   const markerKey = `${keys.backlogged}${group}`;
   const [slots, marker, waiting] = await Promise.all([
     get(scope, slotsKey),
@@ -47,12 +51,12 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
   // Today's layout has the group, and leaves a wake-up when it is done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
-    return commit(scope, conditions, [del({ prefix: calls })]);
+    return commit(scope, conditions, [del({ prefix: wakeups })]);
   const before = slots?.text.split(',') ?? [];
-  const ends = await Promise.all(before.map((place) => get(scope, `${calls}${place}`)));
+  const ends = await Promise.all(before.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
   const inUse = before.filter((_, at) => ends[at] === null);
   // The end of each of these jobs will be another wake-up.
-  conditions.push(...inUse.map((place) => key(`${calls}${place}`).isAbsent()));
+  conditions.push(...inUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
   const [first] = waiting.entries;
   const isBacklogUnchanged = unchangedSince({ prefix: backlog }, waiting.revision);
@@ -60,20 +64,20 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   if (first === undefined) conditions.push(isBacklogUnchanged);
   // Jobs in today's backlog were added before these.
   else if (marker === null) {
-    const place = placeIn(first.key);
-    const job = { ...parseLegacyJob(first), turn: place };
+    const sortKey = sortKeyOf(first.key);
+    const job = { ...parseLegacyJob(first), turn: sortKey };
     const { atOnce = 1 } = job;
     if (inUse.length < atOnce) {
-      hasRoom = inUse.push(place) < atOnce && waiting.more;
+      hasRoom = inUse.push(sortKey) < atOnce && waiting.more;
       conditions.push(isUnchanged(first.key, first));
-      operations.push(del(first.key), put(legacy.waiting(job, place), JSON.stringify(job)));
+      operations.push(del(first.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
       // The wake-up that announced the job would be mistaken for its end.
-      if (hasRoom) operations.push(del(`${calls}${place}`), legacy.call(group, 'more'));
+      if (hasRoom) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Otherwise the wake-up of a job that arrives meanwhile would be deleted, although there is room for it.
       else if (inUse.length < atOnce) conditions.push(isBacklogUnchanged);
     }
   }
-  if (!hasRoom) operations.push(del({ prefix: calls }));
+  if (!hasRoom) operations.push(del({ prefix: wakeups }));
   const text = inUse.join();
   if (text !== (slots?.text ?? '')) operations.push(text === '' ? del(slotsKey) : put(slotsKey, text));
   return commit(scope, conditions, operations);
@@ -84,13 +88,14 @@ async function commit(
   conditions: readonly Condition[],
   operations: readonly Operation[],
 ): Promise<boolean> {
-  return (await answered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits))).succeeded;
+  return (await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits)))
+    .succeeded;
 }
 
 async function get({ context, signal }: WorkerScope, name: string): Promise<Entry | null> {
-  return (await answered(context, signal, () => context.store.get(name, { signal }))).entry;
+  return (await retryUntilAnswered(context, signal, () => context.store.get(name, { signal }))).entry;
 }
 
-function read({ context, signal }: WorkerScope, span: Span, limit: number): Promise<FoundMany> {
-  return answered(context, signal, () => context.store.range(span, { signal, limit }));
+function read({ context, signal }: WorkerScope, span: Span, limit: number): Promise<RangeResult> {
+  return retryUntilAnswered(context, signal, () => context.store.range(span, { signal, limit }));
 }

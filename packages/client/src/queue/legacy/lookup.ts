@@ -4,7 +4,7 @@ import type { BasicStore, Entry } from '../../store/types.ts';
 import { markerKey, progressKey } from '../claims.ts';
 import type { QueueKeys } from '../keys.ts';
 import type { JobView, Removal, WaitingJob } from '../lookup.ts';
-import { formatTime, isNoLater, type JobNumbers, placeIn } from '../sort-keys.ts';
+import { formatTime, isNoLater, type SortKeyGenerator, sortKeyOf } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { type FirstLayoutJob, firstLayoutPrefixes, parseFirstLayoutJob } from './first-layout.ts';
 import { type LegacyClaimList, type LegacyJob, parseLegacyJob } from './format.ts';
@@ -13,12 +13,12 @@ import { scanFolder } from './scan.ts';
 export class LegacyLookup {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  readonly #numbers: JobNumbers;
+  readonly #sortKeys: SortKeyGenerator;
 
-  constructor(store: BasicStore, keys: QueueKeys, numbers: JobNumbers) {
+  constructor(store: BasicStore, keys: QueueKeys, sortKeys: SortKeyGenerator) {
     this.#store = store;
     this.#keys = keys;
-    this.#numbers = numbers;
+    this.#sortKeys = sortKeys;
   }
 
   /** May read all waiting jobs of the second layout, which has no index by id. */
@@ -35,7 +35,7 @@ export class LegacyLookup {
     const added = await this.#store.get(`${ids}${encodeURIComponent(id)}`);
     const likely = await Promise.all(legacy.lanes.map((lane) => this.#store.get(`${lane}${added.entry?.text ?? id}`)));
     // In the order in which jobs move, so that one that moves meanwhile is still found.
-    const folders = [legacy.due, legacy.lines, legacy.next, legacy.high, legacy.low];
+    const folders = [legacy.due, legacy.backlog, legacy.next, legacy.high, legacy.low];
     for (const entries of [
       likely.flatMap(({ entry }) => entry ?? []),
       ...folders.map((folder) => this.#scan(folder)),
@@ -47,7 +47,7 @@ export class LegacyLookup {
           conditions: [isUnchanged(stored.key, stored)],
           operations: [del(stored.key), ...legacy.releaseSlot(job)],
         };
-        return this.#waitingJob(viewOf(job, placeIn(stored.key)), job, removal);
+        return this.#waitingJob(viewOf(job, sortKeyOf(stored.key)), job, removal);
       }
     }
     return null;
@@ -55,22 +55,26 @@ export class LegacyLookup {
 
   /** Returns the first jobs of each folder. Those in `backlog` wait for a slot of their group. */
   async waiting(limit: number, nowMs: number): Promise<{ readonly front: JobView[]; readonly backlog: JobView[] }> {
-    const { lanes, lines, first } = this.#keys.legacy;
+    const { lanes, backlog: backlogFolder, first } = this.#keys.legacy;
     const list = async (folder: string): Promise<JobView[]> => {
       const views: JobView[] = [];
       for await (const stored of this.#scan(folder, limit)) {
-        if (views.push(viewOf(parseLegacyJob(stored), placeIn(stored.key))) === limit) break;
+        if (views.push(viewOf(parseLegacyJob(stored), sortKeyOf(stored.key))) === limit) break;
       }
       return views;
     };
-    const [oldest, backlog, ...fronts] = await Promise.all([this.#firstLayout(first), list(lines), ...lanes.map(list)]);
+    const [oldest, backlog, ...fronts] = await Promise.all([
+      this.#firstLayout(first),
+      list(backlogFolder),
+      ...lanes.map(list),
+    ]);
     const unclaimed = oldest.filter(({ isClaimed }) => !isClaimed).map((job) => firstLayoutView(job, nowMs));
     return { front: [...unclaimed, ...fronts.flat()], backlog };
   }
 
   async running(): Promise<JobView[]> {
-    const { taken, first } = this.#keys.legacy;
-    const [{ entries }, oldest] = await Promise.all([this.#store.range({ prefix: taken }), this.#firstLayout(first)]);
+    const { claims, first } = this.#keys.legacy;
+    const [{ entries }, oldest] = await Promise.all([this.#store.range({ prefix: claims }), this.#firstLayout(first)]);
     // The first layout counts an attempt when it starts.
     const claimed = oldest
       .filter(({ isClaimed }) => isClaimed)
@@ -81,12 +85,12 @@ export class LegacyLookup {
   #waitingJob(view: JobView, found: LegacyJob, removal: Removal): WaitingJob {
     const { legacy } = this.#keys;
     const reschedule = (afterMs: number): Removal => {
-      const place = this.#numbers.place(afterMs);
+      const sortKey = this.#sortKeys.create(afterMs);
       // As in today's layout, a job whose backoff is cut short keeps its slot.
       const operations =
-        found.turn !== undefined && isNoLater(place, view.place)
-          ? [del(legacy.waiting(found, view.place)), put(legacy.waiting(found, place), JSON.stringify(found))]
-          : [...removal.operations, ...legacy.add(place, found, JSON.stringify({ ...found, turn: undefined }))];
+        found.turn !== undefined && isNoLater(sortKey, view.sortKey)
+          ? [del(legacy.waiting(found, view.sortKey)), put(legacy.waiting(found, sortKey), JSON.stringify(found))]
+          : [...removal.operations, ...legacy.add(sortKey, found, JSON.stringify({ ...found, turn: undefined }))];
       return { conditions: removal.conditions, operations };
     };
     return { view, removal, reschedule };
@@ -112,19 +116,19 @@ export function parseLegacyClaims(stored: readonly Entry[]): JobView[] {
   return stored
     .filter(({ key }) => key.endsWith('/'))
     .flatMap((list) =>
-      list.json<LegacyClaimList>().flatMap(([place, job], position) => {
+      list.json<LegacyClaimList>().flatMap(([sortKey, job], position) => {
         if (byKey.has(markerKey(list.key, position))) return [];
-        return [{ ...viewOf(job, place), progress: byKey.get(progressKey(list.key, position))?.json() }];
+        return [{ ...viewOf(job, sortKey), progress: byKey.get(progressKey(list.key, position))?.json() }];
       }),
     );
 }
 
-function viewOf({ id, key, priority, value, attempt = 0, error }: LegacyJob, place: string): JobView {
-  return { id, key, priority, value, attempt, error, place };
+function viewOf({ id, key, priority, value, attempt = 0, error }: LegacyJob, sortKey: string): JobView {
+  return { id, key, priority, value, attempt, error, sortKey };
 }
 
 /** This layout stores no times. Its ready jobs are listed as due now, and before all others. */
 function firstLayoutView({ job, value, waitMs }: FirstLayoutJob, nowMs: number): JobView {
-  const place = waitMs === 0 ? `${formatTime(nowMs)}+` : `${formatTime(nowMs + (waitMs ?? 1))}_`;
-  return { ...viewOf(job, place), order: waitMs === 0 ? `+${formatTime(value.createRevision)}` : undefined };
+  const sortKey = waitMs === 0 ? `${formatTime(nowMs)}+` : `${formatTime(nowMs + (waitMs ?? 1))}_`;
+  return { ...viewOf(job, sortKey), order: waitMs === 0 ? `+${formatTime(value.createRevision)}` : undefined };
 }

@@ -38,12 +38,12 @@ test.each(
   await store.queue('a').addAll(values.slice(LEGACY_JOBS).map((value) => ({ value, priority })));
   const started: number[] = [];
   const stop = new AbortController();
-  const perform = async ({ value }: { readonly value: number }): Promise<void> => {
+  const handler = async ({ value }: { readonly value: number }): Promise<void> => {
     if (started.push(value) === JOBS) stop.abort();
     await clock.sleep(jobMs);
   };
   await Promise.all(
-    Array.from({ length: workers }, () => connect().queue<number>('a').work(perform, { signal: stop.signal })),
+    Array.from({ length: workers }, () => connect().queue<number>('a').work(handler, { signal: stop.signal })),
   );
   expect(Math.max(...started.map((value, at) => value - at))).toBeLessThanOrEqual(maxEarly);
 });

@@ -1,8 +1,8 @@
 /** Requeues the claims of a lost worker of the second layout. */
 
-import { answered } from '../../recipes/shared/context.ts';
+import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Operation, put } from '../../store/operations.ts';
-import type { Entry, FoundMany, Span } from '../../store/types.ts';
+import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { markerKey } from '../claims.ts';
 import type { WorkerScope } from '../duty.ts';
 import { encodeName, parseObject } from '../entries.ts';
@@ -10,16 +10,19 @@ import type { LegacyClaimList, LegacyJob } from './format.ts';
 import { scanFolder } from './scan.ts';
 
 /** `found`: a claim list and the keys below it. The list does not say which jobs started, so all are charged. */
-export async function requeueLegacyClaims(scope: WorkerScope, { entries, revision }: FoundMany): Promise<Operation[]> {
+export async function requeueLegacyClaims(
+  scope: WorkerScope,
+  { entries, revision }: RangeResult,
+): Promise<Operation[]> {
   const { legacy } = scope.keys;
   const list = entries[0] as Entry;
   const markers = new Set(entries.map((entry) => entry.key));
   const operations: Operation[] = [];
-  for (const [position, [place, job]] of list.json<LegacyClaimList>().entries()) {
+  for (const [position, [sortKey, job]] of list.json<LegacyClaimList>().entries()) {
     const { attempt = 0, crashes = 0 } = job;
     if (!markers.has(markerKey(list.key, position))) {
       operations.push(
-        put(legacy.waiting(job, place), JSON.stringify({ ...job, attempt: attempt + 1, crashes: crashes + 1 })),
+        put(legacy.waiting(job, sortKey), JSON.stringify({ ...job, attempt: attempt + 1, crashes: crashes + 1 })),
       );
     } else if (await hasLeakedSlot(scope, job, revision)) operations.push(...legacy.releaseSlot(job));
   }
@@ -35,19 +38,21 @@ async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: numbe
   const { id, key, turn } = job;
   if (key === undefined || turn === undefined) return false;
   const slotsKey = `${keys.slots}${encodeURIComponent(key)}`;
-  const { entry: slots } = await answered(context, signal, () => context.store.get(slotsKey, { signal, revision }));
+  const { entry: slots } = await retryUntilAnswered(context, signal, () =>
+    context.store.get(slotsKey, { signal, revision }),
+  );
   if (slots?.text.split(',').includes(turn) !== true) return false;
-  const readPage = (span: Span, limit: number): Promise<FoundMany> =>
-    answered(context, signal, () => context.store.range(span, { signal, revision, limit }));
+  const readPage = (span: Span, limit: number): Promise<RangeResult> =>
+    retryUntilAnswered(context, signal, () => context.store.range(span, { signal, revision, limit }));
   for (const folder of [`${keys.data}${encodeName(id)}/`, keys.legacy.waiting(job, '')]) {
     for await (const stored of scanFolder(readPage, folder))
       if (parseObject<LegacyJob>(stored)?.turn === turn) return false;
   }
-  const taken = new Map<string, Entry>();
-  for await (const stored of scanFolder(readPage, keys.legacy.taken)) taken.set(stored.key, stored);
+  const claims = new Map<string, Entry>();
+  for await (const stored of scanFolder(readPage, keys.legacy.claims)) claims.set(stored.key, stored);
   const holdsJob = (list: Entry): boolean =>
     list
       .json<LegacyClaimList>()
-      .some(([, other], position) => other.turn === turn && !taken.has(markerKey(list.key, position)));
-  return ![...taken.values()].some((stored) => stored.key.endsWith('/') && holdsJob(stored));
+      .some(([, other], position) => other.turn === turn && !claims.has(markerKey(list.key, position)));
+  return ![...claims.values()].some((stored) => stored.key.endsWith('/') && holdsJob(stored));
 }

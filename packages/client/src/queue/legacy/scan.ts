@@ -1,5 +1,5 @@
 /** Reads a folder of a legacy layout, whose values are whole jobs of any size. */
-import type { Entry, FoundMany, Span } from '../../store/types.ts';
+import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import { endOf } from '../keys.ts';
 
 /** The size of the first page. The following ones are as long as their jobs allow, because a store counts the whole folder for each. */
@@ -8,7 +8,7 @@ const PAGE_BYTES = 2_000_000;
 
 /** Yields the folder's entries in order. `expected`: how many the caller needs at most. */
 export async function* scanFolder(
-  readPage: (span: Span, limit: number) => Promise<FoundMany>,
+  readPage: (span: Span, limit: number) => Promise<RangeResult>,
   folder: string,
   expected = FIRST_PAGE,
 ): AsyncGenerator<Entry, void, void> {

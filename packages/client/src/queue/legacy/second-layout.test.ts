@@ -87,14 +87,14 @@ test.each([1, 4])(
       { value: 'cy 3', key: 'cy' },
     ]);
     const started: string[] = [];
-    const perform = async ({ value, attempt }: Job<string>): Promise<void> => {
+    const handler = async ({ value, attempt }: Job<string>): Promise<void> => {
       started.push(attempt === 1 ? value : `${value}, again`);
       await clock.sleep(SECOND);
       if (value === 'ann 2' && attempt === 1) throw new Error('once');
     };
     const stop = new AbortController();
     const working = Array.from({ length: workers }, () =>
-      connect().queue<string>('mail').work(perform, { signal: stop.signal }),
+      connect().queue<string>('mail').work(handler, { signal: stop.signal }),
     );
     await clock.sleep(HOUR - 10 * SECOND);
     const among = (pattern: RegExp): string[] => started.filter((value) => pattern.test(value));

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { cronTimes } from './cron.ts';
+import { cronTimetable } from './cron.ts';
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
@@ -81,7 +81,7 @@ test('a random pattern in a random zone is due when a clock that ticks each minu
         for (; reachedMs < localMs; reachedMs += MINUTE) isDue ||= matches(new Date(reachedMs + MINUTE));
         return isDue;
       });
-      const { nextInMs } = cronTimes(text, timeZone);
+      const { nextInMs } = cronTimetable(text, timeZone);
       const times = asked.flatMap((ms) => [ms - 1, ms]);
       const actual = times.map((ms) => ms + nextInMs(ms)).map((ms) => (ms > endMs ? undefined : ms));
       expect(actual, text).toEqual(times.map((ms) => due.find((each) => each.ms > ms)?.ms));
@@ -103,7 +103,7 @@ test('the next day of a random pattern is found across the ends of months and ye
     while (days < 1_500 && !matches(new Date(startMs + days * DAY))) days++;
     fc.pre(days < 1_500);
     const text = `0 0 ${day.text} ${month.text} ${weekday.text}`;
-    expect(cronTimes(text).nextInMs(startMs) / DAY, `${text} after ${new Date(startMs).toISOString()}`).toBe(days);
+    expect(cronTimetable(text).nextInMs(startMs) / DAY, `${text} after ${new Date(startMs).toISOString()}`).toBe(days);
   });
   fc.assert(property, { numRuns: 1_000 });
 });

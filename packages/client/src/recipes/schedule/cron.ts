@@ -2,15 +2,15 @@
 import { Cron } from 'croner';
 import { misused } from '../../support/error.ts';
 import { errorText } from '../shared/error-text.ts';
-import type { Times } from './schedule.ts';
+import type { Timetable } from './schedule.ts';
 import { TimeZone } from './time-zone.ts';
 
 /** How soon a waiting schedule notices that its clock was set, or that its machine has slept. */
-const LOOK_MS = 60_000;
+const CLOCK_CHECK_MS = 60_000;
 /** A last run that lies further ahead was stored by a process with a wrong clock, and does not count. */
-const CLOCKS_MS = 3_600_000;
+const MAX_CLOCK_SKEW_MS = 3_600_000;
 
-export function cronTimes(pattern: string, timeZone = 'UTC'): Times {
+export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
   // The library's own time zones apply the rule for summer time only to patterns with one time a day.
   const timeAfter = (ms: number): number => {
@@ -19,13 +19,13 @@ export function cronTimes(pattern: string, timeZone = 'UTC'): Times {
   };
   return {
     definition: `${pattern.trim().split(/\s+/).join(' ')} ${timeZone}`,
-    beginsAtOnce: false,
+    startsImmediately: false,
     nextInMs: (nowMs) => timeAfter(nowMs) - nowMs,
     wait: async (lastMs, clock, signal) => {
-      const dueMs = timeAfter(lastMs > clock.wallMs() + CLOCKS_MS ? clock.wallMs() : lastMs);
+      const dueMs = timeAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
       // A run that began a moment early would be due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {
-        await clock.sleep(Math.min(LOOK_MS, dueMs - clock.wallMs()), signal);
+        await clock.sleep(Math.min(CLOCK_CHECK_MS, dueMs - clock.wallMs()), signal);
       }
       return dueMs;
     },

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { cronTimes } from './cron.ts';
+import { cronTimetable } from './cron.ts';
 
 const MINUTE = 60_000;
 const STEP = 15 * MINUTE;
@@ -42,7 +42,7 @@ test.each([
         }
         return isDue;
       });
-      const { nextInMs } = cronTimes(pattern, timeZone);
+      const { nextInMs } = cronTimetable(pattern, timeZone);
       const asked = instants.flatMap((ms) => [ms, ms + STEP - 1]).filter((ms) => ms < (due.at(-1) ?? 0));
       expect(
         asked.map((ms) => ms + nextInMs(ms)),

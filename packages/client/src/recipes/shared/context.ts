@@ -11,23 +11,23 @@ export interface RecipeContext {
   /** Aborted with `Closed` when the store begins to close. Calls still work for a moment, so that work can end properly. */
   readonly closing: AbortSignal;
   /** What must end before the store is closed. */
-  readonly running: Set<Promise<unknown>>;
+  readonly pendingWork: Set<Promise<unknown>>;
   /** Whether the recipe runs until the program ends it. Default: false. */
-  readonly isLasting?: boolean;
+  readonly isLongRunning?: boolean;
 }
 
 /** For recipes that run until the program ends them. */
-export function lasting(context: RecipeContext): RecipeContext {
-  return { ...context, isLasting: true };
+export function asLongRunning(context: RecipeContext): RecipeContext {
+  return { ...context, isLongRunning: true };
 }
 
 /** The store closes when this has ended, or after 2 s. */
-export function track<T>({ running }: RecipeContext, work: Promise<T>): Promise<T> {
+export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Promise<T> {
   const ended = work.then(
-    () => void running.delete(ended),
-    () => void running.delete(ended),
+    () => void pendingWork.delete(ended),
+    () => void pendingWork.delete(ended),
   );
-  running.add(ended);
+  pendingWork.add(ended);
   return work;
 }
 
@@ -39,7 +39,7 @@ export function track<T>({ running }: RecipeContext, work: Promise<T>): Promise<
  * All other errors reach the program, or the recipe decides itself what follows. A program that only waited would hide that its
  * user, its certificate or its permissions are wrong.
  */
-const PASSING: Readonly<Partial<Record<ErrorCode, 'soon' | 'later'>>> = {
+const RECOVERY: Readonly<Partial<Record<ErrorCode, 'soon' | 'later'>>> = {
   NoAnswer: 'soon',
   NoLeader: 'soon',
   Timeout: 'soon',
@@ -56,16 +56,19 @@ const FIRST_ATTEMPT_MS = 2_500;
 const MAX_ATTEMPT_MS = 20_000;
 
 /** Whether to repeat a call that failed with this error. */
-export function isPassing(error: unknown, { isLasting = false }: Pick<RecipeContext, 'isLasting'> = {}): boolean {
-  const passes = error instanceof ClientError ? PASSING[error.code] : undefined;
-  return passes === 'soon' || (passes === 'later' && isLasting);
+export function isRetryable(
+  error: unknown,
+  { isLongRunning: isLasting = false }: Pick<RecipeContext, 'isLongRunning'> = {},
+): boolean {
+  const recovery = error instanceof ClientError ? RECOVERY[error.code] : undefined;
+  return recovery === 'soon' || (recovery === 'later' && isLasting);
 }
 
 /**
  * Repeats a call until a member answers. The call must be safe to repeat even if an earlier attempt takes effect later.
  * When `signal` is aborted, throws its reason as a `ClientError`. `call` gets the limits for writes. Reads need only the signal.
  */
-export async function answered<T>(
+export async function retryUntilAnswered<T>(
   context: RecipeContext,
   signal: AbortSignal,
   call: (limits: { readonly signal: AbortSignal; readonly timeout: number }) => Promise<T>,
@@ -77,31 +80,31 @@ export async function answered<T>(
       return await call({ signal, timeout });
     } catch (error) {
       if (signal.aborted) throw abortError(signal);
-      if (!isPassing(error, context)) throw error;
+      if (!isRetryable(error, context)) throw error;
       await backoff.wait(signal);
     }
   }
 }
 
-export interface Limits {
+export interface Deadline {
   /** Of the program. */
   readonly signal?: AbortSignal | undefined;
   /** null: no limit. */
   readonly timeoutMs: number | null;
   /** Returns the error for when the time is up. */
-  readonly late: () => ClientError;
+  readonly timeoutError: () => ClientError;
 }
 
 /** Calls `work` with a signal that is aborted when the program's is, when the time is up, or when the store closes. */
-export async function within<T>(
+export async function withDeadline<T>(
   { clock, closing }: RecipeContext,
-  { signal, timeoutMs, late }: Limits,
+  { signal, timeoutMs, timeoutError }: Deadline,
   work: (signal: AbortSignal) => Promise<T>,
 ): Promise<T> {
   const wait = new LinkedController(closing, signal);
   if (timeoutMs !== null) {
     void clock.sleep(timeoutMs, wait.signal).then(() => {
-      if (!wait.signal.aborted) wait.abort(late());
+      if (!wait.signal.aborted) wait.abort(timeoutError());
     });
   }
   try {

@@ -16,16 +16,16 @@ export class HeldKey {
   readonly #released = new AbortController();
   #isDeleted = false;
   /** Whether `signal` was aborted, or no longer matters. */
-  #isOver = false;
+  #isSettled = false;
 
-  constructor(name: string, createRevision: number, lease: Lease, endings: readonly (AbortSignal | undefined)[]) {
+  constructor(name: string, createRevision: number, lease: Lease, abortSources: readonly (AbortSignal | undefined)[]) {
     this.token = createRevision;
     this.held = createdAt(name, createRevision);
     this.#key = name;
     this.#lease = lease;
     // Reading the lease's signal checks the clock.
-    this.signal = checkedSignal(this.#ended, () => void (this.#isOver || lease.lost.aborted));
-    for (const ending of [lease.lost, ...endings]) {
+    this.signal = checkedSignal(this.#ended, () => void (this.#isSettled || lease.lost.aborted));
+    for (const ending of [lease.lost, ...abortSources]) {
       const end = (): void => this.#end(ending?.reason);
       ending?.addEventListener('abort', end, { once: true, signal: this.#released.signal });
       if (ending?.aborted === true) end();
@@ -55,19 +55,19 @@ export class HeldKey {
   }
 
   /** Call it before the owner deletes the key. `signal` is no longer aborted. */
-  letGo(): void {
-    this.#isOver = true;
+  beginRelease(): void {
+    this.#isSettled = true;
   }
 
   onReleased(): void {
-    this.#isOver = true;
+    this.#isSettled = true;
     this.#released.abort();
   }
 
   #end(reason: unknown): void {
-    if (this.#isOver) return;
+    if (this.#isSettled) return;
     // First, because reading `signal.aborted` checks again.
-    this.#isOver = true;
+    this.#isSettled = true;
     this.#ended.abort(reason);
     // There is nothing left to keep.
     if (this.isLost) this.#released.abort();

@@ -1,20 +1,20 @@
-import { Notice } from './wake-up-signal.ts';
+import { WakeUpSignal } from './wake-up-signal.ts';
 
 /** Hands the newest value to one reader, who may skip older ones. */
-export class Latest<T> implements AsyncIterableIterator<T, void, void> {
-  readonly #news = new Notice();
+export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
+  readonly #wakeUp = new WakeUpSignal();
   #value: { readonly value: T } | null = null;
   #end: { readonly error?: unknown } | null = null;
 
   set(value: T): void {
     this.#value = { value };
-    this.#news.give();
+    this.#wakeUp.notify();
   }
 
   /** Without an error, the reader's loop just ends. The newest value still arrives. */
   end(end: { readonly error?: unknown } = {}): void {
     this.#end ??= end;
-    this.#news.give();
+    this.#wakeUp.notify();
   }
 
   [Symbol.asyncIterator](): this {
@@ -22,7 +22,7 @@ export class Latest<T> implements AsyncIterableIterator<T, void, void> {
   }
 
   async next(): Promise<IteratorResult<T, void>> {
-    while (this.#value === null && this.#end === null) await this.#news.given();
+    while (this.#value === null && this.#end === null) await this.#wakeUp.wait();
     const next = this.#value;
     this.#value = null;
     if (next !== null) return { done: false, value: next.value };

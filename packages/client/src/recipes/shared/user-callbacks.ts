@@ -2,22 +2,22 @@
 import { errorText } from './error-text.ts';
 
 /** Offers a signal to a function, and tells afterwards whether the function may have returned early because of it. */
-export class OfferedSignal {
+export class TrackedSignal {
   readonly #signal: AbortSignal;
-  #isTaken = false;
+  #wasAccessed = false;
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
   }
 
-  take(): AbortSignal {
-    this.#isTaken = true;
+  access(): AbortSignal {
+    this.#wasAccessed = true;
     return this.#signal;
   }
 
   /** A function that never took the signal has run to its end. */
   get mayHaveInterrupted(): boolean {
-    return this.#isTaken && this.#signal.aborted;
+    return this.#wasAccessed && this.#signal.aborted;
   }
 }
 
@@ -25,9 +25,9 @@ export class OfferedSignal {
 export function notify(option: string, listener: () => unknown): void {
   Promise.resolve()
     .then(listener)
-    .catch((error: unknown) => warnOfCallback(option, error));
+    .catch((error: unknown) => warnCallbackFailed(option, error));
 }
 
-export function warnOfCallback(option: string, error: unknown): void {
+export function warnCallbackFailed(option: string, error: unknown): void {
   process.emitWarning(`The option ${option} failed, and was ignored: ${errorText(error)}`, { code: 'CallbackFailed' });
 }

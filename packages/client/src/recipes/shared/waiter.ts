@@ -4,25 +4,22 @@
  */
 
 import { get, key, put } from '../../store/operations.ts';
-import type { Entry, FoundMany, Held, Lease } from '../../store/types.ts';
+import type { Entry, Held, Lease, RangeResult } from '../../store/types.ts';
 import { ClientError, misused } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
-import { keepUp, oneKey, type State, untilDeletion } from '../follow.ts';
-import { abortError, answered, isPassing, type RecipeContext, track, unlessAborted } from './context.ts';
+import { abortError, type RecipeContext, retryUntilAnswered, track } from './context.ts';
 import { HeldKey } from './held-key.ts';
+import { closeLease, grantLease, revokeInBackground } from './leases.ts';
+import { listAndWatch, type State, singleKeySpan, waitForDeletion } from './list-and-watch.ts';
 
-export const DEFAULT_TTL_MS = 10_000;
-/** How often a lease is revoked in the background before it is left to expire. An attempt without an answer takes 2 s. */
-const REVOCATIONS = 5;
-
-export interface PlaceOptions {
+export interface AcquireOptions {
   readonly ttlMs: number;
   /** For everybody to read, such as the leader's address. */
   readonly value: string;
   /** Ends the wait. The error that is thrown then is its reason. */
   readonly signal: AbortSignal;
   /** Fail with `Timeout` if somebody else is first. */
-  readonly isOnlyTried?: boolean | undefined;
+  readonly isTryOnly?: boolean | undefined;
   /** How many may have the place at a time. Default: 1. */
   readonly holders?: number | undefined;
   /** Whether other keys may begin with the name. Default: those without a lease are an error, because `etcdctl` waits for them. */
@@ -32,74 +29,30 @@ export interface PlaceOptions {
 }
 
 /** Resolves when this place is the first, or one of the first `holders`. If its lease expires before, it joins again at the end. */
-export async function firstPlace(context: RecipeContext, name: string, options: PlaceOptions): Promise<Place> {
+export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
   const { signal } = options;
   for (;;) {
-    const lease = await granted(context, options);
+    const lease = await grantLease(context, options);
     const wait = new LinkedController(signal, lease.lost);
     try {
-      const found = await new Waiter(context, name, lease, options).first(wait.signal);
+      const found = await new Waiter(context, name, lease, options).waitUntilFirst(wait.signal);
       // Reading `aborted` checks the clock: a lease that ran out during a pause holds nothing.
-      if (found !== null && !lease.lost.aborted) return new Place(context, found, lease, options.until);
+      if (found !== null && !lease.lost.aborted) return new Ownership(context, found, lease, options.until);
     } catch (error) {
       const isLeaseLost = lease.lost.aborted || (error instanceof ClientError && error.code === 'LeaseLost');
       if (signal.aborted || !isLeaseLost) {
-        leave(context, lease);
+        revokeInBackground(context, lease);
         throw signal.aborted ? abortError(signal) : error;
       }
     } finally {
       wait.release();
     }
-    leave(context, lease);
+    revokeInBackground(context, lease);
   }
-}
-
-/** As `lease.close()`. If no member answers, others would wait until the lease expires, so it is revoked in the background. */
-export async function closeLease(context: RecipeContext, lease: Lease): Promise<void> {
-  try {
-    await lease.close();
-  } catch (error) {
-    leave(context, lease);
-    throw error;
-  }
-}
-
-/** Revokes the lease in the background. */
-export function leave(context: RecipeContext, lease: Lease): void {
-  void track(context, revoke(lease));
-}
-
-async function revoke(lease: Lease): Promise<void> {
-  for (let attempt = 1; attempt <= REVOCATIONS; attempt++) {
-    try {
-      return await lease.close();
-    } catch (error) {
-      if (!isPassing(error)) return;
-    }
-  }
-}
-
-interface LeaseOptions {
-  readonly ttlMs: number;
-  readonly isRenewed?: boolean;
-  readonly signal: AbortSignal;
-}
-
-/** A lease that nobody waits for any more is closed when it arrives. */
-export function granted(context: RecipeContext, { signal, ttlMs, isRenewed = true }: LeaseOptions): Promise<Lease> {
-  return answered(context, signal, async () => {
-    const lease = context.store.lease({ ttl: ttlMs, isRenewed });
-    try {
-      return await unlessAborted(lease, signal);
-    } catch (error) {
-      lease.then((late) => leave(context, late)).catch(() => undefined);
-      throw error;
-    }
-  });
 }
 
 /** `revision`: the store's when the entry was seen. */
-interface FoundPlace {
+interface WaiterEntry {
   readonly entry: Entry;
   readonly revision: number;
 }
@@ -109,9 +62,9 @@ class Waiter {
   readonly #name: string;
   readonly #key: string;
   readonly #lease: Lease;
-  readonly #options: PlaceOptions;
+  readonly #options: AcquireOptions;
 
-  constructor(context: RecipeContext, name: string, lease: Lease, options: PlaceOptions) {
+  constructor(context: RecipeContext, name: string, lease: Lease, options: AcquireOptions) {
     this.#context = context;
     this.#name = name;
     this.#key = `${name}/${BigInt.asUintN(64, lease.id).toString(16)}`;
@@ -120,36 +73,36 @@ class Waiter {
   }
 
   /** Resolves with this place's entry when no earlier one is left, or with null if it has lost its place. */
-  async first(signal: AbortSignal): Promise<FoundPlace | null> {
+  async waitUntilFirst(signal: AbortSignal): Promise<WaiterEntry | null> {
     const { store } = this.#context;
     const span = { prefix: `${this.#name}/` };
     let found = await this.#join(signal);
     for (;;) {
       const mine = found.entries.find((entry) => entry.key === this.#key);
       if (mine === undefined) return null;
-      const { holders = 1, isOnlyTried = false } = this.#options;
-      const earlier = this.#earlier(mine, found);
+      const { holders = 1, isTryOnly = false } = this.#options;
+      const earlier = this.#predecessors(mine, found);
       if (earlier.length < holders) return { entry: mine, revision: found.revision };
-      if (isOnlyTried) throw timedOut(this.#name);
+      if (isTryOnly) throw acquireTimeoutError(this.#name);
       // Only the next waiter watches an entry, so that a release wakes one. With several holders, any of them may leave.
       const which = holders === 1 ? (earlier.at(-1) as Entry).key : span;
-      await untilDeletion(this.#context, which, found.revision, signal);
-      found = await answered(this.#context, signal, () => store.range(span, { signal }));
+      await waitForDeletion(this.#context, which, found.revision, signal);
+      found = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
     }
   }
 
   /** Can be repeated: only this lease's owner writes the key, and only if it is absent. */
-  async #join(signal: AbortSignal): Promise<FoundMany> {
+  async #join(signal: AbortSignal): Promise<RangeResult> {
     const { store } = this.#context;
     const write = put(this.#key, this.#options.value, { lease: this.#lease });
     const read = get({ prefix: `${this.#name}/` });
-    const { read: found } = await answered(this.#context, signal, (limits) =>
+    const { read: found } = await retryUntilAnswered(this.#context, signal, (limits) =>
       store.txn([key(this.#key).isAbsent()], [write, read], [read], limits),
     );
-    return found[0] as FoundMany;
+    return found[0] as RangeResult;
   }
 
-  #earlier(mine: Entry, { entries }: FoundMany): readonly Entry[] {
+  #predecessors(mine: Entry, { entries }: RangeResult): readonly Entry[] {
     const blocking = entries.find(({ lease }) => lease === 0n);
     if (blocking !== undefined && this.#options.sharesPrefix !== true) {
       const message = `${blocking.key} has no lease, so it would block ${this.#name} for ever. Keep other keys out of ${this.#name}/, and delete it.`;
@@ -157,23 +110,23 @@ class Waiter {
     }
     return entries
       .filter(({ key, lease, createRevision }) => {
-        return lease !== 0n && createRevision < mine.createRevision && isPlace(this.#name, key);
+        return lease !== 0n && createRevision < mine.createRevision && isDirectChild(this.#name, key);
       })
       .toSorted((left, right) => left.createRevision - right.createRevision);
   }
 }
 
 /** Other names may begin with this one and a slash, and have places of their own. */
-export function isPlace(name: string, key: string): boolean {
+export function isDirectChild(name: string, key: string): boolean {
   return !key.includes('/', name.length + 1);
 }
 
 /** The first place of a queue. */
-export class Place extends HeldKey implements Held {
+export class Ownership extends HeldKey implements Held {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
 
-  constructor(context: RecipeContext, found: FoundPlace, lease: Lease, until?: AbortSignal) {
+  constructor(context: RecipeContext, found: WaiterEntry, lease: Lease, until?: AbortSignal) {
     super(found.entry.key, found.entry.createRevision, lease, [context.closing, until]);
     this.#context = context;
     this.#lease = lease;
@@ -185,7 +138,7 @@ export class Place extends HeldKey implements Held {
   }
 
   async release(): Promise<void> {
-    this.letGo();
+    this.beginRelease();
     await closeLease(this.#context, this.#lease).finally(() => this.onReleased());
   }
 
@@ -194,7 +147,7 @@ export class Place extends HeldKey implements Held {
   }
 
   /** Notices when somebody else deletes the key or revokes the lease. */
-  async #watch({ entry, revision }: FoundPlace): Promise<void> {
+  async #watch({ entry, revision }: WaiterEntry): Promise<void> {
     const { key } = entry;
     const isMine = (state: State): boolean => state.get(key)?.createRevision === this.token;
     const onState = (state: State): void => {
@@ -202,11 +155,11 @@ export class Place extends HeldKey implements Held {
     };
     const known = { state: new Map([[key, entry]]), revision };
     const options = { signal: this.released, isBackground: true, known };
-    await keepUp(this.#context, oneKey(key), options, onState).catch(() => undefined);
+    await listAndWatch(this.#context, singleKeySpan(key), options, onState).catch(() => undefined);
   }
 }
 
-export function timedOut(name: string): ClientError {
+export function acquireTimeoutError(name: string): ClientError {
   return new ClientError(
     'Timeout',
     'notApplied',

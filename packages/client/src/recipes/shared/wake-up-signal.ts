@@ -1,19 +1,19 @@
 /** Tells one waiting loop that there is something to do. A notice that comes while nobody waits is kept. */
-export class Notice {
-  #isGiven = false;
+export class WakeUpSignal {
+  #isPending = false;
   #wake: () => void = () => undefined;
 
-  readonly give = (): void => {
-    this.#isGiven = true;
+  readonly notify = (): void => {
+    this.#isPending = true;
     this.#wake();
   };
 
-  async given(): Promise<void> {
-    if (!this.#isGiven) {
+  async wait(): Promise<void> {
+    if (!this.#isPending) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
     }
-    this.#isGiven = false;
+    this.#isPending = false;
   }
 }

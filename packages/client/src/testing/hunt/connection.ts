@@ -16,7 +16,7 @@ import {
 } from '../../generated/etcdserverpb/rpc.ts';
 import { type Event, Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import { StoreCalls } from '../../store/basic-store.ts';
+import { TransportStore } from '../../store/basic-store.ts';
 import type { BasicStore } from '../../store/types.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { Failover } from '../../transport/grpc/failover.ts';
@@ -30,7 +30,7 @@ const SILENT_MS = 2_000;
 
 type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Type }>;
 
-export class VirtualConnection implements Pick<MemberConnection, 'call' | 'stream' | 'forgetLogin'> {
+export class VirtualConnection implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken'> {
   /** Returns the error with which the server answers a method; null: it executes the call. */
   refusalOf: (method: string) => GrpcError | null = () => null;
   readonly #process: VirtualProcess;
@@ -48,11 +48,11 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       clusterId: headerAt(0).clusterId,
       problem: null,
       connection: async () => connection,
-      leave: () => undefined,
+      failOver: () => undefined,
       close: () => undefined,
     } as unknown as Failover;
     const { clock } = this.#process;
-    const calls = new StoreCalls(new GrpcTransport({ clock, members, streams: members, batches: null }));
+    const calls = new TransportStore(new GrpcTransport({ clock, members, streams: members, batches: null }));
     const watch = calls.watch.bind(calls);
     // Others would hold a real timer until their loops end.
     calls.watch = (which, options) => watch(which, { ...options, isBackground: true });
@@ -65,7 +65,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     this.#broken = new AbortController();
   }
 
-  forgetLogin(): void {}
+  invalidateToken(): void {}
 
   async call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array> {
     const name = method.slice(method.lastIndexOf('/') + 1);

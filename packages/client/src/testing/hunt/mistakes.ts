@@ -4,7 +4,7 @@
  */
 
 import { key, put } from '../../store/operations.ts';
-import type { BasicStore, Change, Entry, Found, Held, Lease, Store } from '../../store/types.ts';
+import type { BasicStore, Change, Entry, GetResult, Held, Lease, Store } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { milliseconds } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
@@ -154,7 +154,7 @@ async function naivePlace(
     await clock.sleep(500);
   }
   const release = (): Promise<void> => lease.close().catch(() => undefined);
-  const held = key(mine).unchangedSince({ entry, revision: 0 } satisfies Found);
+  const held = key(mine).unchangedSince({ entry, revision: 0 } satisfies GetResult);
   return { token, signal: lease.lost, held, release, [Symbol.asyncDispose]: release };
 }
 

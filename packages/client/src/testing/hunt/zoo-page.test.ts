@@ -113,7 +113,7 @@ Real clients had most of them. They have a command of their own:
 npm run hunt:client -- --mistake client-lock-without-held --seeds 1000
 \`\`\`
 
-So are the ${QUEUE_MISTAKES.length} mistakes of the job queue, which cover each invariant of [its specification](../../../../client/src/queue/SPEC.md). The queue's
+So are the ${QUEUE_MISTAKES.length} mistakes of the job queue, which cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
 search uses its public API, with 1 to 20 workers and a model of what their programs can know. Each seed has a backlog, a fault phase and a
 quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. A mistake may break other invariants
 in earlier seeds, and each change of the queue changes its seeds.

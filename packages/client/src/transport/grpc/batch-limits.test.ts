@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { PutRequest, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
 import type { Calls } from '../remote/calls.ts';
-import { Batches } from './batches.ts';
+import { Batcher } from './batches.ts';
 
 const EMPTY = new Uint8Array(0);
 const HEADER = { clusterId: 1n, memberId: 1n, revision: 1n, raftTerm: 1n };
@@ -13,7 +13,7 @@ async function batchSizesOf(puts: readonly (readonly [key: string, valueBytes: n
     sizes.push(TxnRequest.decode(message).success.length);
     return TxnResponse.encode({ header: HEADER, succeeded: true, responses: [] }).finish();
   };
-  const batches = new Batches({ call } as unknown as Calls);
+  const batches = new Batcher({ call } as unknown as Calls);
   await Promise.all(
     puts.map(([key, valueBytes]) => {
       const value = { ...PutRequest.decode(EMPTY), key: Buffer.from(key), value: new Uint8Array(valueBytes) };

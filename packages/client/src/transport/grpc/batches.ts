@@ -4,7 +4,7 @@ import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etc
 import { afterReading } from '../../grpc/client.ts';
 import { decodeTxnResponse } from '../../grpc/fast-decoders.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
-import type { Waiting } from '../../store/types.ts';
+import type { RequestOptions } from '../../store/types.ts';
 import { timeLimit } from '../../support/duration.ts';
 import { ClientError, type ErrorCode, type Outcome } from '../../support/error.ts';
 import { abortError, type Calls, TIMEOUT_MS } from '../remote/calls.ts';
@@ -16,7 +16,7 @@ const MAX_BYTES = 1_000_000;
 const NONE = new Uint8Array(0);
 
 /** The server refuses the whole batch because of one call with such an error. */
-const OF_ONE_CALL: readonly ErrorCode[] = [
+const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
   'PermissionDenied',
   'LeaseLost',
   'TooLarge',
@@ -25,7 +25,7 @@ const OF_ONE_CALL: readonly ErrorCode[] = [
   'Reset',
 ];
 
-export interface Answer {
+export interface BatchedResponse {
   readonly response: ResponseOp['response'];
   readonly revision: number;
 }
@@ -34,13 +34,13 @@ interface QueuedCall {
   readonly request: NonNullable<RequestOp['request']>;
   readonly timeoutMs: number;
   /** Whether the caller no longer waits. */
-  isOver: boolean;
+  isSettled: boolean;
   isSent: boolean;
-  readonly resolve: (answer: Answer) => void;
+  readonly resolve: (answer: BatchedResponse) => void;
   readonly reject: (error: unknown) => void;
 }
 
-export class Batches {
+export class Batcher {
   readonly #calls: Calls;
   #queue: QueuedCall[] = [];
   /** Batches without an answer yet. */
@@ -50,19 +50,19 @@ export class Batches {
     this.#calls = calls;
   }
 
-  add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: Waiting): Promise<Answer> {
+  add(request: QueuedCall['request'], { timeout = TIMEOUT_MS, signal }: RequestOptions): Promise<BatchedResponse> {
     const timeoutMs = timeLimit(timeout, 'The option timeout');
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         clearTimeout(timer);
         signal?.removeEventListener('abort', onAbort);
-        call.isOver = true;
+        call.isSettled = true;
         settle();
       };
       const call: QueuedCall = {
         request,
         timeoutMs,
-        isOver: false,
+        isSettled: false,
         isSent: false,
         resolve: (answer) => end(() => resolve(answer)),
         reject: (error) => end(() => reject(error)),
@@ -83,8 +83,8 @@ export class Batches {
     this.#queue = [];
     let batch = new Batch();
     for (const call of queue) {
-      if (call.isOver) continue;
-      if (!batch.takes(call)) {
+      if (call.isSettled) continue;
+      if (!batch.canAdd(call)) {
         void this.#send(batch);
         batch = new Batch();
       }
@@ -98,7 +98,7 @@ export class Batches {
     const before = [...this.#pending].filter((earlier) => earlier.overlaps(batch));
     this.#pending.add(batch);
     await Promise.all(before.map(({ done }) => done));
-    const calls = batch.calls.filter(({ isOver }) => !isOver);
+    const calls = batch.calls.filter(({ isSettled }) => !isSettled);
     try {
       if (calls.length > 0) await this.#execute(calls);
     } catch (error) {
@@ -124,12 +124,13 @@ export class Batches {
   /** Sends calls one by one if only some of them may fail with this error. */
   async #onFailure(calls: readonly QueuedCall[], error: unknown): Promise<void> {
     const isUnknown = error instanceof ClientError && error.outcome === 'unknown';
-    const isOfOne = !isUnknown && error instanceof ClientError && OF_ONE_CALL.includes(error.code) && calls.length > 1;
-    const repeated = calls.map(async (call) => {
-      if (isOfOne || (isUnknown && !isWrite(call))) await this.#execute([call]).catch(call.reject);
+    const isSingleCallError =
+      !isUnknown && error instanceof ClientError && SINGLE_CALL_ERRORS.includes(error.code) && calls.length > 1;
+    const retries = calls.map(async (call) => {
+      if (isSingleCallError || (isUnknown && !isWrite(call))) await this.#execute([call]).catch(call.reject);
       else call.reject(error);
     });
-    await Promise.all(repeated);
+    await Promise.all(retries);
   }
 }
 
@@ -147,7 +148,7 @@ class Batch {
     });
   }
 
-  takes(call: QueuedCall): boolean {
+  canAdd(call: QueuedCall): boolean {
     if (this.calls.length === 0) return true;
     // A transaction may write each key only once.
     if (this.calls.length >= MAX_OPERATIONS || this.#bytes + sizeOf(call) > MAX_BYTES) return false;

@@ -1,10 +1,10 @@
 import { withRecipes } from '../../recipes/index.ts';
-import { StoreCalls } from '../../store/basic-store.ts';
+import { TransportStore } from '../../store/basic-store.ts';
 import type { BasicStore, RemoteStore } from '../../store/types.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
 import { checkOptions, is } from '../../support/options.ts';
 import type { ConnectOptions } from '../remote/connect-options.ts';
-import { firstConnection } from '../remote/first-connection.ts';
+import { waitForFirstConnection } from '../remote/first-connection.ts';
 import { checkSchemes, Endpoints } from './endpoints.ts';
 import { Failover } from './failover.ts';
 import { GrpcTransport } from './grpc-transport.ts';
@@ -33,13 +33,13 @@ export async function openCalls(
   const random = (): number => clock.random();
   const shared = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
   checkSchemes(shared.endpoints, tls !== undefined);
-  const batches = batch ? (await import('./batches.ts')).Batches : null;
+  const batches = batch ? (await import('./batches.ts')).Batcher : null;
   // An error of the program's function must not disturb the connection.
   const members = new Failover({ ...shared, onConnection: (event) => queueMicrotask(() => onConnection?.(event)) });
   const streams = new Failover(shared);
   const transport = new GrpcTransport({ clock, members, streams, batches });
   try {
-    await firstConnection(members, options);
+    await waitForFirstConnection(members, options);
   } catch (error) {
     transport.close();
     throw error;
@@ -48,5 +48,5 @@ export async function openCalls(
     members: (given) => listMembers(transport.calls, given),
     status: () => memberStatuses(members),
   };
-  return Object.assign(new StoreCalls(transport, prefix), cluster);
+  return Object.assign(new TransportStore(transport, prefix), cluster);
 }

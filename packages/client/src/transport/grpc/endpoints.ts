@@ -1,5 +1,5 @@
 /** The addresses of a cluster's members: those that the program gave, and those in the cluster's member list. */
-import { misused, shownAddress } from '../../support/error.ts';
+import { misused, redactAddress } from '../../support/error.ts';
 
 export interface Endpoint {
   /** HOST:PORT, as in errors and events. */
@@ -14,7 +14,7 @@ export interface Endpoint {
   readonly clusterId: bigint | null;
 }
 
-const FORM = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.]+\]|[^[\]:/?#@\s]+):(\d{1,5})\/?$/;
+const ADDRESS_PATTERN = /^(?:(https?):\/\/)?(\[[0-9a-fA-F:.]+\]|[^[\]:/?#@\s]+):(\d{1,5})\/?$/;
 
 export class Endpoints {
   /** Whether addresses without a scheme have TLS. */
@@ -50,7 +50,7 @@ export class Endpoints {
     const learned: Endpoint[] = [];
     for (const url of urls) {
       // Members may have addresses that this client cannot use, such as unix sockets.
-      if (!FORM.test(url)) continue;
+      if (!ADDRESS_PATTERN.test(url)) continue;
       const endpoint = parse(url, clusterId, this.#isSecure);
       if (!known.has(endpoint.address)) learned.push(endpoint);
       known.add(endpoint.address);
@@ -84,11 +84,11 @@ export function checkSchemes({ all }: Endpoints, hasTls: boolean): void {
 }
 
 function parse(text: string, clusterId: bigint | null, isSecureByDefault: boolean): Endpoint {
-  const [, scheme, name = '', digits] = FORM.exec(String(text)) ?? [];
+  const [, scheme, name = '', digits] = ADDRESS_PATTERN.exec(String(text)) ?? [];
   const port = Number(digits);
   if (name === '' || !(port >= 1 && port <= 65_535)) {
     const advice = 'Give one such as "10.0.0.1:2379", and name and password as the option user.';
-    throw misused(`The address "${shownAddress(text)}" is not of the form HOST:PORT. ${advice}`);
+    throw misused(`The address "${redactAddress(text)}" is not of the form HOST:PORT. ${advice}`);
   }
   // A list that comes from a member must not make the client send a password without TLS.
   const isSecure = scheme === 'https' || (isSecureByDefault && !(clusterId === null && scheme === 'http'));

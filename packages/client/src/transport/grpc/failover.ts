@@ -6,17 +6,17 @@ import { Backoff } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import type { ConnectionEvent, ConnectOptions, User } from '../remote/connect-options.ts';
-import { failureOf } from '../remote/failure.ts';
+import { classifyFailure } from '../remote/failure.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import { MemberConnection } from './member-connection.ts';
 
 /** Head start of each member before the client also tries the next one. */
-const HEAD_START_MS = 250;
+const DIAL_STAGGER_MS = 250;
 /** How often the client asks for the member list. If all members that it knows are replaced within this time, it loses the cluster. */
-const LEARN_MS = 60_000;
-const LEARN_TIMEOUT_MS = 2_000;
+const DISCOVERY_INTERVAL_MS = 60_000;
+const DISCOVERY_TIMEOUT_MS = 2_000;
 
-const TELLING: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
+const CODES_BY_RELEVANCE: readonly ErrorCode[] = ['Unauthenticated', 'NoLeader', 'NotTrusted'];
 
 export interface FailoverOptions {
   readonly endpoints: Endpoints;
@@ -57,7 +57,7 @@ export class Failover {
   readonly #waiters = new Set<Waiter>();
   #current: MemberConnection | null = null;
   #clusterId = 0n;
-  #isSearching = false;
+  #isReconnecting = false;
 
   constructor(options: FailoverOptions) {
     this.#options = options;
@@ -79,8 +79,8 @@ export class Failover {
   /** The answer that says most about why there is no connection. */
   get problem(): ClientError | null {
     const failures = [...this.#failures.values()];
-    const telling = TELLING.map((code) => failures.find((failure) => failure.code === code));
-    return telling.find((failure) => failure !== undefined) ?? failures[0] ?? null;
+    const byRelevance = CODES_BY_RELEVANCE.map((code) => failures.find((failure) => failure.code === code));
+    return byRelevance.find((failure) => failure !== undefined) ?? failures[0] ?? null;
   }
 
   /** null: there is no usable connection now. */
@@ -97,24 +97,24 @@ export class Failover {
       if (signal.aborted) throw signal.reason;
       const { ready } = this;
       if (ready !== null) return ready;
-      void this.#search();
-      await this.#connected(signal);
+      void this.#reconnect();
+      await this.#waitForConnection(signal);
     }
   }
 
   /** New calls go to another member. Calls in progress may still end here. */
-  leave(connection: MemberConnection, reason: string): void {
+  failOver(connection: MemberConnection, reason: string): void {
     // It was left before.
     if (this.#current !== connection) return;
     this.#current = null;
     connection.retire();
     this.#options.endpoints.onFailed(connection.endpoint);
     this.#report('down', connection.endpoint, reason);
-    void this.#search();
+    void this.#reconnect();
   }
 
   /** Calls `ask` with each member, on a connection of its own. */
-  async askAll<T>(ask: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
+  async queryEachMember<T>(ask: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
     const answers = this.#options.endpoints
       .inOrder()
       .map(async (endpoint): Promise<readonly [string, T | ClientError]> => {
@@ -136,7 +136,7 @@ export class Failover {
     this.#current = null;
   }
 
-  #connected(signal: AbortSignal): Promise<void> {
+  #waitForConnection(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const settle = (act: () => void): void => {
         this.#waiters.delete(waiter);
@@ -153,25 +153,25 @@ export class Failover {
     });
   }
 
-  async #search(): Promise<void> {
-    if (this.#isSearching || this.#closed.signal.aborted) return;
-    this.#isSearching = true;
+  async #reconnect(): Promise<void> {
+    if (this.#isReconnecting || this.#closed.signal.aborted) return;
+    this.#isReconnecting = true;
     const backoff = new Backoff(this.#options.clock);
     while (!this.#closed.signal.aborted) {
-      const found = await this.#firstThatAnswers();
+      const found = await this.#dialAny();
       if (found !== null) {
         this.#adopt(found);
         break;
       }
-      const final = this.#finalRefusal();
+      const final = this.#permanentFailure();
       if (final !== null) for (const { reject } of this.#waiters) reject(final);
       await backoff.wait(this.#closed.signal, true);
     }
-    this.#isSearching = false;
+    this.#isReconnecting = false;
   }
 
   /** Tries the members one after the other, the next as soon as the one before it has failed or used its head start. */
-  async #firstThatAnswers(): Promise<MemberConnection | null> {
+  async #dialAny(): Promise<MemberConnection | null> {
     const { endpoints, clock } = this.#options;
     const found = new AbortController();
     const attempts: Promise<MemberConnection>[] = [];
@@ -190,7 +190,7 @@ export class Failover {
     };
     const members = endpoints.inOrder();
     for (const endpoint of members) {
-      await Promise.race([dial(endpoint), clock.sleep(HEAD_START_MS, found.signal, true)]);
+      await Promise.race([dial(endpoint), clock.sleep(DIAL_STAGGER_MS, found.signal, true)]);
       if (found.signal.aborted) break;
     }
     await this.#redialLeaderless({ members, attempts, dialing, dial, found: found.signal });
@@ -206,7 +206,7 @@ export class Failover {
       !dialing.has(address) && this.#failures.get(address)?.code === 'NoLeader';
     const allSettled = Promise.allSettled(attempts).then(() => true);
     while (dialing.size > 0 && !found.aborted) {
-      const isOver = await Promise.race([allSettled, this.#options.clock.sleep(HEAD_START_MS, found, true)]);
+      const isOver = await Promise.race([allSettled, this.#options.clock.sleep(DIAL_STAGGER_MS, found, true)]);
       if (isOver === true || found.aborted || this.#closed.signal.aborted) return;
       for (const endpoint of members.filter(isLeaderless)) void dial(endpoint);
     }
@@ -228,13 +228,13 @@ export class Failover {
   async #open(endpoint: Endpoint): Promise<MemberConnection> {
     const { tls, user, needsLeader } = this.#options;
     const given = (typeof tls === 'function' ? await tls() : tls) ?? {};
-    const onTrouble = (connection: MemberConnection, reason: string): void => this.leave(connection, reason);
+    const onUnhealthy = (connection: MemberConnection, reason: string): void => this.failOver(connection, reason);
     return MemberConnection.open({
       endpoint,
       tls: endpoint.isSecure ? given : undefined,
       user,
       needsLeader,
-      onTrouble,
+      onUnhealthy,
     });
   }
 
@@ -248,10 +248,10 @@ export class Failover {
     this.#current?.retire();
     this.#current = connection;
     this.#connections.add(connection);
-    void this.#learn(connection);
+    void this.#discoverMembers(connection);
     connection.onClosed((reason) => {
       this.#connections.delete(connection);
-      this.leave(connection, reason?.message ?? 'the connection was closed');
+      this.failOver(connection, reason?.message ?? 'the connection was closed');
     });
     this.#report('up', endpoint);
     for (const { resolve } of this.#waiters) resolve();
@@ -261,17 +261,17 @@ export class Failover {
    * Members may be replaced while the connection lasts. The question also keeps routers from forgetting an idle connection,
    * and shows whether one has: a write that is sent there would have an unknown outcome.
    */
-  async #learn(connection: MemberConnection): Promise<void> {
+  async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
     while (this.#current === connection) {
       if (isStatic !== true) endpoints.learn(connection.addresses, connection.clusterId);
-      await clock.sleep(LEARN_MS, this.#closed.signal, true);
-      await connection.refresh(LEARN_TIMEOUT_MS).catch((error: Error) => this.leave(connection, error.message));
+      await clock.sleep(DISCOVERY_INTERVAL_MS, this.#closed.signal, true);
+      await connection.refresh(DISCOVERY_TIMEOUT_MS).catch((error: Error) => this.failOver(connection, error.message));
     }
   }
 
   /** Returns null if a later attempt may succeed without the program's help. */
-  #finalRefusal(): ClientError | null {
+  #permanentFailure(): ClientError | null {
     const failures = [...this.#failures.values()];
     const wrongUser = failures.find(({ code }) => code === 'Unauthenticated');
     if (wrongUser !== undefined) return wrongUser;
@@ -294,7 +294,7 @@ function connectError(error: unknown): ClientError {
   const details = { cause: error };
   // What the function for `tls` throws.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
-  const { code, text } = failureOf(error);
+  const { code, text } = classifyFailure(error);
   if (whyNotTrusted(error.cause) !== null || error.mayBeUntrusted)
     return new ClientError('NotTrusted', 'notApplied', text, details);
   if (code === 'NoLeader' || code === 'Unauthenticated') return new ClientError(code, 'notApplied', text, details);

@@ -1,11 +1,11 @@
 import { requestLease } from '../../lease.ts';
-import type { LeaseOptions, StoreAnswer, StoreRequest } from '../../store/basic-store.ts';
-import type { Lease, Waiting } from '../../store/types.ts';
+import type { LeaseOptions, StoreRequest, StoreResponse } from '../../store/basic-store.ts';
+import type { Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { Calls } from '../remote/calls.ts';
 import { RemoteTransport } from '../remote/remote-transport.ts';
-import { answerFromWire, protobufMessages, requestToWire } from '../remote/wire.ts';
-import type { Batches } from './batches.ts';
+import { protobufMessages, requestToWire, responseFromWire } from '../remote/wire.ts';
+import type { Batcher } from './batches.ts';
 import type { Failover } from './failover.ts';
 import { grantLease } from './leases.ts';
 
@@ -15,7 +15,7 @@ export interface GrpcTransportOptions {
   /** Others than `members`, so that long answers to calls cannot delay watches and leases. */
   readonly streams: Failover;
   /** Sends calls together. null: each call is sent by itself. */
-  readonly batches: typeof Batches | null;
+  readonly batches: typeof Batcher | null;
 }
 
 export class GrpcTransport extends RemoteTransport {
@@ -23,26 +23,26 @@ export class GrpcTransport extends RemoteTransport {
   readonly #streams: Failover;
   /** For leases. */
   readonly #streamCalls: Calls;
-  readonly #batches: Batches | null;
+  readonly #batches: Batcher | null;
 
-  constructor({ clock, members, streams, batches: Together }: GrpcTransportOptions) {
+  constructor({ clock, members, streams, batches: BatcherClass }: GrpcTransportOptions) {
     super({ clock, members, streams, messages: protobufMessages });
     this.#clock = clock;
     this.#streams = streams;
     this.#streamCalls = new Calls(streams, clock, this.closed);
-    this.#batches = Together === null ? null : new Together(this.calls);
+    this.#batches = BatcherClass === null ? null : new BatcherClass(this.calls);
   }
 
   override async call(
     request: StoreRequest,
-    options: Waiting & { readonly allowStale?: boolean | undefined },
-  ): Promise<StoreAnswer> {
-    const isAlone =
+    options: RequestOptions & { readonly allowStale?: boolean | undefined },
+  ): Promise<StoreResponse> {
+    const isUnbatchable =
       request.type === 'txn' ||
       (request.type === 'range' && (options.allowStale === true || request.revision !== undefined));
-    if (this.#batches === null || isAlone) return super.call(request, options);
+    if (this.#batches === null || isUnbatchable) return super.call(request, options);
     const { response, revision } = await this.#batches.add(requestToWire(request), options);
-    return answerFromWire(response?.value ?? {}, revision);
+    return responseFromWire(response?.value ?? {}, revision);
   }
 
   lease({ ttlSeconds, isRenewed }: LeaseOptions): Promise<Lease> {

@@ -8,12 +8,12 @@ import {
 import type { Grant } from '../../lease.ts';
 import { ClientError } from '../../support/error.ts';
 import type { Calls } from '../remote/calls.ts';
-import { grpcFailure } from '../remote/failure.ts';
+import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
 /** A keep-alive that takes longer was replaced by others long ago. */
-const LIMIT_MS = 60_000;
+const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
   /** Over the connection for watches and leases. */
@@ -57,17 +57,17 @@ class KeepAliveCalls {
 
   /** Resolves with the lease time, or 0 if there is no such lease. */
   async send(signal: AbortSignal): Promise<number> {
-    if (this.#waitingFor !== null) this.#streams.leave(this.#waitingFor, 'the member did not answer a keep-alive');
+    if (this.#waitingFor !== null) this.#streams.failOver(this.#waitingFor, 'the member did not answer a keep-alive');
     const connection = await this.#streams.connection(signal);
     this.#waitingFor = connection;
     try {
-      const limits = { timeoutMs: LIMIT_MS, signal };
+      const limits = { timeoutMs: KEEP_ALIVE_TIMEOUT_MS, signal };
       const answer = await connection.call('/etcdserverpb.Lease/LeaseKeepAlive', this.#request, limits, false);
       this.#waitingFor = null;
       return Number(LeaseKeepAliveResponse.decode(answer).TTL) * 1_000;
     } catch (error) {
       // The next one logs in again, at the same member.
-      if (grpcFailure(error).remedy === 'newLogin') this.#waitingFor = null;
+      if (classifyOrRethrow(error).remedy === 'newLogin') this.#waitingFor = null;
       throw error;
     }
   }

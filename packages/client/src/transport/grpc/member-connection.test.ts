@@ -16,7 +16,12 @@ describe.for([
     await server.guard();
     const [endpoint] = new Endpoints([server.proxy.address], false, () => 0).all;
     if (endpoint === undefined) throw new Error('there is no endpoint');
-    const connection = await MemberConnection.open({ endpoint, tls: undefined, user: ANN, onTrouble: () => undefined });
+    const connection = await MemberConnection.open({
+      endpoint,
+      tls: undefined,
+      user: ANN,
+      onUnhealthy: () => undefined,
+    });
     await server.forgetLogins();
     await expect(connection.refresh(60_000)).resolves.toBeUndefined();
     connection.close();

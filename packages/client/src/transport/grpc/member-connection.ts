@@ -13,13 +13,13 @@ import { GrpcClient } from '../../grpc/client.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { Certificates, User } from '../remote/connect-options.ts';
-import { failureOf, isAuthDisabled } from '../remote/failure.ts';
+import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import type { Endpoint } from './endpoints.ts';
 
 /** Time without an answer after which the client asks whether the member still lives, and time for that answer. */
-const SILENT_MS = 1_000;
-const CONNECT_MS = 2_000;
-const LOGIN_MS = 5_000;
+const PROBE_AFTER_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 2_000;
+const LOGIN_TIMEOUT_MS = 5_000;
 /** Every call asks for a leader. Otherwise a member without one accepts writes that nobody will ever confirm. */
 const NEEDS_LEADER = { hasleader: 'true' };
 const NONE = new Uint8Array(0);
@@ -34,7 +34,7 @@ export interface CallLimits {
   readonly metadata?: Metadata | undefined;
 }
 
-export interface Dialed {
+export interface DialOptions {
   readonly endpoint: Endpoint;
   /** `{}` trusts Node's CAs; undefined: without TLS. */
   readonly tls: Certificates | undefined;
@@ -42,7 +42,7 @@ export interface Dialed {
   /** Default: true. */
   readonly needsLeader?: boolean | undefined;
   /** Called when the member has no leader, or gives no sign of life. */
-  readonly onTrouble: (connection: MemberConnection, reason: string) => void;
+  readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
 }
 
 export class MemberConnection {
@@ -52,30 +52,30 @@ export class MemberConnection {
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
   readonly #grpc: GrpcClient;
-  readonly #dialed: Dialed;
+  readonly #options: DialOptions;
   readonly #anonymous: Metadata;
   #login: Promise<Metadata> | null = null;
-  #question: Promise<string | null> | null = null;
+  #healthCheck: Promise<string | null> | null = null;
   #isRetired = false;
 
-  private constructor(grpc: GrpcClient, dialed: Dialed) {
-    this.endpoint = dialed.endpoint;
+  private constructor(grpc: GrpcClient, options: DialOptions) {
+    this.endpoint = options.endpoint;
     this.#grpc = grpc;
-    this.#dialed = dialed;
-    this.#anonymous = dialed.needsLeader === false ? {} : NEEDS_LEADER;
+    this.#options = options;
+    this.#anonymous = options.needsLeader === false ? {} : NEEDS_LEADER;
     grpc.unref();
   }
 
   /** Connects, logs in, and checks that the member has a leader. Throws a GrpcError. */
-  static async open(dialed: Dialed): Promise<MemberConnection> {
+  static async open(dialed: DialOptions): Promise<MemberConnection> {
     const { endpoint, tls } = dialed;
     const connection = new MemberConnection(
-      await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_MS, tls),
+      await GrpcClient.connect(endpoint.host, endpoint.port, CONNECT_TIMEOUT_MS, tls),
       dialed,
     );
     try {
       if (endpoint.clusterId !== null) await connection.#checkCluster(endpoint.clusterId);
-      await connection.refresh(CONNECT_MS);
+      await connection.refresh(CONNECT_TIMEOUT_MS);
       if (dialed.user === undefined) await connection.#checkAccess();
       return connection;
     } catch (error) {
@@ -102,23 +102,23 @@ export class MemberConnection {
     const login = this.#metadata();
     const metadata = own === undefined ? await login : { ...own, ...(await login) };
     const attempt = new LinkedController(signal);
-    let trouble: string | null = null;
+    let problem: string | null = null;
     let isAnswered = false;
-    const look = async (): Promise<void> => {
-      trouble = await this.#whatIsWrong();
-      if (trouble !== null && isRead) attempt.abort();
-      if (trouble === null && !isAnswered) timer = setTimeout(onSilent, SILENT_MS).unref();
+    const checkHealth = async (): Promise<void> => {
+      problem = await this.#checkHealth();
+      if (problem !== null && isRead) attempt.abort();
+      if (problem === null && !isAnswered) timer = setTimeout(onSilent, PROBE_AFTER_MS).unref();
     };
-    const onSilent = (): void => void look();
-    let timer = setTimeout(onSilent, SILENT_MS).unref();
+    const onSilent = (): void => void checkHealth();
+    let timer = setTimeout(onSilent, PROBE_AFTER_MS).unref();
     try {
       return await this.#grpc.call(method, message, { timeoutMs, signal: attempt.signal, metadata });
     } catch (error) {
       // Another call may have logged in again meanwhile.
-      if (error instanceof GrpcError && failureOf(error).remedy === 'newLogin' && login === this.#login)
-        this.forgetLogin();
-      if (trouble === null || signal?.aborted === true || !attempt.signal.aborted) throw error;
-      throw new GrpcError(GrpcCode.unavailable, trouble, { cause: error });
+      if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
+        this.invalidateToken();
+      if (problem === null || signal?.aborted === true || !attempt.signal.aborted) throw error;
+      throw new GrpcError(GrpcCode.unavailable, problem, { cause: error });
     } finally {
       isAnswered = true;
       clearTimeout(timer);
@@ -140,12 +140,12 @@ export class MemberConnection {
   }
 
   /** The next call logs in again. */
-  forgetLogin(): void {
+  invalidateToken(): void {
     this.#login = null;
   }
 
   /** Asks for the member list, which only a member with a leader answers. */
-  async refresh(timeoutMs: number, isRepeated = false): Promise<void> {
+  async refresh(timeoutMs: number, isRetry = false): Promise<void> {
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       const metadata = await this.#metadata();
@@ -155,12 +155,12 @@ export class MemberConnection {
       this.addresses = members.flatMap(({ clientURLs }) => clientURLs);
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      const { code, remedy } = failureOf(error);
+      const { code, remedy } = classifyFailure(error);
       // A member that refuses to list the members has a leader too.
       if (code === 'PermissionDenied') return;
-      if (remedy !== 'newLogin' || this.#dialed.user === undefined || isRepeated) throw error;
+      if (remedy !== 'newLogin' || this.#options.user === undefined || isRetry) throw error;
       // The login has expired, or somebody has just changed the user.
-      this.forgetLogin();
+      this.invalidateToken();
       await this.refresh(timeoutMs, true);
     }
   }
@@ -173,7 +173,7 @@ export class MemberConnection {
     const value = { ...WatchCreateRequest.decode(NONE), key: FIRST_KEY };
     const request = WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     const limit = new AbortController();
-    const timer = setTimeout(() => limit.abort(), CONNECT_MS);
+    const timer = setTimeout(() => limit.abort(), CONNECT_TIMEOUT_MS);
     let [text, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
     try {
       for await (const answer of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, { signal: limit.signal })) {
@@ -193,10 +193,10 @@ export class MemberConnection {
   /** etcd tells its members to everybody. Only reading a key shows whether it asks for a user. */
   async #checkAccess(): Promise<void> {
     const request = RangeRequest.encode({ ...RangeRequest.decode(NONE), key: FIRST_KEY, serializable: true }).finish();
-    const limits = { timeoutMs: CONNECT_MS, metadata: this.#anonymous };
+    const limits = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymous };
     await this.#grpc.call('/etcdserverpb.KV/Range', request, limits).catch((error: unknown) => {
       // The server knows the user from the certificate of this client.
-      if (!(error instanceof GrpcError && failureOf(error).code === 'PermissionDenied')) throw error;
+      if (!(error instanceof GrpcError && classifyFailure(error).code === 'PermissionDenied')) throw error;
     });
   }
 
@@ -215,17 +215,17 @@ export class MemberConnection {
   }
 
   /** Returns null if the member lives and has a leader. */
-  #whatIsWrong(): Promise<string | null> {
-    this.#question ??= this.#ask().finally(() => {
-      this.#question = null;
+  #checkHealth(): Promise<string | null> {
+    this.#healthCheck ??= this.#probe().finally(() => {
+      this.#healthCheck = null;
     });
-    return this.#question;
+    return this.#healthCheck;
   }
 
-  async #ask(): Promise<string | null> {
+  async #probe(): Promise<string | null> {
     const before = this.#grpc.bytesReceived;
     try {
-      await this.refresh(SILENT_MS);
+      await this.refresh(PROBE_AFTER_MS);
       return null;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
@@ -235,7 +235,7 @@ export class MemberConnection {
       if (error.code === GrpcCode.deadlineExceeded && this.#grpc.bytesReceived > before) return null;
       const isSilent = error.code === GrpcCode.deadlineExceeded;
       const reason = isSilent ? 'the member gives no sign of life' : error.message;
-      this.#dialed.onTrouble(this, reason);
+      this.#options.onUnhealthy(this, reason);
       return reason;
     }
   }
@@ -246,10 +246,10 @@ export class MemberConnection {
   }
 
   async #logIn(): Promise<Metadata> {
-    const { user } = this.#dialed;
+    const { user } = this.#options;
     if (user === undefined) return this.#anonymous;
     const request = AuthenticateRequest.encode({ name: user.name, password: user.password }).finish();
-    const limits = { timeoutMs: LOGIN_MS, metadata: this.#anonymous };
+    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymous };
     try {
       const answer = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, limits);
       return { ...this.#anonymous, token: AuthenticateResponse.decode(answer).token };
@@ -258,7 +258,7 @@ export class MemberConnection {
       if (isAuthDisabled(error)) return this.#anonymous;
       this.#login = null;
       // The call that needed this login was not sent.
-      if (failureOf(error).isRefused) throw error;
+      if (classifyFailure(error).isRejected) throw error;
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
     }
   }

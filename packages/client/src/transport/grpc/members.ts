@@ -6,7 +6,7 @@ import {
   StatusRequest,
   StatusResponse,
 } from '../../generated/etcdserverpb/rpc.ts';
-import type { ClusterMember, MemberStatus, Waiting } from '../../store/types.ts';
+import type { ClusterMember, MemberStatus, RequestOptions } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import { checkOptions } from '../../support/options.ts';
 import type { Calls } from '../remote/calls.ts';
@@ -14,7 +14,7 @@ import type { Failover } from './failover.ts';
 
 const STATUS_MS = 2_000;
 
-export async function listMembers(calls: Calls, options: Waiting = {}): Promise<readonly ClusterMember[]> {
+export async function listMembers(calls: Calls, options: RequestOptions = {}): Promise<readonly ClusterMember[]> {
   checkOptions('members', options, ['signal', 'timeout']);
   const request = MemberListRequest.encode({ linearizable: true }).finish();
   const answer = await calls.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
@@ -25,7 +25,7 @@ export async function listMembers(calls: Calls, options: Waiting = {}): Promise<
 
 export async function memberStatuses(members: Failover): Promise<readonly MemberStatus[]> {
   const request = StatusRequest.encode({}).finish();
-  const answers = await members.askAll(async (connection) => {
+  const answers = await members.queryEachMember(async (connection) => {
     const limits = { timeoutMs: STATUS_MS };
     return StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
   });

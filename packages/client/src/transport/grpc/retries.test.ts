@@ -7,7 +7,7 @@ import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
 import { Calls, MAX_LOGINS } from '../remote/calls.ts';
 import type { Connection, Connections } from '../remote/connections.ts';
-import { Batches } from './batches.ts';
+import { Batcher } from './batches.ts';
 
 const NONE = new Uint8Array(0);
 const PATIENT = { timeout: '60s' };
@@ -21,14 +21,14 @@ function callsOver(respond: (request: Uint8Array) => Promise<Uint8Array>) {
       return respond(request);
     },
     async *stream() {},
-    forgetLogin: () => undefined,
+    invalidateToken: () => undefined,
   };
   const members: Connections = {
     ready: connection,
     clusterId: 1n,
     problem: null,
     connection: async () => connection,
-    leave: () => void counts.failovers++,
+    failOver: () => void counts.failovers++,
     close: () => undefined,
   };
   return { calls: new Calls(members, NO_DELAYS, new AbortController().signal), counts };
@@ -77,7 +77,7 @@ describe('batches', () => {
       await released.promise;
       return TxnResponse.encode(TxnResponse.decode(NONE)).finish();
     });
-    return { batches: new Batches(calls), sizes, firstSent: firstSent.promise, release: released.resolve };
+    return { batches: new Batcher(calls), sizes, firstSent: firstSent.promise, release: released.resolve };
   }
 
   test.each([

@@ -5,15 +5,15 @@ import { withRecipes } from '../../recipes/index.ts';
 import {
   isRead,
   type LeaseOptions,
-  type StoreAnswer,
-  StoreCalls,
   type StoreComparison,
   type StoreRequest,
+  type StoreResponse,
   type Transport,
+  TransportStore,
 } from '../../store/basic-store.ts';
-import { changeOf } from '../../store/entry.ts';
+import { toChange } from '../../store/entry.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
-import type { BasicStore, Change, Lease, Store, Waiting } from '../../store/types.ts';
+import type { BasicStore, Change, Lease, RequestOptions, Store } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import { type Clock, Moment, systemClock } from '../../support/clock.ts';
 import { milliseconds } from '../../support/duration.ts';
@@ -56,7 +56,7 @@ export function embeddedStore(
   member: EmbeddedMember,
   { prefix, clock = systemClock }: EmbeddedStoreOptions = {},
 ): BasicStore {
-  return new StoreCalls(new MemberTransport(member, clock), prefix);
+  return new TransportStore(new MemberTransport(member, clock), prefix);
 }
 
 interface CallLimits {
@@ -81,13 +81,14 @@ class MemberTransport implements Transport {
 
   call(
     request: StoreRequest,
-    { signal, timeout, allowStale = false }: Waiting & { readonly allowStale?: boolean | undefined },
-  ): Promise<StoreAnswer> {
-    const own = requestOf(request);
-    if (!isRead(request)) return this.#settled('write', { signal, timeout }, this.#propose(own), answerOf);
+    { signal, timeout, allowStale = false }: RequestOptions & { readonly allowStale?: boolean | undefined },
+  ): Promise<StoreResponse> {
+    const own = toMemberRequest(request);
+    if (!isRead(request))
+      return this.#callWithRetries('write', { signal, timeout }, this.#propose(own), toStoreResponse);
     const read = (limits: CallLimits): Promise<MemberResult> =>
       this.#member.read(own as MemberOperation, allowStale ? { ...limits, local: true } : limits);
-    return this.#settled('read', { signal, timeout }, read, answerOf);
+    return this.#callWithRetries('read', { signal, timeout }, read, toStoreResponse);
   }
 
   watch(
@@ -98,7 +99,7 @@ class MemberTransport implements Transport {
     if (ended.signal.aborted) return this.#changes([], prefixBytes, ended, signal);
     try {
       // Now, not when the loop starts: no change after this call may be missed.
-      const events = this.#member.watch(watched(key, rangeEnd), {
+      const events = this.#member.watch(toWatchTarget(key, rangeEnd), {
         signal: ended.signal,
         ...(from === undefined ? {} : { fromRevision: from }),
         ...(previous === undefined ? {} : { previous }),
@@ -106,7 +107,7 @@ class MemberTransport implements Transport {
       return this.#changes(events, prefixBytes, ended, signal);
     } catch (error) {
       ended.release();
-      throw translated(error, 'read');
+      throw toClientError(error, 'read');
     }
   }
 
@@ -117,14 +118,14 @@ class MemberTransport implements Transport {
       const id =
         BigInt(Math.floor(clock.random() * 2 ** 31)) * 2n ** 32n + BigInt(Math.floor(clock.random() * 2 ** 32));
       const propose = this.#propose({ type: 'leaseGrant', id, ttlSeconds });
-      const { lease } = await this.#settled('write', {}, propose, (response) => response);
+      const { lease } = await this.#callWithRetries('write', {}, propose, (response) => response);
       return {
         id,
         ttlMs: (lease?.ttlSeconds ?? ttlSeconds) * 1_000,
         renew: async (signal) => (await member.keepAlive(id, { signal })) * 1_000,
         revoke: async (signal) => {
           const result = await member.propose({ type: 'leaseRevoke', id }, { signal });
-          if (result.type === 'error' && result.code !== 'leaseNotFound') throw refused(result.code);
+          if (result.type === 'error' && result.code !== 'leaseNotFound') throw rejectionError(result.code);
         },
       };
     });
@@ -139,9 +140,9 @@ class MemberTransport implements Transport {
   }
 
   /** Repeats calls that certainly had no effect, until the time is up. */
-  async #settled<Answer>(
+  async #callWithRetries<Answer>(
     type: 'read' | 'write',
-    { signal, timeout = TIMEOUT_MS }: Waiting,
+    { signal, timeout = TIMEOUT_MS }: RequestOptions,
     attempt: (limits: CallLimits) => Promise<MemberResult>,
     convert: (response: MemberResponse) => Answer,
   ): Promise<Answer> {
@@ -154,13 +155,13 @@ class MemberTransport implements Transport {
       try {
         const result = await attempt({ timeoutMs: leftMs, ...(signal === undefined ? {} : { signal }) });
         if (result.type === 'ok') return convert(result.response);
-        throw refused(result.code);
+        throw rejectionError(result.code);
       } catch (cause) {
-        const error = translated(cause, type);
-        const mayRepeat =
+        const error = toClientError(cause, type);
+        const isRetryable =
           error.outcome === 'notApplied' && (error.code === 'NoLeader' || error.code === 'TooManyRequests');
         const waitMs = backoff.nextDelayMs();
-        if (!mayRepeat || begun.elapsedMs() + waitMs >= timeoutMs) throw error;
+        if (!isRetryable || begun.elapsedMs() + waitMs >= timeoutMs) throw error;
         await this.#clock.sleep(waitMs, signal);
       }
     }
@@ -174,11 +175,11 @@ class MemberTransport implements Transport {
   ): AsyncGenerator<Change, void, void> {
     try {
       for await (const event of events) {
-        yield changeOf(event, prefixBytes);
+        yield toChange(event, prefixBytes);
         if (ended.signal.aborted) break;
       }
     } catch (error) {
-      if (!ended.signal.aborted) throw translated(error, 'read');
+      if (!ended.signal.aborted) throw toClientError(error, 'read');
     } finally {
       ended.release();
     }
@@ -189,10 +190,15 @@ class MemberTransport implements Transport {
 
 // ── the member's form ─────────────────────────────────────────────────────────────────────────────────────────
 
-function requestOf(request: StoreRequest): MemberOperation | MemberTxn {
+function toMemberRequest(request: StoreRequest): MemberOperation | MemberTxn {
   if (request.type !== 'txn') return request;
   const { type, compare, success, failure } = request;
-  return { type, compare: compare.map(comparisonOf), success: success.map(requestOf), failure: failure.map(requestOf) };
+  return {
+    type,
+    compare: compare.map(comparisonOf),
+    success: success.map(toMemberRequest),
+    failure: failure.map(toMemberRequest),
+  };
 }
 
 const FIELDS = {
@@ -209,9 +215,9 @@ function comparisonOf({ value, ...comparison }: StoreComparison): MemberComparis
 
 const NONE: readonly never[] = [];
 
-function answerOf(response: MemberResponse): StoreAnswer {
+function toStoreResponse(response: MemberResponse): StoreResponse {
   const { header, kvs = NONE, more = false, count = 0, deleted = 0, succeeded = false, responses = NONE } = response;
-  const read = responses.length === 0 ? NONE : responses.flatMap(rangesIn).map(answerOf);
+  const read = responses.length === 0 ? NONE : responses.flatMap(rangesIn).map(toStoreResponse);
   return { revision: header.revision, kvs, more, count, deleted, succeeded, read };
 }
 
@@ -220,7 +226,7 @@ function rangesIn(response: MemberResponse & { readonly type: string }): readonl
 }
 
 /** Converts etcd's form to that of the member's method. */
-function watched(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMember['watch']>[0] {
+function toWatchTarget(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMember['watch']>[0] {
   if (to.length === 0) return from;
   return to.length === 1 && to[0] === 0 ? { from } : { from, to };
 }
@@ -253,11 +259,11 @@ function codeOf(code: string): ErrorCode {
   return CODES[`${code.charAt(0).toLowerCase()}${code.slice(1)}`] ?? 'Misused';
 }
 
-function refused(code: string): ClientError {
+function rejectionError(code: string): ClientError {
   return new ClientError(codeOf(code), 'notApplied', `The store refused the request: ${code}. Nothing was changed.`);
 }
 
-function translated(error: unknown, type: 'read' | 'write'): ClientError {
+function toClientError(error: unknown, type: 'read' | 'write'): ClientError {
   if (error instanceof ClientError) return error;
   const { code, outcome, message, fromRevision } = error as {
     readonly code?: string;

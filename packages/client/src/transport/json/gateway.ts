@@ -4,13 +4,13 @@ import { LinkedController } from '../../support/linked-controller.ts';
 import type { CallLimits } from '../grpc/member-connection.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connection } from '../remote/connections.ts';
-import { failureOf, isAuthDisabled } from '../remote/failure.ts';
+import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import { decodeJson, encodeJson } from './json.ts';
 
-const CHECK_MS = 2_000;
-const LOGIN_MS = 5_000;
+const CHECK_TIMEOUT_MS = 2_000;
+const LOGIN_TIMEOUT_MS = 5_000;
 /** How often an open watch checks that its member lives and has a leader. A lost connection may stay open for minutes. */
-const PULSE_MS = 10_000;
+const PROBE_INTERVAL_MS = 10_000;
 const FIRST_KEY = new Uint8Array([0]);
 const NEWLINE = 10;
 
@@ -35,13 +35,13 @@ export class Gateway implements Connection {
     const login = this.#headers();
     const headers = await login;
     // A member that is cut off may never answer, so half of the time is left for another one.
-    const silentMs = isRead ? Math.max(CHECK_MS, timeoutMs / 2) : timeoutMs;
+    const silentMs = isRead ? Math.max(CHECK_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
       return await this.#post(pathOf(method), message, headers, { timeoutMs, silentMs, signal });
     } catch (error) {
       // Another call may have logged in again meanwhile.
-      if (error instanceof GrpcError && failureOf(error).remedy === 'newLogin' && login === this.#login)
-        this.forgetLogin();
+      if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
+        this.invalidateToken();
       throw error;
     }
   }
@@ -49,31 +49,34 @@ export class Gateway implements Connection {
   async *stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
     const headers = await this.#headers();
     const ended = new LinkedController(signal);
-    const pulse = setInterval(() => void this.check(PULSE_MS).catch((error) => ended.abort(error)), PULSE_MS);
+    const probe = setInterval(
+      () => void this.check(PROBE_INTERVAL_MS).catch((error) => ended.abort(error)),
+      PROBE_INTERVAL_MS,
+    );
     try {
       const response = await this.#fetch(pathOf(method), message, headers, ended.signal);
-      if (response.body !== null) yield* linesOf(response.body.getReader());
+      if (response.body !== null) yield* readLines(response.body.getReader());
     } catch (error) {
       if (signal.aborted) return;
       throw this.#errorOf(error);
     } finally {
-      clearInterval(pulse);
+      clearInterval(probe);
       ended.release();
       ended.abort();
     }
   }
 
-  forgetLogin(): void {
+  invalidateToken(): void {
     this.#login = null;
   }
 
   /** Throws a GrpcError unless the member has a leader and accepts the user. */
-  async check(timeoutMs = CHECK_MS): Promise<void> {
+  async check(timeoutMs = CHECK_TIMEOUT_MS): Promise<void> {
     try {
       await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
     } catch (error) {
       // A member that refuses this key knows the user.
-      if (!(error instanceof GrpcError) || failureOf(error).code !== 'PermissionDenied') throw error;
+      if (!(error instanceof GrpcError) || classifyFailure(error).code !== 'PermissionDenied') throw error;
     }
   }
 
@@ -84,7 +87,7 @@ export class Gateway implements Connection {
 
   async #logIn(): Promise<Headers> {
     if (this.#user === undefined) return {};
-    const limits = { timeoutMs: LOGIN_MS, silentMs: LOGIN_MS };
+    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, silentMs: LOGIN_TIMEOUT_MS };
     try {
       const { name, password } = this.#user;
       const answer = await this.#post('auth/authenticate', encodeJson({ name, password }), {}, limits);
@@ -94,7 +97,7 @@ export class Gateway implements Connection {
       if (isAuthDisabled(error)) return {};
       this.#login = null;
       // The call that needed this login was not sent.
-      if (failureOf(error).isRefused) throw error;
+      if (classifyFailure(error).isRejected) throw error;
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
     }
   }
@@ -137,8 +140,8 @@ export class Gateway implements Connection {
       cache: 'no-store',
     });
     if (response.ok) return response;
-    const refusal = refusalOf(await response.text());
-    if (refusal !== null) throw refusal;
+    const rejection = parseErrorBody(await response.text());
+    if (rejection !== null) throw rejection;
     this.isLost = true;
     throw new GrpcError(GrpcCode.unavailable, `${this.url} answered with status ${response.status}`);
   }
@@ -159,7 +162,7 @@ function pathOf(method: string): string {
 }
 
 /** Returns null if a proxy or something else has answered. */
-function refusalOf(text: string): GrpcError | null {
+function parseErrorBody(text: string): GrpcError | null {
   try {
     const { code, message } = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown };
     return typeof code === 'number' ? new GrpcError(code, String(message)) : null;
@@ -168,14 +171,14 @@ function refusalOf(text: string): GrpcError | null {
   }
 }
 
-async function* linesOf(reader: ReadableStreamDefaultReader<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+async function* readLines(reader: ReadableStreamDefaultReader<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
   let parts: Uint8Array[] = [];
   for (;;) {
     const { done, value } = await reader.read();
     if (done) return;
     let rest = value;
     for (let end = rest.indexOf(NEWLINE); end >= 0; end = rest.indexOf(NEWLINE)) {
-      yield joined([...parts, rest.subarray(0, end)]);
+      yield concat([...parts, rest.subarray(0, end)]);
       parts = [];
       rest = rest.subarray(end + 1);
     }
@@ -183,7 +186,7 @@ async function* linesOf(reader: ReadableStreamDefaultReader<Uint8Array>): AsyncG
   }
 }
 
-function joined(parts: readonly Uint8Array[]): Uint8Array {
+function concat(parts: readonly Uint8Array[]): Uint8Array {
   const whole = new Uint8Array(parts.reduce((length, part) => length + part.length, 0));
   let at = 0;
   for (const part of parts) {

@@ -4,10 +4,10 @@ import { GrpcError } from '../../grpc/status.ts';
 import { unlessAborted } from '../../recipes/shared/context.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
-import { ClientError, misused, shownAddress } from '../../support/error.ts';
+import { ClientError, misused, redactAddress } from '../../support/error.ts';
 import type { User } from '../remote/connect-options.ts';
 import type { Connections } from '../remote/connections.ts';
-import { failureOf } from '../remote/failure.ts';
+import { classifyFailure } from '../remote/failure.ts';
 import { Gateway } from './gateway.ts';
 
 const BACKOFF: BackoffPolicy = { initialMs: 500, maxMs: 750 };
@@ -51,7 +51,7 @@ export class Gateways implements Connections {
     }
   }
 
-  leave(gateway: Gateway): void {
+  failOver(gateway: Gateway): void {
     if (this.#ready === gateway) this.#ready = null;
   }
 
@@ -68,10 +68,10 @@ export class Gateways implements Connections {
         this.#ready ??= member;
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
-        const { code, isRefused, text } = failureOf(error);
+        const { code, isRejected, text } = classifyFailure(error);
         this.answers.set(member.url, text);
-        const problem = new ClientError(isRefused ? code : 'NoAnswer', 'notApplied', text, { cause: error });
-        if (this.#problem === null || isRefused) this.#problem = problem;
+        const problem = new ClientError(isRejected ? code : 'NoAnswer', 'notApplied', text, { cause: error });
+        if (this.#problem === null || isRejected) this.#problem = problem;
         throw error;
       }
     });
@@ -83,7 +83,7 @@ function checkedUrl(url: string): string {
   // Browsers refuse to send requests to URLs with a name or a password.
   if (!/^https?:\/\//.test(url) || !URL.canParse(url) || new URL(url).username !== '') {
     const advice = 'Give one such as https://10.0.0.1:2379, and name and password as the option user.';
-    throw misused(`"${shownAddress(url)}" is no URL of a member. ${advice}`);
+    throw misused(`"${redactAddress(url)}" is no URL of a member. ${advice}`);
   }
   return url.replace(/\/+$/, '');
 }

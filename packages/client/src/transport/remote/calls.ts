@@ -1,6 +1,6 @@
 /** Makes calls, and repeats those that may be repeated: reads, and writes that certainly had no effect. */
 
-import type { Waiting } from '../../store/types.ts';
+import type { RequestOptions } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
 import type { Clock } from '../../support/clock.ts';
 import { timeLimit } from '../../support/duration.ts';
@@ -8,7 +8,7 @@ import { ClientError, type Outcome } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { type CallTrace, withSpan } from '../../telemetry/spans.ts';
 import type { Connection, Connections } from './connections.ts';
-import { type Failure, grpcFailure } from './failure.ts';
+import { classifyOrRethrow, type Failure } from './failure.ts';
 
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
@@ -42,10 +42,10 @@ export class Calls {
 
   /** For a call whose time is up. */
   lateError(timeoutMs: number, outcome: Outcome): ClientError {
-    return lateError(this.#members, timeoutMs, outcome, null);
+    return timeoutError(this.#members, timeoutMs, outcome, null);
   }
 
-  call(type: CallType, method: string, message: Uint8Array, waiting: Waiting): Promise<Uint8Array> {
+  call(type: CallType, method: string, message: Uint8Array, waiting: RequestOptions): Promise<Uint8Array> {
     return withSpan(method, (trace) => this.#call(type, method, message, waiting, trace));
   }
 
@@ -53,12 +53,12 @@ export class Calls {
     type: CallType,
     method: string,
     message: Uint8Array,
-    { timeout = TIMEOUT_MS, signal }: Waiting,
+    { timeout = TIMEOUT_MS, signal }: RequestOptions,
     trace: CallTrace | undefined,
   ): Promise<Uint8Array> {
     const timeoutMs = timeLimit(timeout, 'The option timeout');
     const call = new Call(type, timeoutMs, signal, this.#members, this.#clock, this.#closed);
-    if (type === 'write' && this.#beforeWrites.size > 0) await call.within(() => Promise.all(this.#beforeWrites));
+    if (type === 'write' && this.#beforeWrites.size > 0) await call.withDeadline(() => Promise.all(this.#beforeWrites));
     return call.run(method, message, trace);
   }
 }
@@ -74,7 +74,7 @@ class Call {
   readonly #backoff: Backoff;
   #logins = 0;
   /** Why the last attempt failed. It had no effect that matters, or this would be over. */
-  #last: Failure | null = null;
+  #lastFailure: Failure | null = null;
 
   constructor(
     type: CallType,
@@ -96,30 +96,30 @@ class Call {
 
   async run(method: string, message: Uint8Array, trace: CallTrace | undefined): Promise<Uint8Array> {
     for (;;) {
-      const connection = this.#members.ready ?? (await this.within((limit) => this.#members.connection(limit)));
-      this.#checkEnd('notApplied');
+      const connection = this.#members.ready ?? (await this.withDeadline((limit) => this.#members.connection(limit)));
+      this.#throwIfEnded('notApplied');
       trace?.onAttempt(connection.endpoint);
       try {
-        const options = { timeoutMs: this.#leftMs(), signal: this.#signal, metadata: trace?.metadata };
+        const options = { timeoutMs: this.#remainingMs(), signal: this.#signal, metadata: trace?.metadata };
         return await connection.call(method, message, options, this.#type === 'read');
       } catch (error) {
-        const failure = grpcFailure(error);
-        const outcome = this.#type === 'read' || failure.isRefused ? 'notApplied' : 'unknown';
-        this.#checkEnd(outcome);
-        if (outcome === 'unknown' || failure.remedy === 'none') throw errorOf(failure, outcome, error);
-        await this.#prepareNext(connection, failure, error);
+        const failure = classifyOrRethrow(error);
+        const outcome = this.#type === 'read' || failure.isRejected ? 'notApplied' : 'unknown';
+        this.#throwIfEnded(outcome);
+        if (outcome === 'unknown' || failure.remedy === 'none') throw toClientError(failure, outcome, error);
+        await this.#prepareRetry(connection, failure, error);
       }
     }
   }
 
-  async #prepareNext(connection: Connection, failure: Failure, cause: unknown): Promise<void> {
-    this.#last = failure;
+  async #prepareRetry(connection: Connection, failure: Failure, cause: unknown): Promise<void> {
+    this.#lastFailure = failure;
     if (failure.remedy === 'newLogin') {
       // The next attempt logs in again.
-      if (++this.#logins > MAX_LOGINS) throw errorOf(failure, 'notApplied', cause);
+      if (++this.#logins > MAX_LOGINS) throw toClientError(failure, 'notApplied', cause);
       return;
     }
-    if (failure.remedy === 'otherMember') this.#members.leave(connection, failure.text);
+    if (failure.remedy === 'otherMember') this.#members.failOver(connection, failure.text);
     // Another member may answer at once.
     if (failure.remedy === 'otherMember' && this.#backoff.retries === 0) {
       this.#backoff.retries++;
@@ -127,22 +127,22 @@ class Call {
     }
     const delayMs = this.#backoff.nextDelayMs();
     // A write that is sent just before its time is up would have an unknown outcome. Until now, nothing has happened.
-    if (this.#leftMs() < 2 * delayMs) throw this.#late('notApplied');
+    if (this.#remainingMs() < 2 * delayMs) throw this.#timeoutError('notApplied');
     await this.#clock.sleep(delayMs, this.#signal);
   }
 
   /** Waits for `done` while the call has time, and nobody has aborted it. Nothing was sent yet. */
-  async within<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
+  async withDeadline<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
     const limit = new LinkedController(this.#signal, this.#closed);
     const over = new Promise<never>((_, reject) => {
       limit.signal.addEventListener('abort', () => reject(limit.signal.reason), { once: true });
     });
-    const timer = setTimeout(() => limit.abort(), Math.max(0, this.#leftMs()));
+    const timer = setTimeout(() => limit.abort(), Math.max(0, this.#remainingMs()));
     try {
       return await Promise.race([done(limit.signal), over]);
     } catch (error) {
-      this.#checkEnd('notApplied');
-      throw limit.signal.aborted ? this.#late('notApplied') : error;
+      this.#throwIfEnded('notApplied');
+      throw limit.signal.aborted ? this.#timeoutError('notApplied') : error;
     } finally {
       clearTimeout(timer);
       limit.release();
@@ -150,22 +150,23 @@ class Call {
   }
 
   /** Throws if the time is up, or if the caller or the store wants no more attempts. */
-  #checkEnd(outcome: Outcome): void {
-    if (this.#closed.aborted) throw new ClientError('Closed', outcome, `The store was closed. ${consequence(outcome)}`);
+  #throwIfEnded(outcome: Outcome): void {
+    if (this.#closed.aborted)
+      throw new ClientError('Closed', outcome, `The store was closed. ${describeOutcome(outcome)}`);
     if (this.#signal?.aborted === true) throw abortError(this.#signal, outcome);
-    if (this.#leftMs() <= 0) throw this.#late(outcome);
+    if (this.#remainingMs() <= 0) throw this.#timeoutError(outcome);
   }
 
-  #late(outcome: Outcome): ClientError {
-    return lateError(this.#members, this.#timeoutMs, outcome, this.#last);
+  #timeoutError(outcome: Outcome): ClientError {
+    return timeoutError(this.#members, this.#timeoutMs, outcome, this.#lastFailure);
   }
 
-  #leftMs(): number {
+  #remainingMs(): number {
     return this.#timeoutMs - (this.#clock.monotonicMs() - this.#startedMs);
   }
 }
 
-function lateError(members: Connections, timeoutMs: number, outcome: Outcome, own: Failure | null): ClientError {
+function timeoutError(members: Connections, timeoutMs: number, outcome: Outcome, own: Failure | null): ClientError {
   const problem = members.ready === null ? members.problem : null;
   // A member's refusal explains more than a failure to connect to another one.
   const last = own === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : own;
@@ -173,7 +174,7 @@ function lateError(members: Connections, timeoutMs: number, outcome: Outcome, ow
     return new ClientError(
       'Timeout',
       outcome,
-      `There was no answer within ${Math.round(timeoutMs)} ms. ${consequence(outcome)}`,
+      `There was no answer within ${Math.round(timeoutMs)} ms. ${describeOutcome(outcome)}`,
     );
   }
   const why = 'text' in last ? last.text : last.message;
@@ -182,16 +183,16 @@ function lateError(members: Connections, timeoutMs: number, outcome: Outcome, ow
 }
 
 export function abortError(signal: AbortSignal | undefined, outcome: Outcome): ClientError {
-  const text = `The call was aborted by its signal. ${consequence(outcome)}`;
+  const text = `The call was aborted by its signal. ${describeOutcome(outcome)}`;
   return new ClientError('Aborted', outcome, text, { cause: signal?.reason });
 }
 
-function consequence(outcome: Outcome): string {
+function describeOutcome(outcome: Outcome): string {
   return outcome === 'notApplied'
     ? 'It had no effect.'
     : 'The write may have been applied, or may be applied later. Read the key before you repeat it.';
 }
 
-function errorOf({ code, text }: Failure, outcome: Outcome, cause: unknown): ClientError {
-  return new ClientError(code, outcome, `The call failed: ${text}. ${consequence(outcome)}`, { cause });
+function toClientError({ code, text }: Failure, outcome: Outcome, cause: unknown): ClientError {
+  return new ClientError(code, outcome, `The call failed: ${text}. ${describeOutcome(outcome)}`, { cause });
 }

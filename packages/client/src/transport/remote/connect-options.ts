@@ -1,4 +1,4 @@
-import type { Waiting } from '../../store/types.ts';
+import type { RequestOptions } from '../../store/types.ts';
 
 /** PEM texts, not paths. */
 export interface Certificates {
@@ -19,7 +19,7 @@ export interface ConnectionEvent {
   readonly reason?: string;
 }
 
-export interface ConnectOptions extends Waiting {
+export interface ConnectOptions extends RequestOptions {
   /** A function is called for each new connection, so that certificates can be renewed. */
   readonly tls?: Certificates | (() => Certificates | Promise<Certificates>) | undefined;
   readonly user?: User | undefined;

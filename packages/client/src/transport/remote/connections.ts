@@ -10,7 +10,7 @@ export interface Connection {
   /** Sends one message and yields the answers. */
   stream(method: string, message: Uint8Array, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void>;
   /** The next call logs in again. */
-  forgetLogin(): void;
+  invalidateToken(): void;
 }
 
 export interface Connections {
@@ -23,6 +23,6 @@ export interface Connections {
   /** Waits for a connection until `signal` is aborted, and rejects with its reason. */
   connection(signal: AbortSignal): Promise<Connection>;
   /** New calls go to another member. */
-  leave(connection: Connection, reason: string): void;
+  failOver(connection: Connection, reason: string): void;
   close(): void;
 }

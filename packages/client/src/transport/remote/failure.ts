@@ -14,13 +14,13 @@ type Remedy = 'none' | 'newLogin' | 'otherMember' | 'laterAttempt';
 export interface Failure {
   readonly code: ErrorCode;
   /** Whether the call certainly had no effect. */
-  readonly isRefused: boolean;
+  readonly isRejected: boolean;
   readonly remedy: Remedy;
   readonly text: string;
 }
 
 /** Texts of errors for calls without an effect. Servers use the same gRPC code for different reasons. */
-const REFUSALS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
+const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
   // The login is too old, or authentication was enabled after it.
   [/invalid auth token|user name is empty|auth store is old|in header is old/, 'Unauthenticated', 'newLogin'],
   [/authentication failed/, 'Unauthenticated', 'none'],
@@ -37,7 +37,7 @@ const REFUSALS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
 ];
 
 /** Servers check these before they execute a request. */
-const WRONG_REQUEST: readonly number[] = [
+const INVALID_REQUEST_CODES: readonly number[] = [
   GrpcCode.invalidArgument,
   GrpcCode.notFound,
   GrpcCode.failedPrecondition,
@@ -45,23 +45,23 @@ const WRONG_REQUEST: readonly number[] = [
   GrpcCode.unimplemented,
 ];
 
-export function failureOf(error: GrpcError): Failure {
+export function classifyFailure(error: GrpcError): Failure {
   const { code, message: text, neverSent } = error;
-  if (neverSent) return { code: 'NoAnswer', isRefused: true, remedy: 'otherMember', text };
+  if (neverSent) return { code: 'NoAnswer', isRejected: true, remedy: 'otherMember', text };
   // gRPC servers check the size of a response after they have executed its request.
-  if (/trying to send message larger/.test(text)) return { code: 'TooLarge', isRefused: false, remedy: 'none', text };
-  const [, known, remedy] = REFUSALS.find(([pattern]) => pattern.test(text)) ?? [];
-  if (known !== undefined && remedy !== undefined) return { code: known, isRefused: true, remedy, text };
-  if (WRONG_REQUEST.includes(code)) return { code: 'Misused', isRefused: true, remedy: 'none', text };
+  if (/trying to send message larger/.test(text)) return { code: 'TooLarge', isRejected: false, remedy: 'none', text };
+  const [, known, remedy] = REJECTIONS.find(([pattern]) => pattern.test(text)) ?? [];
+  if (known !== undefined && remedy !== undefined) return { code: known, isRejected: true, remedy, text };
+  if (INVALID_REQUEST_CODES.includes(code)) return { code: 'Misused', isRejected: true, remedy: 'none', text };
   if (code === GrpcCode.unauthenticated) {
-    return { code: 'Unauthenticated', isRefused: true, remedy: 'newLogin', text };
+    return { code: 'Unauthenticated', isRejected: true, remedy: 'newLogin', text };
   }
   if (code === GrpcCode.resourceExhausted) {
-    return { code: 'TooManyRequests', isRefused: true, remedy: 'laterAttempt', text };
+    return { code: 'TooManyRequests', isRejected: true, remedy: 'laterAttempt', text };
   }
-  const isLate = code === GrpcCode.deadlineExceeded || /timed out/.test(text);
-  const remedyOfReads = code === GrpcCode.unavailable ? 'otherMember' : 'none';
-  return { code: isLate ? 'Timeout' : 'Unknown', isRefused: false, remedy: remedyOfReads, text };
+  const isTimeout = code === GrpcCode.deadlineExceeded || /timed out/.test(text);
+  const readRemedy = code === GrpcCode.unavailable ? 'otherMember' : 'none';
+  return { code: isTimeout ? 'Timeout' : 'Unknown', isRejected: false, remedy: readRemedy, text };
 }
 
 /** Whether a login failed only because the cluster has authentication disabled. */
@@ -77,7 +77,7 @@ export function watchCancelError(reason: string): ClientError | GrpcError {
 }
 
 /** Errors of other kinds are bugs, which must not look like failed calls. */
-export function grpcFailure(error: unknown): Failure {
-  if (error instanceof GrpcError) return failureOf(error);
+export function classifyOrRethrow(error: unknown): Failure {
+  if (error instanceof GrpcError) return classifyFailure(error);
   throw error;
 }

@@ -1,4 +1,4 @@
-import type { Waiting } from '../../store/types.ts';
+import type { RequestOptions } from '../../store/types.ts';
 import { timeLimit } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
@@ -12,7 +12,10 @@ interface Members extends Connections {
 }
 
 /** Waits for the first connection of a store. The error lists what every member answered. */
-export async function firstConnection(members: Members, { timeout = TIMEOUT_MS, signal }: Waiting): Promise<void> {
+export async function waitForFirstConnection(
+  members: Members,
+  { timeout = TIMEOUT_MS, signal }: RequestOptions,
+): Promise<void> {
   const timeoutMs = timeLimit(timeout, 'The option timeout of connect');
   const limit = new LinkedController(signal);
   const timer = setTimeout(() => limit.abort(), timeoutMs);

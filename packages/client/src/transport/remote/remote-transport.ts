@@ -3,12 +3,12 @@
 import {
   isRead,
   type LeaseOptions,
-  type StoreAnswer,
   type StoreRequest,
+  type StoreResponse,
   type Transport,
 } from '../../store/basic-store.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
-import type { Change, Lease, Waiting } from '../../store/types.ts';
+import type { Change, Lease, RequestOptions } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
 import { MAX_TIMER_MS } from '../../support/duration.ts';
 import { storeClosed } from '../../support/error.ts';
@@ -16,13 +16,13 @@ import { Calls } from './calls.ts';
 import type { Connections } from './connections.ts';
 import { watchChanges } from './watch.ts';
 import {
-  answerFromWire,
   METHODS,
   type Messages,
-  type Reached,
-  reachedOf,
+  positionOf,
   requestToWire,
+  responseFromWire,
   revisionRequest,
+  type StorePosition,
 } from './wire.ts';
 
 export interface RemoteTransportOptions {
@@ -40,7 +40,7 @@ export abstract class RemoteTransport implements Transport {
   readonly #options: RemoteTransportOptions;
   readonly #closed = new AbortController();
   /** A read that is not sent yet. */
-  #sharedRead: Promise<Reached> | null = null;
+  #sharedRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {
     this.#options = options;
@@ -53,18 +53,24 @@ export abstract class RemoteTransport implements Transport {
 
   async call(
     request: StoreRequest,
-    options: Waiting & { readonly allowStale?: boolean | undefined },
-  ): Promise<StoreAnswer> {
+    options: RequestOptions & { readonly allowStale?: boolean | undefined },
+  ): Promise<StoreResponse> {
     const { $case, value } = requestToWire(request, options.allowStale);
     const method = METHODS[$case];
     const { encode, decode } = this.#options.messages[method];
     const type = isRead(request) ? 'read' : 'write';
     const message = encode(value as never);
-    return answerFromWire(decode(await this.calls.call(type, `/etcdserverpb.KV/${method}`, message, options)));
+    return responseFromWire(decode(await this.calls.call(type, `/etcdserverpb.KV/${method}`, message, options)));
   }
 
   watch(range: KeyRange, options: Parameters<Transport['watch']>[1]): AsyncIterable<Change> {
-    const { prefixBytes, from = this.#reached(range), previous = false, signal, isBackground = false } = options;
+    const {
+      prefixBytes,
+      from = this.#currentPosition(range),
+      previous = false,
+      signal,
+      isBackground = false,
+    } = options;
     const { clusterId } = this.#options.members;
     const wanted = { range, prefixBytes, from, clusterId, previous, signal, isBackground };
     return watchChanges({ ...this.#options, ...wanted, closed: this.closed });
@@ -82,20 +88,20 @@ export abstract class RemoteTransport implements Transport {
    * Watches that begin together share one read. If the user may not read the key of the first one, each watch asks for
    * itself.
    */
-  #reached(range: KeyRange): Promise<Reached> {
+  #currentPosition(range: KeyRange): Promise<StorePosition> {
     this.#sharedRead ??= Promise.resolve().then(() => {
       this.#sharedRead = null;
-      return this.#readReached(range);
+      return this.#readPosition(range);
     });
-    const reached = this.#sharedRead.catch(() => this.#readReached(range));
+    const reached = this.#sharedRead.catch(() => this.#readPosition(range));
     this.calls.holdWritesUntil(reached);
     return reached;
   }
 
-  async #readReached(range: KeyRange): Promise<Reached> {
+  async #readPosition(range: KeyRange): Promise<StorePosition> {
     const { encode, decode } = this.#options.messages.Range;
     const request = encode(revisionRequest(range));
-    return reachedOf(
+    return positionOf(
       decode(await this.calls.call('read', '/etcdserverpb.KV/Range', request, { timeout: MAX_TIMER_MS })),
     );
   }

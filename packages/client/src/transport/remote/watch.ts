@@ -6,7 +6,7 @@
 import type { WatchResponse } from '../../generated/etcdserverpb/rpc.ts';
 import { type Event, Event_EventType as EventType } from '../../generated/mvccpb/kv.ts';
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
-import { changeOf } from '../../store/entry.ts';
+import { toChange } from '../../store/entry.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { Change } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
@@ -15,10 +15,10 @@ import { ClientError } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import { MAX_LOGINS } from './calls.ts';
 import type { Connection, Connections } from './connections.ts';
-import { grpcFailure, watchCancelError } from './failure.ts';
-import { type Messages, type Reached, revisionOf, revisionRequest } from './wire.ts';
+import { classifyOrRethrow, watchCancelError } from './failure.ts';
+import { type Messages, revisionOf, revisionRequest, type StorePosition } from './wire.ts';
 
-const REVISION_MS = 5_000;
+const REVISION_READ_TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
 /** A timer that is never due: Node then waits for the loop over the watch. */
 const LONG_MS = 2 ** 31 - 1;
@@ -31,7 +31,7 @@ export interface WatchedRange {
   readonly streams: Connections;
   readonly clock: Clock;
   /** The first revision to report, or what a majority tells now: the watch reports what comes after that. */
-  readonly from: number | Promise<Reached>;
+  readonly from: number | Promise<StorePosition>;
   /** The cluster that a revision in `from` belongs to; 0n: unknown. */
   readonly clusterId: bigint;
   readonly previous: boolean;
@@ -82,7 +82,7 @@ class Watch {
   /** Whether a majority has just told the revision to begin with. */
   #isChecked: boolean;
   /** Number of refused attempts since the last change. */
-  #refusals = 0;
+  #authFailures = 0;
 
   constructor(watched: WatchedRange, ended: AbortSignal) {
     this.#watched = watched;
@@ -93,7 +93,7 @@ class Watch {
     this.#isChecked = typeof watched.from !== 'number';
   }
 
-  async *changes(from: number | Reached): AsyncGenerator<Change, void, void> {
+  async *changes(from: number | StorePosition): AsyncGenerator<Change, void, void> {
     const { streams } = this.#watched;
     if (typeof from === 'number') this.#next = from;
     else [this.#next, this.#clusterId] = [from.revision + 1, from.clusterId];
@@ -113,15 +113,15 @@ class Watch {
   }
 
   #onFailure(connection: Connection, error: unknown): void {
-    const { code, remedy, text } = grpcFailure(error);
+    const { code, remedy, text } = classifyOrRethrow(error);
     if (code === 'Unauthenticated' || code === 'PermissionDenied') {
       // Servers also refuse watches whose login has expired.
-      if (++this.#refusals > MAX_LOGINS)
+      if (++this.#authFailures > MAX_LOGINS)
         throw new ClientError(code, 'notApplied', `The watch was refused: ${text}.`, { cause: error });
-      return connection.forgetLogin();
+      return connection.invalidateToken();
     }
     if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
-      return this.#watched.streams.leave(connection, text);
+      return this.#watched.streams.failOver(connection, text);
     }
     throw new ClientError(code, 'notApplied', `The watch failed: ${text}.`, { cause: error });
   }
@@ -131,7 +131,7 @@ class Watch {
    * look like one without changes. The read asks a majority, because this member may only be behind.
    */
   async #checkHistory(connection: Connection): Promise<void> {
-    const limits = { timeoutMs: REVISION_MS, signal: this.#ended };
+    const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#ended };
     const { messages, range } = this.#watched;
     const request = messages.Range.encode(revisionRequest(range));
     const answer = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
@@ -156,7 +156,7 @@ class Watch {
       this.#checkCluster(answer.header?.clusterId);
       if (answer.created) continue;
       this.#backoff.reset();
-      this.#refusals = 0;
+      this.#authFailures = 0;
       this.#overlap = 1;
       // An answer without events says how far the member has looked. Other answers may have a revision that is ahead of
       // events to come.
@@ -179,7 +179,7 @@ class Watch {
   #change({ type, kv, prevKv }: Event, revision: number, isLast: boolean): Change {
     if (kv === undefined) throw new GrpcError(GrpcCode.internal, 'the server sent an event without a key');
     const event = { key: kv.key, revision, isLast, previous: prevKv ?? null };
-    return changeOf(type === EventType.DELETE ? event : { ...event, kv }, this.#watched.prefixBytes);
+    return toChange(type === EventType.DELETE ? event : { ...event, kv }, this.#watched.prefixBytes);
   }
 
   #request(): Uint8Array {

@@ -1,5 +1,4 @@
-/** Translates calls and answers between this package's form and etcd's messages. */
-
+/** Converts requests and responses between this package's types and etcd's messages. */
 import {
   type Compare,
   DeleteRangeRequest,
@@ -27,29 +26,29 @@ import {
   decodeTxnResponse,
   decodeWatchResponse,
 } from '../../grpc/fast-decoders.ts';
-import type { StoreAnswer, StoreComparison, StoreRequest } from '../../store/basic-store.ts';
+import type { StoreComparison, StoreRequest, StoreResponse } from '../../store/basic-store.ts';
 import type { KeyRange } from '../../store/keyspace.ts';
 import type { MemberOperation } from '../in-process/embedded-member.ts';
 
 interface Codec<Request, Response> {
   readonly encode: (request: Request) => Uint8Array;
-  readonly decode: (answer: Uint8Array) => Response;
+  readonly decode: (response: Uint8Array) => Response;
 }
 
-interface Answered {
+interface WithHeader {
   readonly header: ResponseHeader | undefined;
 }
 
 /** Encodes and decodes the messages of the services KV and Watch, by the names of their methods. */
 export interface Messages {
   readonly Range: Codec<RangeRequest, RangeResponse>;
-  readonly Put: Codec<PutRequest, Answered>;
+  readonly Put: Codec<PutRequest, WithHeader>;
   readonly DeleteRange: Codec<DeleteRangeRequest, DeleteRangeResponse>;
   readonly Txn: Codec<TxnRequest, TxnResponse>;
   readonly Watch: Codec<WatchCreateRequest, WatchResponse>;
 }
 
-/** For gRPC. Without calls at its top level, bundlers can leave it out of web pages. */
+/** The codecs for gRPC. The object has no top-level calls, so that bundlers can tree-shake it from browser builds. */
 export const protobufMessages: Messages = {
   Range: {
     encode: (request) => RangeRequest.encode(request).finish(),
@@ -57,7 +56,7 @@ export const protobufMessages: Messages = {
   },
   Put: {
     encode: (request) => PutRequest.encode(request).finish(),
-    decode: (answer) => PutResponse.decode(answer),
+    decode: (response) => PutResponse.decode(response),
   },
   DeleteRange: {
     encode: (request) => DeleteRangeRequest.encode(request).finish(),
@@ -73,7 +72,7 @@ export const protobufMessages: Messages = {
   },
 };
 
-/** A call as one of several in a transaction. Its kind also names the method that makes it alone. */
+/** A request as an operation of a transaction. `METHODS` maps its case to the method that sends it on its own. */
 export type WireRequest = NonNullable<RequestOp['request']>;
 
 export const METHODS = {
@@ -136,7 +135,7 @@ function rangeRequest(
   };
 }
 
-/** Asks a majority for the store's revision. A user who may read the range may also read its first key. */
+/** Builds a linearizable read of the store's revision. A user who may read the range may also read its first key. */
 export function revisionRequest({ key }: KeyRange): RangeRequest {
   return { ...rangeRequest({ key }, false), countOnly: true };
 }
@@ -157,12 +156,12 @@ function compareToWire({ key, rangeEnd, result, target: name, value }: StoreComp
   return { key, rangeEnd, result: RESULTS[result], target, targetUnion };
 }
 
-/** `revision`: of the transaction that the answer is a part of. */
-export function answerFromWire(
-  answer: Partial<RangeResponse & DeleteRangeResponse & TxnResponse>,
-  revision = revisionOf(answer),
-): StoreAnswer {
-  const { kvs = [], more = false, count = 0n, deleted = 0n, succeeded = false, responses = [] } = answer;
+/** `revision` is that of the enclosing transaction, if the response is part of one. */
+export function responseFromWire(
+  response: Partial<RangeResponse & DeleteRangeResponse & TxnResponse>,
+  revision = revisionOf(response),
+): StoreResponse {
+  const { kvs = [], more = false, count = 0n, deleted = 0n, succeeded = false, responses = [] } = response;
   return { revision, kvs, more, count, deleted: Number(deleted), succeeded, read: responses.flatMap(rangesIn) };
 }
 
@@ -171,16 +170,16 @@ function rangesIn({ response }: ResponseOp): readonly RangeResponse[] {
   return response?.$case === 'responseRange' ? [response.value] : [];
 }
 
-/** How far a cluster has got. */
-export interface Reached {
+/** A point in the history of a cluster. */
+export interface StorePosition {
   readonly clusterId: bigint;
   readonly revision: number;
 }
 
-export function reachedOf(answer: Partial<Answered>): Reached {
-  return { clusterId: answer.header?.clusterId ?? 0n, revision: revisionOf(answer) };
+export function positionOf(response: Partial<WithHeader>): StorePosition {
+  return { clusterId: response.header?.clusterId ?? 0n, revision: revisionOf(response) };
 }
 
-export function revisionOf({ header }: Partial<Answered>): number {
+export function revisionOf({ header }: Partial<WithHeader>): number {
   return Number(header?.revision ?? 0n);
 }

@@ -1,7 +1,7 @@
 /** Compares what the queue reports with the model (Q1, Q11), and looks for residue (Q12). */
 import { QueueControl } from '../../../queue/control.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
-import { JobNumbers } from '../../../queue/sort-keys.ts';
+import { SortKeyGenerator } from '../../../queue/sort-keys.ts';
 import { queueMetrics } from '../../../queue-page/metrics.ts';
 import { isUndisturbed, type Model, type ModelJob } from './model.ts';
 import type { SafetyChecker } from './safety.ts';
@@ -89,7 +89,7 @@ export class Auditor {
     const { observer, scenario, nowMs } = this.#simulation;
     const oldest = this.#model.jobs.find(({ isStored, plan }) => isStored === 'yes' && plan.afterMs === 0);
     if (oldest === undefined) return;
-    const control = new QueueControl(observer, new QueueKeys(QUEUE_NAME), new JobNumbers(observer.clock));
+    const control = new QueueControl(observer, new QueueKeys(QUEUE_NAME), new SortKeyGenerator(observer.clock));
     const { readyForMs } = await control.counts();
     const [minMs, maxMs] = [nowMs - oldest.createdMs - scenario.maxSkewMs, nowMs + scenario.maxSkewMs];
     if (readyForMs !== null && readyForMs >= minMs && readyForMs <= maxMs) return;

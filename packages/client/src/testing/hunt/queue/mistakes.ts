@@ -5,9 +5,9 @@
 
 import { workerOf } from '../../../queue/claims.ts';
 import { QueueKeys } from '../../../queue/keys.ts';
-import { formatTime, placeIn, timeOf } from '../../../queue/sort-keys.ts';
+import { formatTime, sortKeyOf, timeOf } from '../../../queue/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
-import type { FoundMany, Lease, Queue, Store, WorkOptions } from '../../../store/types.ts';
+import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
 import { ALWAYS, type Mistake } from '../mistakes.ts';
 import type { Sabotage } from '../world.ts';
 import { type Invariant, QUEUE_NAME } from './simulation.ts';
@@ -155,7 +155,7 @@ interface Rewrite {
   readonly keeps?: (condition: Condition) => boolean;
   /** Returns what replaces a write, or undefined to leave it. */
   readonly write?: (write: Write) => readonly Operation[] | undefined;
-  readonly read?: (found: FoundMany) => FoundMany;
+  readonly read?: (found: RangeResult) => RangeResult;
 }
 
 const decoder = new TextDecoder();
@@ -207,15 +207,15 @@ function isClaimList(key: string): boolean {
 /** An admission deletes the entry from the backlog, puts it into the index, and records its new place, in this order. */
 function keepingAges(): Sabotage {
   let time: string | null = null;
-  const backdate = (place: string): string => `${time}${place.slice(time?.length)}`;
+  const backdate = (sortKey: string): string => `${time}${sortKey.slice(time?.length)}`;
   return rewritingWrites(({ type, key, value }) => {
     if (type === 'put' && time !== null && key.startsWith(KEYS.index)) {
-      const place = placeIn(key);
-      return [put(`${key.slice(0, -place.length)}${backdate(place)}`, value)];
+      const sortKey = sortKeyOf(key);
+      return [put(`${key.slice(0, -sortKey.length)}${backdate(sortKey)}`, value)];
     }
     const moved =
       type === 'put' && time !== null && key.startsWith(KEYS.moved) ? [put(key, backdate(value))] : undefined;
-    time = type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(timeOf(placeIn(key))) : null;
+    time = type === 'delete' && key.startsWith(KEYS.backlog) ? formatTime(timeOf(sortKeyOf(key))) : null;
     return moved;
   });
 }

@@ -1,0 +1,23 @@
+/** Checks the names and values that programs pass to recipes. */
+import { misused, typeOf } from '../../support/error.ts';
+
+export function checkName(name: string, what: string): void {
+  if (typeof name !== 'string' || name === '')
+    throw misused(`${what} needs a name, which is ${typeOf(name)}. Give a string that is not empty.`);
+  if (!name.isWellFormed())
+    throw misused(`${what} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
+}
+
+export function toJson(value: unknown): string {
+  let json: string | undefined;
+  try {
+    json = JSON.stringify(value);
+  } catch (error) {
+    throw misused(`JSON cannot hold this value: ${(error as Error).message}`);
+  }
+  if (json === undefined)
+    throw misused(
+      `The value is ${typeOf(value)}, which JSON cannot hold. Give an object, a list, a text, a number, true, false or null.`,
+    );
+  return json;
+}

@@ -1,0 +1,52 @@
+/** Grants and revokes the leases of recipes, with retries. */
+import type { Lease } from '../../store/types.ts';
+import { isRetryable, type RecipeContext, retryUntilAnswered, track, unlessAborted } from './context.ts';
+
+export const DEFAULT_TTL_MS = 10_000;
+
+/** How often a lease is revoked in the background before it is left to expire. An attempt without an answer takes 2 s. */
+const MAX_REVOKE_ATTEMPTS = 5;
+
+interface LeaseOptions {
+  readonly ttlMs: number;
+  readonly isRenewed?: boolean;
+  readonly signal: AbortSignal;
+}
+
+/** A lease that nobody waits for any more is closed when it arrives. */
+export function grantLease(context: RecipeContext, { signal, ttlMs, isRenewed = true }: LeaseOptions): Promise<Lease> {
+  return retryUntilAnswered(context, signal, async () => {
+    const lease = context.store.lease({ ttl: ttlMs, isRenewed });
+    try {
+      return await unlessAborted(lease, signal);
+    } catch (error) {
+      lease.then((late) => revokeInBackground(context, late)).catch(() => undefined);
+      throw error;
+    }
+  });
+}
+
+/** As `lease.close()`. If no member answers, others would wait until the lease expires, so it is revoked in the background. */
+export async function closeLease(context: RecipeContext, lease: Lease): Promise<void> {
+  try {
+    await lease.close();
+  } catch (error) {
+    revokeInBackground(context, lease);
+    throw error;
+  }
+}
+
+/** Revokes the lease in the background. */
+export function revokeInBackground(context: RecipeContext, lease: Lease): void {
+  void track(context, revoke(lease));
+}
+
+async function revoke(lease: Lease): Promise<void> {
+  for (let attempt = 1; attempt <= MAX_REVOKE_ATTEMPTS; attempt++) {
+    try {
+      return await lease.close();
+    } catch (error) {
+      if (!isRetryable(error)) return;
+    }
+  }
+}

@@ -1,0 +1,121 @@
+/** List and watch: reads a span once, and keeps the copy current by watching from that revision on. */
+import { afterKey, spanOf } from '../../store/operations.ts';
+import type { Bytes, Change, Entry, RangeResult, Span } from '../../store/types.ts';
+import { Backoff } from '../../support/backoff.ts';
+import { ClientError } from '../../support/error.ts';
+import { isRetryable, type RecipeContext, retryUntilAnswered } from './context.ts';
+
+/** Entries per read. */
+const PAGE_SIZE = 1_000;
+
+export type State = ReadonlyMap<string, Entry>;
+
+/** `changed`: the keys that differ from the state before; null: everything was read again. */
+export type OnState = (state: State, revision: number, changed: readonly string[] | null) => void;
+
+interface KnownState {
+  readonly state: Map<string, Entry>;
+  readonly revision: number;
+}
+
+interface ListAndWatchOptions {
+  readonly signal: AbortSignal;
+  readonly isBackground?: boolean;
+  /** What was just read, so that it is not read again. */
+  readonly known?: KnownState;
+}
+
+/**
+ * Calls `onState` with all entries of the span, and again after each revision that changed them, until `signal` is
+ * aborted. It always passes the same map. After a compaction or a restore it reads everything again.
+ */
+export async function listAndWatch(
+  context: RecipeContext,
+  span: Span,
+  { signal, isBackground, known }: ListAndWatchOptions,
+  onState: OnState,
+): Promise<void> {
+  const { store, clock } = context;
+  const backoff = new Backoff(clock);
+  let begin = known;
+  while (!signal.aborted) {
+    try {
+      const { state, revision } = begin ?? (await readAll(context, span, signal));
+      begin = undefined;
+      onState(state, revision, null);
+      let changes: Change[] = [];
+      for await (const change of store.watch(span, { from: revision + 1, signal, isBackground })) {
+        changes.push(change);
+        if (!change.isLast) continue;
+        for (const each of changes) {
+          if (each.type === 'put') state.set(each.key, each.entry);
+          else state.delete(each.key);
+        }
+        const changed = changes.map(({ key }) => key);
+        changes = [];
+        backoff.reset();
+        onState(state, change.revision, changed);
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!isRetryable(error) && !mustRelist(error)) throw error;
+      await backoff.wait(signal);
+    }
+  }
+}
+
+/** Reads in pages of one revision, because a single answer could be too large. */
+async function readAll(context: RecipeContext, span: Span, signal: AbortSignal): Promise<KnownState> {
+  const { store } = context;
+  const state = new Map<string, Entry>();
+  const { from: first, to } = spanOf(span);
+  let from: Bytes = first;
+  let revision = 0;
+  for (;;) {
+    const rest: Span = to === null || to.length === 0 ? { from } : { from, to };
+    const options = { signal, limit: PAGE_SIZE, ...(revision === 0 ? {} : { revision }) };
+    const page: RangeResult = await retryUntilAnswered(context, signal, () => store.range(rest, options));
+    if (revision === 0) revision = page.revision;
+    for (const entry of page.entries) state.set(entry.key, entry);
+    const last = page.entries.at(-1);
+    if (!page.more || last === undefined) return { state, revision };
+    from = afterKey(last.keyBytes);
+  }
+}
+
+/** Whether a watch ended because the changes that it would report next are unknown. */
+function mustRelist(error: unknown): boolean {
+  return error instanceof ClientError && (error.code === 'Compacted' || error.code === 'Reset');
+}
+
+/** Waits until one of the keys is deleted after `revision`. May return early, so the caller looks again. */
+export function waitForDeletion(
+  context: RecipeContext,
+  which: string | Span,
+  revision: number,
+  signal: AbortSignal,
+): Promise<void> {
+  return waitForChange(context, which, revision, signal, ({ type }) => type === 'delete');
+}
+
+/** As `untilDeletion`, for any change that matches. */
+export async function waitForChange(
+  { store, clock }: RecipeContext,
+  which: string | Span,
+  revision: number,
+  signal: AbortSignal,
+  matches: (change: Change) => boolean,
+): Promise<void> {
+  try {
+    for await (const change of store.watch(which, { from: revision + 1, signal })) if (matches(change)) return;
+  } catch (error) {
+    if (mustRelist(error)) return;
+    if (!isRetryable(error)) throw error;
+    await new Backoff(clock).wait(signal);
+  }
+}
+
+/** For `keepUp`, which reads ranges. */
+export function singleKeySpan(key: string): Span {
+  return { from: key, to: `${key}\0` };
+}
