@@ -1,6 +1,6 @@
 /**
- * etcd's API with etcd's own messages, for tools that need more of it than a `Store` offers. Calls go through the same
- * connections as those of a store: with failover, logins, and repeats of what certainly had no effect.
+ * A low-level client with etcd's own messages, for tools that need more than a `Store` offers. Like a store, it fails
+ * over, logs in, and retries requests that certainly had no effect.
  */
 
 import * as rpc from './generated/etcdserverpb/rpc.ts';
@@ -46,9 +46,9 @@ export type EtcdRequest<Name extends EtcdMethod> = ReturnType<Methods[Name]['req
 export type EtcdResponse<Name extends EtcdMethod> = ReturnType<Methods[Name]['response']['decode']>;
 
 export interface EtcdClientOptions extends Pick<ConnectOptions, 'tls' | 'user' | 'onConnection'> {
-  /** false: calls fail as soon as no member can be reached. Default: they wait for one until their time is up. */
+  /** If false, requests fail as soon as no member is reachable. By default they wait for one until their timeout. */
   readonly waitForReady?: boolean | undefined;
-  /** false: also uses members without a leader, which serve only reads that may be old. Default: true. */
+  /** If false, members without a leader are used too. They serve only stale reads. Default: true. */
   readonly needsLeader?: boolean | undefined;
 }
 
@@ -77,7 +77,9 @@ export class EtcdClient {
     this.#calls = new Calls(this.#members, systemClock, this.#closed.signal);
   }
 
-  /** Fields that `request` does not have get their default. `read`: the call may be repeated even if it took effect. */
+  /**
+   * Sends a request, with defaults for missing fields. With the type `read`, it may be retried even if it was applied.
+   */
   async call<Name extends EtcdMethod>(
     type: CallType,
     name: Name,
@@ -94,7 +96,10 @@ export class EtcdClient {
     return response.decode(await this.#calls.call(type, `/etcdserverpb.${path}`, message, options));
   }
 
-  /** As `watch` of a store, but `from` may be the compacted revision, as in etcd's API. etcd omits its deletions. */
+  /**
+   * Like `Store.watch`, but `from` may be the compacted revision, as in etcd's API. etcd omits that revision's
+   * deletions.
+   */
   watch(
     range: KeyRange,
     options: { readonly from: number; readonly previous?: boolean; readonly signal?: AbortSignal },
@@ -122,7 +127,7 @@ export class EtcdClient {
   }
 }
 
-/** Gives the fields that are missing their default. */
+/** Builds a message, with defaults for missing fields. */
 export function messageOf<Message>(type: rpc.MessageFns<Message>, fields: Partial<Message>): Message {
   return { ...type.decode(new Uint8Array(0)), ...fields };
 }

@@ -5,41 +5,41 @@ import { ClientError } from './support/error.ts';
 
 export { Moment } from './support/clock.ts';
 
-/** Share of the lease time after which it is renewed. */
+/** Fraction of the TTL after which the lease is renewed. */
 const RENEW_FRACTION = 1 / 3;
-/** Share of the lease time after which a keep-alive without an answer is sent again. */
+/** Fraction of the TTL after which an unanswered keep-alive is retried. */
 const RETRY_FRACTION = 1 / 10;
 /**
- * Share of the lease time after which a lease that was not renewed counts as lost. The rest allows for clocks of different
- * speeds and for programs that react late.
+ * Fraction of the TTL after which a lease that was not renewed counts as lost. The remainder is a safety margin for
+ * clock drift and for programs that react late.
  */
 const VALID_FRACTION = 9 / 10;
 const CLOSE_TIMEOUT_MS = 2_000;
 
-/** `why`: a sentence part, such as "it was revoked". */
+/** Creates the error for a lost lease. `why` is a clause such as "it was revoked". */
 type LossError = (why: string) => Error;
 
 export interface KeepLeaseOptions {
   readonly id: bigint;
-  /** The time that the server granted. */
+  /** The TTL that the server granted. */
   readonly ttlMs: number;
   /** When the grant was requested. Default: now. */
   readonly asked?: Moment | undefined;
   /**
-   * Sends one keep-alive. Resolves with the time that the server granted, or 0 if it has no such lease. It is called again
-   * if there is no answer yet, and should then use another connection and member. The answer to an earlier call still
-   * counts. `signal` is aborted when no answer is needed any more.
+   * Sends one keep-alive. Resolves with the granted TTL in milliseconds, or 0 if the server has no such lease. While
+   * there is no response it is called again, and should then use another member. A late response to an earlier call
+   * still counts. `signal` is aborted when no response is needed any more.
    */
   readonly renew: (signal: AbortSignal) => Promise<number>;
-  /** Ends the lease at the server. Resolves also if the server has no such lease. */
+  /** Revokes the lease. It also resolves if the server has no such lease. */
   readonly revoke: (signal: AbortSignal) => Promise<void>;
-  /** Longest time that `close` waits for `revoke`. Default: 2 s. */
+  /** Maximum time that `close` waits for `revoke`. Default: 2 s. */
   readonly closeMs?: number | undefined;
-  /** Default: the system's. */
+  /** Default: the system clock. */
   readonly clock?: Clock | undefined;
-  /** false: the lease expires when its time is over. Default: true. */
+  /** Whether to send keep-alives. Without them, the lease expires after its TTL. Default: true. */
   readonly isRenewed?: boolean | undefined;
-  /** Makes the reason of `lost`. Default: a `ClientError`. */
+  /** Creates the abort reason of `lost`. Default: a `ClientError`. */
   readonly lossError?: LossError | undefined;
   /**
    * Aborted when the store is closed. The lease is then lost with the signal's reason. It is not revoked, because the work
@@ -51,7 +51,7 @@ export interface KeepLeaseOptions {
 /** A lease that a server has just granted. */
 export type Grant = Pick<KeepLeaseOptions, 'id' | 'ttlMs' | 'renew' | 'revoke'>;
 
-/** Requests a lease and keeps it. */
+/** Requests a lease and keeps it alive. */
 export async function requestLease(
   options: Omit<KeepLeaseOptions, keyof Grant | 'asked'>,
   grant: () => Promise<Grant>,
@@ -76,8 +76,8 @@ class ManagedLease implements Lease {
   readonly #ended = new AbortController();
   #ttlMs: number;
   /**
-   * When the last keep-alive was sent that the server answered. Nobody knows how long the answer travelled, so the lease
-   * counts from here.
+   * When the last acknowledged keep-alive was sent. The TTL counts from the request, because the response may have been
+   * delayed for any time.
    */
   #confirmedAt: Moment;
   #closing: Promise<void> | null = null;
@@ -88,7 +88,7 @@ class ManagedLease implements Lease {
     this.lost = checkedSignal(this.#lost, () => this.#check());
     this.#options = options;
     this.#clock = clock;
-    this.#lossError = options.lossError ?? lost;
+    this.#lossError = options.lossError ?? leaseLostError;
     this.#ttlMs = ttlMs;
     this.#confirmedAt = asked;
     const onClose = (): void => this.#lose(signal?.reason);
@@ -98,7 +98,7 @@ class ManagedLease implements Lease {
     void (isRenewed ? this.#keepAlive() : this.#expire());
   }
 
-  /** Deletes the lease's keys. Rejects if no member answers in time; it can then be called again. */
+  /** Revokes the lease, which deletes its keys. Rejects if no member responds in time, and can then be called again. */
   close(): Promise<void> {
     this.#ended.abort();
     this.#closing ??= this.#revoke().catch((error: unknown) => {
@@ -108,7 +108,7 @@ class ManagedLease implements Lease {
     return this.#closing;
   }
 
-  /** As `close`, but never rejects. If no member answers, the lease expires. */
+  /** Like `close`, but never rejects. If no member responds, the lease expires. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close().catch(() => undefined);
   }
@@ -118,7 +118,7 @@ class ManagedLease implements Lease {
     const over = new AbortController();
     const late = this.#clock.sleep(closeMs, over.signal).then(() => {
       if (over.signal.aborted) return;
-      const text = `No member answered within ${closeMs / 1_000} s. The lease expires by itself.`;
+      const text = `No member responded within ${closeMs / 1_000} s. The lease will expire by itself.`;
       throw new ClientError('NoAnswer', 'unknown', text);
     });
     try {
@@ -161,18 +161,18 @@ class ManagedLease implements Lease {
   }
 
   async #send(answered: AbortController): Promise<void> {
-    const asked = new Moment(this.#clock);
+    const sentAt = new Moment(this.#clock);
     try {
       const ttlMs = await this.#options.renew(answered.signal);
       if (ttlMs <= 0) return this.#lose(this.#lossError('it was revoked or has expired'));
-      // Answers may overtake each other.
-      if (asked.elapsedMs() < this.#confirmedAt.elapsedMs()) {
-        this.#confirmedAt = asked;
+      // Responses may arrive out of order.
+      if (sentAt.elapsedMs() < this.#confirmedAt.elapsedMs()) {
+        this.#confirmedAt = sentAt;
         this.#ttlMs = ttlMs;
       }
       answered.abort();
     } catch {
-      // No answer. Another keep-alive follows when this one is due to be repeated.
+      // `#renew` sends the next keep-alive on its own timer.
     }
   }
 
@@ -187,13 +187,13 @@ class ManagedLease implements Lease {
 
   #lose(reason: unknown): void {
     if (this.#ended.signal.aborted) return;
-    // First, because reading `lost.aborted` checks again.
+    // This comes first, because reading `lost.aborted` runs the check again.
     this.#ended.abort();
     this.#lost.abort(reason);
   }
 }
 
-function lost(why: string): ClientError {
+function leaseLostError(why: string): ClientError {
   return new ClientError(
     'LeaseLost',
     'notApplied',

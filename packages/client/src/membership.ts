@@ -1,6 +1,6 @@
-/** Changes of a Polder cluster's members, as its clients send them and its members read them. */
+/** Membership change requests, as clients send them and members read them. */
 
-/** `member`: its number in the configuration. */
+/** A change to the member that has the number `member` in the configuration. */
 export type NumberedChange = {
   readonly type: 'promote' | 'demote' | 'remove';
   readonly member: number;
@@ -12,10 +12,10 @@ export type MembershipRequest =
       readonly type: 'add';
       readonly host: string;
       readonly port: number;
-      /** If no process answers, reserve a place for one that starts later. Default: the request fails. */
+      /** If no process responds, reserves this role for one that starts later. By default the request fails. */
       readonly keepsPlaceFor?: 'voter' | 'learner';
     }
-  /** Applies all changes in one step. `waits`: wait until the learners have caught up. */
+  /** Applies all changes atomically. With `waits`, it first waits for the learners to catch up. */
   | { readonly type: 'change'; readonly changes: readonly NumberedChange[]; readonly waits: boolean }
   /** Changes the address at which a member listens for peers. */
   | {
@@ -23,10 +23,13 @@ export type MembershipRequest =
       readonly member: number;
       readonly host: string;
       readonly port: number;
-      /** Where it serves clients. Default: what the process at the new address says, or as before. */
+      /**
+       * The member's client address. It defaults to what the process at the new address reports, or else stays
+       * unchanged.
+       */
       readonly client?: { readonly host: string; readonly port: number };
     }
-  /** Transfers leadership. `to` 0: to any connected voter. */
+  /** Transfers leadership. If `to` is 0, any connected voter is chosen. */
   | { readonly type: 'transfer'; readonly to: number };
 
 /** One of Polder's own HTTP paths, beside etcd's. */

@@ -1,4 +1,4 @@
-/** What a member of Polder offers over HTTP, beside etcd's API: registers, changes of the membership, and its state. */
+/** A client for the HTTP API that Polder has besides etcd's: registers, membership changes and status. */
 import { request as requestTls } from 'node:https';
 import { Readable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
@@ -12,7 +12,7 @@ import type { Certificates, User } from './transport/remote/connect-options.ts';
 export type { MembershipRequest, NumberedChange } from './membership.ts';
 export { ClientError } from './support/error.ts';
 
-/** Added to a request's time limit, so that the member reports a time-out before the client gives up. */
+/** Added to a request's timeout, so that the member reports the timeout before the client gives up. */
 const GRACE_MS = 2_000;
 
 export interface PolderMemberOptions {
@@ -32,7 +32,7 @@ export interface HttpRequest {
 }
 
 export interface Refusal {
-  /** Polder's code of the error, such as `NoMajority`. */
+  /** Polder's error code, such as `NoMajority`. */
   readonly code: string;
   readonly outcome: 'notApplied' | 'unknown';
   readonly message: string;
@@ -65,21 +65,21 @@ export class PolderMember {
   readonly #url: string;
   readonly #options: PolderMemberOptions;
 
-  /** `url`: such as `http://10.0.0.1:2379`. */
+  /** `url` is the member's client URL, such as `http://10.0.0.1:2379`. */
   constructor(url: string, options: PolderMemberOptions = {}) {
     checkOptions('PolderMember', options, ['tls', 'user'], { isCertificateUser: is('boolean') });
     this.#url = url;
     this.#options = options;
   }
 
-  /** Reads or writes a register. Throws a ClientError if the member does not answer. */
+  /** Reads or writes a register. Throws a ClientError if the member does not respond. */
   async askRegisters(operation: RegisterOperation, request: object, timeoutMs: number): Promise<Reply<RegisterAnswer>> {
     const { ok, body } = await this.#post(`/polder/registers/${operation}`, { ...request, timeoutMs }, timeoutMs);
     if (ok) return { type: 'answered', answer: body as RegisterAnswer };
     return { type: 'refused', refusal: (body as { error: Refusal }).error };
   }
 
-  /** Answers with the number of the member that was changed, or that leads now. Throws as `askRegisters`. */
+  /** Resolves with the number of the changed member, or of the new leader. Throws like `askRegisters`. */
   async changeMembership(request: MembershipRequest, timeoutMs: number): Promise<Reply<number>> {
     const { ok, body } = await this.#post(MEMBERSHIP_PATH, { request, timeoutMs }, timeoutMs);
     const { member, error } = body as { member?: number; error?: Partial<Refusal> };
@@ -93,16 +93,16 @@ export class PolderMember {
     const signal = AbortSignal.timeout(timeoutMs + GRACE_MS);
     const response = await this.fetch(path, { json: JSON.stringify(request), signal });
     const text = await response.text().catch((error: unknown) => {
-      throw noAnswer(error);
+      throw noResponseError(error);
     });
     try {
       return { ok: response.ok, body: JSON.parse(text) };
     } catch (cause) {
-      throw new ClientError('Unknown', 'unknown', 'The answer did not come from Polder', { cause });
+      throw new ClientError('Unknown', 'unknown', 'The response did not come from Polder', { cause });
     }
   }
 
-  /** As the global `fetch`, but with certificates and the user. Throws a ClientError if there is no answer. */
+  /** Like the global `fetch`, but with certificates and credentials. Throws a ClientError if there is no response. */
   async fetch(path: string, { json, signal, asUser = json !== undefined }: HttpRequest = {}): Promise<Response> {
     const url = `${this.#url}${path}`;
     const headers = {
@@ -110,42 +110,45 @@ export class PolderMember {
       ...(json === undefined ? {} : { 'content-type': 'application/json' }),
     };
     const method = json === undefined ? 'GET' : 'POST';
-    // Node refuses these URLs, and repeats them in its errors.
+    // Node rejects these URLs, and would include the password in its error.
     if (this.#url.includes('@') && (url.startsWith('http:') || !URL.canParse(url))) {
-      throw misused(`The URL "${redactAddress(this.#url)}" has a user. Give name and password as the option user.`);
+      throw misused(`The URL "${redactAddress(this.#url)}" contains credentials. Pass them in the option user.`);
     }
     try {
       if (url.startsWith('https:')) {
         const { tls, user, isCertificateUser } = this.#options;
-        const proves = asUser && user === undefined && isCertificateUser === true && tls?.cert !== undefined;
-        return await this.#fetchSecurely(url, { method, headers, signal }, json, proves);
+        const sendsProof = asUser && user === undefined && isCertificateUser === true && tls?.cert !== undefined;
+        return await this.#fetchSecurely(url, { method, headers, signal }, json, sendsProof);
       }
       return await fetch(url, { method, headers, body: json ?? null, signal: signal ?? null });
     } catch (error) {
-      throw noAnswer(error, url.startsWith('https:') && this.#options.tls?.cert !== undefined);
+      throw noResponseError(error, url.startsWith('https:') && this.#options.tls?.cert !== undefined);
     }
   }
 
-  /** `fetch` has no option for certificates. `proves`: the request is made as the user in the certificate. */
+  /**
+   * Uses node:https, because `fetch` has no option for certificates. With `sendsProof`, the request authenticates as
+   * the certificate's user.
+   */
   #fetchSecurely(
     url: string,
     { signal, ...options }: { method: string; headers: Record<string, string>; signal: AbortSignal | undefined },
     json: string | undefined,
-    proves: boolean,
+    sendsProof: boolean,
   ): Promise<Response> {
     return new Promise((resolve, reject) => {
       const { ca, cert, key } = this.#options.tls ?? {};
       const sent = requestTls(url, {
         ...{ ca, cert, key, ...options },
         ...(signal === undefined ? {} : { signal }),
-        // The proof needs a handshake that is yet to come, so the connection must be new.
-        ...(proves ? { agent: false } : {}),
+        // The proof is computed right after the handshake, so the connection must be new.
+        ...(sendsProof ? { agent: false } : {}),
       });
       sent.on('response', (answer) => {
         resolve(new Response(Readable.toWeb(answer) as ReadableStream, { status: answer.statusCode ?? 500 }));
       });
       sent.on('error', reject);
-      if (!proves) return void sent.end(json);
+      if (!sendsProof) return void sent.end(json);
       sent.once('socket', (socket) =>
         socket.once('secureConnect', () => {
           sent.setHeader(PROOF_HEADER, certificateProof(socket as TLSSocket).toString('base64'));
@@ -162,7 +165,7 @@ export class PolderMember {
   }
 }
 
-function noAnswer(error: unknown, hasCertificate = false): ClientError {
+function noResponseError(error: unknown, hasCertificate = false): ClientError {
   // `fetch` puts the reason into the cause. A failure to connect to several addresses has a code, but no message.
   const reason = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
   const distrust = whyNotTrusted(reason);

@@ -13,17 +13,17 @@ import { RemoteTransport } from '../transport/remote/remote-transport.ts';
 
 export type WebConnectOptions = Pick<ConnectOptions, 'signal' | 'timeout' | 'user' | 'prefix'>;
 
-/** A store as a web page can use it. `lease` always fails, and so does `transact` with `once`. */
+/** The subset of a store that works in browsers. `lease` always fails, and so does `transact` with `once`. */
 export type WebStore = BasicStore & Pick<Store, BrowserRecipe> & AsyncDisposable;
 
-/** Browsers open six connections to a server that speaks HTTP/1.1. Each watch takes one, and calls need one. */
+/** Browsers open at most six HTTP/1.1 connections to a server. Each watch occupies one, and other requests need one. */
 const MAX_WATCHES = 5;
 
-/** Browsers have no processes that a timer could keep alive. */
+/** Ignores `isBackground`, because timers in browsers have no `unref`. */
 const clock: Clock = { ...systemClock, sleep: (ms, signal) => systemClock.sleep(ms, signal) };
 
 /**
- * Connects a web page to a cluster of Polder or of etcd, through its JSON gateway. `urls`: of members, such as
+ * Connects a web page to a Polder or etcd cluster through its JSON gateway. `urls` are member URLs such as
  * `https://10.0.0.1:2379`. The members must allow the page's origin (`--cors`).
  */
 export async function connect(urls: readonly string[], options: WebConnectOptions = {}): Promise<WebStore> {
@@ -46,16 +46,14 @@ class BrowserTransport extends RemoteTransport {
     return this.#limitWatches(super.watch(range, options));
   }
 
-  /** Browsers slow down the timers of pages that nobody looks at, and freeze some of them. */
+  /** Browsers throttle or freeze the timers of background pages, so keep-alives would be late. */
   async lease(): Promise<never> {
-    throw misused(
-      'A web page cannot keep a lease, because browsers stop pages in the background. Use a server for it.',
-    );
+    throw misused('A web page cannot keep a lease, because browsers suspend background pages. Use it on a server.');
   }
 
   async *#limitWatches(changes: AsyncIterable<Change>): AsyncGenerator<Change, void, void> {
     if (this.#watches >= MAX_WATCHES) {
-      throw misused(`A page can have ${MAX_WATCHES} watches. Watch a span that has several keys in it.`);
+      throw misused(`A page can have at most ${MAX_WATCHES} watches. Use one watch on a span of several keys.`);
     }
     this.#watches++;
     try {

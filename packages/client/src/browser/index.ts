@@ -1,4 +1,4 @@
-/** For web pages. */
+/** The entry point for browsers. */
 
 export { type Condition, del, get, key, type Operation, put } from '../store/operations.ts';
 export type * from '../store/types.ts';

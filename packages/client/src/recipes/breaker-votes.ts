@@ -10,13 +10,13 @@ import { listAndWatch, type State } from './shared/list-and-watch.ts';
 const CAST_TIMEOUT_MS = 5_000;
 const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5000 })";
 
-/** Lets the processes of a `sharedBreaker` see each other's votes. A vote is a key whose lease ends with it. */
+/** Shares the votes of a `sharedBreaker` between processes. Each vote is a key whose lease expires with it. */
 export function breakerVotes(context: RecipeContext): BreakerVotes {
   const prefixOf = (target: string): string => `breakers/${encodeSegment(target, 'The target')}/`;
   const keyOf = (target: string, observer: string): string =>
     prefixOf(target) + encodeSegment(observer, 'The observer');
   const timeoutError = (): ClientError =>
-    new ClientError('Timeout', 'unknown', 'No member answered in time. The vote may not count.');
+    new ClientError('Timeout', 'unknown', 'No member responded in time. The vote may not count.');
   return {
     cast: (target, given) =>
       withDeadline(context, { timeoutMs: CAST_TIMEOUT_MS, timeoutError }, async (signal) => {
@@ -54,7 +54,7 @@ function encodeSegment(name: string, what: string): string {
   return encodeURIComponent(name);
 }
 
-/** Remembers since when each vote is known here, because clocks of processes differ. */
+/** Records when each vote was first seen locally, because the clocks of processes may differ. */
 class SeenVotes {
   readonly #context: RecipeContext;
   readonly #prefixLength: number;

@@ -12,10 +12,7 @@ import { type AcquireOptions, acquire, isDirectChild, type Ownership } from './s
 
 type Work = (term: Held) => unknown;
 
-/**
- * Runs `work` whenever this process leads, until it ends while leading, `signal` is aborted or the store is closed. Default
- * `ttl`: 10 s.
- */
+/** Implements `Store.lead`. It also resolves when the store is closed. */
 export async function lead(
   context: RecipeContext,
   name: string,
@@ -34,7 +31,7 @@ interface CampaignOptions extends Pick<AcquireOptions, 'ttlMs' | 'value' | 'shar
   readonly signal: AbortSignal | undefined;
 }
 
-/** As `lead`. */
+/** Like `lead`, without validation. Schedules use it too. */
 export async function campaign(
   context: RecipeContext,
   name: string,
@@ -55,7 +52,9 @@ export async function campaign(
   }
 }
 
-/** Resolves with false if the term was lost. What `work` returns or throws then has no meaning. */
+/**
+ * Runs `work` for one term. Resolves with false if leadership was lost, and then ignores what `work` returned or threw.
+ */
 async function serve(term: Ownership, work: (term: Ownership) => unknown, until: AbortSignal): Promise<boolean> {
   try {
     if (!until.aborted) await work(term);
@@ -73,7 +72,7 @@ interface Leader {
   readonly token: number;
 }
 
-/** Yields the leader, and the newest one after each change. */
+/** Yields the current leader, and the newest one after each change. */
 export function leader(
   context: RecipeContext,
   name: string,

@@ -9,10 +9,10 @@ import { listAndWatch, type State } from './shared/list-and-watch.ts';
 
 /** The keys of all registered services begin with this. */
 export const SERVICES_PREFIX = 'services/';
-/** How often a list with missing services is looked at again. */
+/** How often a list that retains missing services is re-evaluated. */
 const RECHECK_MS = 1_000;
 
-/** Yields all entries of the span, first at once and then after each change. A slow reader skips states. */
+/** Yields all entries of the span immediately, and again after each change. A slow reader skips states. */
 export function follow(
   context: RecipeContext & { readonly probe: HealthProbe },
   span: Span,
@@ -33,12 +33,12 @@ export async function* watchStates(
   const ended = new LinkedController(context.closing, signal);
   const latest = new LatestValue<State>();
   listAndWatch(context, span, { signal: ended.signal }, (state) => latest.set(state)).then(
-    // The program ended the loop. If the store was closed, changes would be lost silently.
+    // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
     () => latest.end(signal?.aborted === true || !context.closing.aborted ? {} : { error: context.closing.reason }),
     (error: unknown) => latest.end({ error }),
   );
   try {
-    // A copy, because the map changes while the program still uses it.
+    // Yield a copy, because `listAndWatch` mutates the map while the program may still use it.
     for await (const state of latest) yield new Map(state);
   } finally {
     ended.abort();
@@ -51,9 +51,9 @@ class Services extends Map<string, Entry> {
   readonly #probe: HealthProbe;
   readonly #registered: State;
 
-  /** `before`: services that are missing now, but perhaps only until they reach the store again. */
-  constructor(probe: HealthProbe, before: Iterable<readonly [string, Entry]>, registered: State) {
-    super([...before, ...registered]);
+  /** `previous` has the services to retain although they may be missing, until they have had time to register again. */
+  constructor(probe: HealthProbe, previous: Iterable<readonly [string, Entry]>, registered: State) {
+    super([...previous, ...registered]);
     this.#probe = probe;
     this.#registered = registered;
   }
@@ -64,8 +64,8 @@ class Services extends Map<string, Entry> {
 }
 
 /**
- * After an outage, the leases of healthy services have ended, too. So no service disappears from the list before all had time to
- * register again.
+ * Follows registered services. An outage also expires the leases of healthy services, so none is dropped from the list
+ * until all have had time to register again.
  */
 async function* followServices(
   context: RecipeContext & { readonly probe: HealthProbe },

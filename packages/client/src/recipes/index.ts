@@ -1,4 +1,4 @@
-/** All recipes: what a `Store` has beside the calls of a `BasicStore`. */
+/** Assembles the recipes, which are what a `Store` adds to the primitives of a `BasicStore`. */
 
 import { Queues } from '../queue/queue.ts';
 import { CommitMarkers } from '../store/commit-markers.ts';
@@ -17,18 +17,18 @@ import type { RecipeContext } from './shared/context.ts';
 import { HealthProbe } from './shared/health-probe.ts';
 import { value } from './value.ts';
 
-/** What also works where no lease can be kept, as in web pages. */
+/** The recipes that need no lease, and so also work in browsers. */
 export type BrowserRecipe = keyof ReturnType<typeof browserRecipes>;
 
-/** These may use keys of several clusters, so a partitioned store has its own. */
+/** The recipes that may span several clusters, which a partitioned store implements itself. */
 type CrossPartitionRecipe = 'transact' | 'follow';
-/** What a partitioned store leaves to one cluster. */
+/** The recipes that a partitioned store routes to a single cluster. */
 export type RoutedRecipe = Exclude<keyof Store, keyof BasicStore | CrossPartitionRecipe | symbol>;
 
 interface Route {
-  /** The cluster of the name that the program gives, or that of this key. */
+  /** The key whose cluster runs the recipe: its first argument (`name`), or a fixed prefix. */
   readonly routingKey: 'name' | `${string}/`;
-  /** Whether the recipe returns a promise, which then also has its errors. */
+  /** Whether the recipe returns a promise, so that routing errors must become rejections. */
   readonly isAsync: boolean;
 }
 
@@ -44,10 +44,10 @@ const ROUTES: Readonly<Record<RoutedRecipe, Route>> = {
   breakerVotes: { routingKey: 'breakers/', isAsync: false },
 };
 
-/** Longest time that closing waits for work that is still running. */
+/** Maximum time that `close` waits for pending work. */
 const CLOSE_TIMEOUT_MS = 2_000;
 
-/** Adds all recipes to the calls. Closing the result closes `store`. */
+/** Adds all recipes to a basic store. Closing the result closes `store`. */
 export function withRecipes(store: BasicStore, clock: Clock = systemClock): Store {
   const closing = new AbortController();
   const context: RecipeContext = { store, clock, closing: closing.signal, pendingWork: new Set() };
@@ -79,11 +79,14 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
 }
 
 async function drainPendingWork({ pendingWork }: RecipeContext): Promise<void> {
-  // What ends may begin something else, such as giving a lease back.
+  // Work that finishes may start more work, such as revoking a lease.
   while (pendingWork.size > 0) await Promise.all(pendingWork);
 }
 
-/** As `withRecipes`, for web pages. Programs without a compiler learn from an error which recipes a page does not have. */
+/**
+ * Like `withRecipes`, for browsers. Unsupported recipes throw an explanatory error, for programs without a type
+ * checker.
+ */
 export function withBrowserRecipes(
   store: BasicStore,
   clock: Clock,
@@ -94,19 +97,21 @@ export function withBrowserRecipes(
     closing.abort(storeClosed());
     await store.close();
   };
-  // Markers need a lease, and the error of `lease` says why a page has none.
+  // Commit markers need a lease, and the error of `lease` explains why browsers have none.
   const noMarkers = async (): Promise<null> => {
     await store.lease({ ttl: '1s' });
     return null;
   };
   const unsupported = Object.keys(ROUTES).map((name) => {
     const reject = (): never => {
-      throw misused(`A web page has no "${name}", because browsers stop pages in the background. Use a server for it.`);
+      throw misused(
+        `"${name}" is not available in a web page, because browsers suspend background pages. Use it on a server.`,
+      );
     };
     return [name, reject];
   });
   return {
-    // Replaced below by what a page has.
+    // The supported recipes override their stubs below.
     ...(Object.fromEntries(unsupported) as object),
     ...bindBasicCalls(store),
     ...browserRecipes(context, { commit: noMarkers }),
@@ -115,7 +120,7 @@ export function withBrowserRecipes(
   };
 }
 
-/** The recipes of a store of several clusters. `storeOf`: the cluster of a key. */
+/** Returns the recipes of a partitioned store. `storeOf` returns the cluster that owns a key. */
 export function routedRecipes(storeOf: (key: Bytes) => Store): Pick<Store, RoutedRecipe> {
   const recipes = Object.entries(ROUTES).map(([name, { routingKey, isAsync }]) => {
     const run = (...input: readonly unknown[]): unknown => {

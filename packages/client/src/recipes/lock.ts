@@ -6,10 +6,10 @@ import { type RecipeContext, withDeadline } from './shared/context.ts';
 import { DEFAULT_TTL_MS } from './shared/leases.ts';
 import { acquire, acquireTimeoutError } from './shared/waiter.ts';
 
-/** Longest time for the answers of the members when the program does not want to wait for the lock. */
+/** Timeout for the requests of a try-lock, which has `timeout: 0`. */
 const TRY_LOCK_TIMEOUT_MS = 5_000;
 
-/** Waits for the lock, first come, first served. With `holders`, that many have it at a time. Default `ttl`: 10 s. */
+/** Implements `Store.lock`. */
 export async function lock(
   context: RecipeContext,
   name: string,

@@ -12,12 +12,13 @@ import { grantLease, revokeInBackground } from './shared/leases.ts';
 import { waitForChange } from './shared/list-and-watch.ts';
 import { isDirectChild } from './shared/waiter.ts';
 
-/** How much longer than `per` a permit counts, because some time passes before it is used. */
+/** How long a permit counts beyond `per`, because some time passes between its reservation and its use. */
 const MARGIN_MS = 1_000;
 
 /**
- * Allows `limit` calls in any time of the length `per`, in all processes together. Each permit is a key on a lease of that
- * time, so the servers' clocks decide. They count whole seconds, and one more for slow answers, so a short `per` allows fewer calls.
+ * A sliding-window rate limit across processes. Each permit is a key on a lease that lasts for the window, so the
+ * servers' clocks decide. TTLs are whole seconds and include a margin of one second, so a short `per` allows fewer
+ * calls than `limit` suggests.
  */
 export function rateLimit(context: RecipeContext, name: string, options: Parameters<Store['rateLimit']>[1]): RateLimit {
   checkName(name, 'A rate limit');
@@ -27,7 +28,7 @@ export function rateLimit(context: RecipeContext, name: string, options: Paramet
   return new SharedRateLimit(context, `rates/${name}`, options.limit, perMs);
 }
 
-/** Permits that count until their lease ends. They must be used within the spare time after `asked`. */
+/** Permits that count until their lease expires. They must be used within the margin after `requestedAt`. */
 export interface Reservation {
   readonly count: number;
   readonly key: string;
@@ -43,7 +44,7 @@ export class SharedRateLimit implements RateLimit {
   readonly #limit: number;
   readonly #perMs: number;
   readonly #marginMs: number;
-  /** Calls in this process. One write gets the permits for all that wait. */
+  /** The callers that wait in this process. One write reserves permits for all of them. */
   readonly #waiting = new Set<PromiseWithResolvers<void>>();
   #reserving: LinkedController | null = null;
 
@@ -87,7 +88,7 @@ export class SharedRateLimit implements RateLimit {
       while (this.#waiting.size > 0) {
         let permits = (await this.reserve(() => this.#waiting.size, reserving.signal)).count;
         for (const { resolve } of this.#waiting) if (permits-- > 0) resolve();
-        // Lets those that have a permit leave the set.
+        // Lets the callers that got a permit remove themselves from the set.
         await this.#context.clock.sleep(0);
       }
     } catch (error) {
@@ -100,7 +101,7 @@ export class SharedRateLimit implements RateLimit {
     }
   }
 
-  /** Waits for at least one permit, and reserves at most as many as `wanted` then returns. */
+  /** Waits until at least one permit is free, and reserves up to `wanted()` of them. */
   async reserve(wanted: () => number, signal: AbortSignal): Promise<Reservation> {
     const { store, clock } = this.#context;
     const span = { prefix: this.#prefix };
@@ -125,8 +126,9 @@ export class SharedRateLimit implements RateLimit {
   }
 
   /**
-   * Writes the permits, and counts all in the same transaction. A comparison of the range instead would fail whenever a limit with a
-   * longer name is busy. Resolves with null if another process was faster, or the answer too slow.
+   * Writes the permits and counts all permits in the same transaction. Comparing the range instead would conflict
+   * whenever a limit with a longer name is busy. Resolves with null if another process won the race, or the response
+   * came too late.
    */
   async #tryReserve(permits: number, signal: AbortSignal): Promise<Reservation | null> {
     const requestedAt = new Moment(this.#context.clock);
@@ -136,14 +138,14 @@ export class SharedRateLimit implements RateLimit {
     try {
       const { read } = await this.#context.store.txn([], [permit, get({ prefix: this.#prefix })], [], { signal });
       const isAllowed = this.#countPermits(read.flatMap(({ entries }) => entries)) <= this.#limit;
-      // A permit that was used later would end less than `per` after its use.
+      // After the margin, a permit would expire less than `per` after its use.
       if (isAllowed && requestedAt.elapsedMs() <= this.#marginMs) return { count: permits, key, lease, requestedAt };
     } catch (error) {
-      // The lease may have ended before the permit was written.
+      // The lease may have expired before the permit was written.
       const isLeaseLost = error instanceof ClientError && error.code === 'LeaseLost';
       if (!isLeaseLost && !isRetryable(error)) throw error;
     }
-    // Without its lease, the permit is gone, even if the answer was lost.
+    // Revoking the lease removes the permit, even if the write's outcome is unknown.
     revokeInBackground(this.#context, lease);
     return null;
   }

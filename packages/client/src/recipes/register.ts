@@ -18,11 +18,11 @@ import { closeLease, DEFAULT_TTL_MS, grantLease } from './shared/leases.ts';
 import { listAndWatch, singleKeySpan, waitForDeletion } from './shared/list-and-watch.ts';
 import { WakeUpSignal } from './shared/wake-up-signal.ts';
 
-/** How much longer than the lease of an earlier process a new one waits for its id. */
+/** How long beyond the TTL a process waits for a previous incarnation's registration to expire. */
 const EXPIRY_GRACE_MS = 5_000;
 const UPDATE_TIMEOUT_MS = 5_000;
 
-/** Keeps `services/SERVICE/ID` until the registration is closed or this process dies. Default `ttl`: 10 s. */
+/** Maintains the key `services/SERVICE/ID` until the registration is closed or this process dies. */
 export async function register(
   context: RecipeContext,
   service: string,
@@ -71,10 +71,10 @@ class ServiceRegistration implements Registration {
 
   timeoutError(): ClientError {
     if (this.#isTaken) return idTakenError(this.#key);
-    return new ClientError('Timeout', 'notApplied', `No member answered in time, so ${this.#key} was not registered.`);
+    return new ClientError('Timeout', 'notApplied', `No member responded in time, so ${this.#key} was not registered.`);
   }
 
-  /** Waits until the entry of an earlier process with the same id is gone. */
+  /** Writes the entry, after waiting for that of an earlier process with the same id to expire. */
   async begin(signal: AbortSignal): Promise<void> {
     for (let other = await this.#write(signal); other !== null; other = await this.#write(signal)) {
       this.#isTaken = true;
@@ -97,7 +97,7 @@ class ServiceRegistration implements Registration {
     const written = new Promise<void>((resolve, reject) => this.#pendingUpdates.push({ resolve, reject }));
     this.#wakeUp.notify();
     const timeoutError = (): ClientError => {
-      const message = `No member answered in time. ${this.#key} gets the new value as soon as one does.`;
+      const message = `No member responded in time. ${this.#key} gets the new value as soon as one does.`;
       return new ClientError('Timeout', 'unknown', message);
     };
     await withDeadline(this.#context, { timeoutMs: UPDATE_TIMEOUT_MS, timeoutError }, (signal) =>
@@ -105,7 +105,7 @@ class ServiceRegistration implements Registration {
     );
   }
 
-  /** Removes the entry. Rejects if no member answers within 2 s; it can then be called again. */
+  /** Removes the entry. Rejects if no member responds within 2 s, and can then be called again. */
   async close(): Promise<void> {
     this.#ended.abort();
     this.#wakeUp.notify();
@@ -116,7 +116,7 @@ class ServiceRegistration implements Registration {
     await this.close().catch(() => undefined);
   }
 
-  /** Restores the entry whenever it changes, and when its lease was lost. */
+  /** Restores the entry whenever it is changed or deleted, or its lease is lost. */
   async #maintain(): Promise<void> {
     const { signal } = this.#ended;
     void listAndWatch(
@@ -140,7 +140,7 @@ class ServiceRegistration implements Registration {
     }
   }
 
-  /** Resolves with null when the entry is written, or with what was found if it belongs to another process. */
+  /** Resolves with null when the entry is written, or with the conflicting entry if it belongs to another process. */
   async #write(signal: AbortSignal): Promise<GetResult | null> {
     const { store } = this.#context;
     for (;;) {
@@ -151,7 +151,7 @@ class ServiceRegistration implements Registration {
       if (entry !== null && !this.#leases.has(entry.lease)) return found;
       if (entry?.lease === lease.id && entry.text === json) return null;
       try {
-        // If an earlier attempt took effect, this one fails, and the next look shows the entry.
+        // If an earlier attempt was applied, the condition fails and the next read finds the entry.
         await retryUntilAnswered(this.#context, signal, (limits) =>
           store.txn([key(this.#key).unchangedSince(found)], [put(this.#key, json, { lease })], [], limits),
         );

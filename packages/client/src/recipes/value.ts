@@ -19,12 +19,12 @@ interface ValueContext extends RecipeContext {
   readonly transact: Store['transact'];
 }
 
-/** Keeps the newest valid value of a key. */
+/** Caches the newest valid value of a key. */
 export async function value<T>(context: ValueContext, key: string, options: Options<T>): Promise<Value<T>> {
   keyBytes(key);
   const resolved = checkOptions('value', options, ['parse', 'initial', 'onInvalid']);
   checkFunction(options.parse, 'The option parse of value');
-  // Fails if no member answers.
+  // The first read is not retried, so the call fails if no member responds.
   return new WatchedValue(context, key, resolved, await context.store.get(key));
 }
 
@@ -36,7 +36,7 @@ class WatchedValue<T> implements Value<T> {
   readonly #readers = new Set<LatestValue<T>>();
   #value: T;
   #revision = 0;
-  /** Revision of the value that was refused last, which is reported once however often it is read. */
+  /** Revision of the last invalid value, which is reported only once. */
   #invalidRevision = 0;
   /** Revision of the store up to which changes are known. */
   #seenRevision = 0;
@@ -72,7 +72,7 @@ class WatchedValue<T> implements Value<T> {
       async (t) => {
         const json = toJson(change(this.#parseOrThrow(await t.get(this.#key))));
         t.put(this.#key, json);
-        // What others would refuse must not be written.
+        // Parsing before the commit keeps an invalid value out of the store.
         return this.#options.parse(JSON.parse(json));
       },
       { once: true },
@@ -81,7 +81,7 @@ class WatchedValue<T> implements Value<T> {
     return written;
   }
 
-  /** Shows what was just written. */
+  /** Reads the key again, so that the caller sees its own write. */
   async #readBack(): Promise<void> {
     try {
       const { entry, revision } = await this.#context.store.get(this.#key);
@@ -89,7 +89,7 @@ class WatchedValue<T> implements Value<T> {
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
       // The read had no effect, but the update had one.
-      const text = `${this.#key} was changed, but not read again: ${cause.message} Do not repeat the update.`;
+      const text = `${this.#key} was updated, but reading it back failed: ${cause.message} Do not retry the update.`;
       throw new ClientError(cause.code, 'unknown', text, { cause });
     }
   }
@@ -151,7 +151,7 @@ class WatchedValue<T> implements Value<T> {
     } catch (error) {
       this.#invalidRevision = modRevision;
       const { onInvalid } = this.#options;
-      // What the program's function throws must not end the watch.
+      // The callback runs in a microtask, so that its exceptions cannot end the watch.
       if (onInvalid !== undefined) queueMicrotask(() => onInvalid(error));
       return;
     }
@@ -160,13 +160,13 @@ class WatchedValue<T> implements Value<T> {
     for (const reader of this.#readers) reader.set(this.#value);
   }
 
-  /** Throws if `parse` refuses the value: a newer version of the program may have written it. */
+  /** Throws if `parse` rejects the value, because a newer version of the program may have written it. */
   #parseOrThrow(entry: Entry | null): T {
     if (entry === null) return this.#options.initial;
     try {
       return this.#options.parse(entry.json());
     } catch (cause) {
-      const why = `\`parse\` refuses the value of ${this.#key}, perhaps because a newer program wrote it.`;
+      const why = `\`parse\` rejects the value of ${this.#key}, perhaps because a newer program wrote it.`;
       throw new ClientError('Conflict', 'notApplied', `${why} Nothing was changed. Update this program.`, { cause });
     }
   }

@@ -1,4 +1,4 @@
-/** The calls of every store, whatever leads to it. */
+/** Implements the primitives of a store on top of any transport. */
 import { yieldToEventLoop } from '../support/clock.ts';
 import { milliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
@@ -31,7 +31,7 @@ import type {
   TxnResult,
 } from './types.ts';
 
-/** They take a few milliseconds. */
+/** Converting this many entries blocks the event loop for a few milliseconds. */
 const ENTRIES_PER_TICK = 5_000;
 
 /** `value` is what the field `target` is compared with. */
@@ -44,13 +44,13 @@ export interface StoreTxn {
   readonly failure: readonly StoreRequest[];
 }
 
-/** A call as transports get it: checked, and with the store's prefix in its keys. */
+/** A request as transports receive it: validated, and with the store's prefix in its keys. */
 export type StoreRequest = MemberOperation | StoreTxn;
 
 export interface RangeResponse {
   readonly kvs: readonly WireEntry[];
   readonly more: boolean;
-  /** Of the whole range, whatever the limit. */
+  /** Number of keys in the whole range, regardless of the limit. */
   readonly count: number | bigint;
 }
 
@@ -59,38 +59,41 @@ export interface LeaseOptions {
   readonly isRenewed: boolean;
 }
 
-/** Which fields have a meaning depends on the request. */
+/** The response to any request. The type of the request determines which fields are meaningful. */
 export interface StoreResponse extends RangeResponse {
   readonly revision: number;
   readonly deleted: number;
   readonly succeeded: boolean;
-  /** One for each read in the transaction, nested or not. */
+  /** One result for each read in the transaction, including nested ones. */
   readonly read: readonly RangeResponse[];
 }
 
 /**
- * What leads to a store: gRPC, JSON, or a member in the same process. It translates and repeats calls, but knows neither the program's
- * options nor the prefix. All its errors are `ClientError`s.
+ * Carries requests to a store: over gRPC, over JSON, or to an in-process member. A transport encodes and retries
+ * requests, but neither validates options nor applies the prefix. All its errors are `ClientError`s.
  */
 export interface Transport {
-  /** Aborted with the error for later calls when the transport is closed. */
+  /** Aborted when the transport is closed. Its reason is the error that later calls throw. */
   readonly closed: AbortSignal;
-  /** Repeats a call that certainly had no effect until its time is up. `allowStale`: any member may answer a read by itself. */
+  /** Sends a request, and retries it until the timeout while it certainly had no effect. */
   call(
     request: StoreRequest,
     options: RequestOptions & { readonly allowStale?: boolean | undefined },
   ): Promise<StoreResponse>;
-  /** Without `from`, reports all changes after this call, even if its loop starts later. */
+  /** Without `from`, yields all changes after this call, even if iteration starts later. */
   watch(
     range: KeyRange,
     options: NonNullable<Parameters<BasicStore['watch']>[1]> & { readonly prefixBytes: number },
   ): AsyncIterable<Change>;
-  /** The time since this call counts, not since its answer. When the transport is closed, the lease is lost, but not revoked. */
+  /**
+   * Grants a lease whose TTL counts from the request, not from the response. Closing the transport loses the lease, but
+   * does not revoke it.
+   */
   lease(options: LeaseOptions): Promise<Lease>;
   close(): void;
 }
 
-/** Whether a call changes nothing, so that it may be repeated at any time. */
+/** Whether a request is read-only, and therefore always safe to retry. */
 export function isRead(request: StoreRequest): boolean {
   if (request.type !== 'txn') return request.type === 'range';
   return [...request.success, ...request.failure].every(({ type }) => type === 'range');
@@ -185,7 +188,7 @@ export class TransportStore implements BasicStore {
     );
     const { kvs, more, count } = answer;
     const entries = this.#entries(kvs.length <= ENTRIES_PER_TICK ? kvs : kvs.slice(0, ENTRIES_PER_TICK));
-    // Lets the program do other work meanwhile: a million entries take half a second.
+    // Converting a million entries takes half a second, so other tasks get to run in between.
     while (entries.length < kvs.length) {
       await yieldToEventLoop();
       for (const entry of this.#entries(kvs.slice(entries.length, entries.length + ENTRIES_PER_TICK)))

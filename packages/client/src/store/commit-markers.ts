@@ -1,10 +1,12 @@
 /**
- * Finds out whether a transaction happened whose answer was lost. The transaction also writes its number to a marker key,
- * and requires that the key has not changed since the transaction before it. Afterwards the client tries to change the
- * marker itself: either that succeeds, and the transaction can never happen, or the marker shows that it did. To only
- * read the marker would not be enough, because the transaction may still be on its way.
+ * Resolves the outcome of a transaction whose response was lost, for `transact` with `once`.
  *
- * Markers belong to a lease, so they disappear with their client.
+ * The transaction also writes a random id to a marker key, on the condition that the marker is unchanged since the
+ * previous transaction. After a lost response, the client tries to overwrite the marker. Either that succeeds, which
+ * fences the transaction off for good, or the marker shows whether it committed. Reading the marker would not be
+ * enough, because the transaction may still be in flight.
+ *
+ * Markers are attached to a lease, so they disappear with their client.
  */
 import { ClientError } from '../support/error.ts';
 import { type Comparison, type Condition, get, keyBytes, type Operation, put } from './operations.ts';
@@ -12,16 +14,16 @@ import type { BasicStore, Lease, RequestOptions, TxnResult } from './types.ts';
 
 const PREFIX = 'polder/once/';
 const TTL = '60s';
-/** The value of a marker that a client changed after a lost answer. */
+/** The value with which a client fences off a transaction after a lost response. */
 const NEVER = 'never';
 
-/** The marker of one transaction at a time. */
+/** A marker key. It serves one transaction at a time. */
 interface Marker {
   readonly name: string;
   readonly lease: Lease;
-  /** Revision of its last change; 0: there is none yet. */
+  /** Revision of its last change, or 0 before the first. */
   revision: number;
-  /** Whether a transaction may still change it, because its caller stopped waiting. */
+  /** Whether a transaction with an unknown outcome may still change it. */
   isInDoubt: boolean;
 }
 
@@ -37,13 +39,13 @@ export class CommitMarkers {
     this.#random = random;
   }
 
-  /** Ends the lease, which deletes all markers. */
+  /** Revokes the lease, which deletes all markers. */
   async close(): Promise<void> {
     const lease = await this.#lease?.catch(() => null);
     await lease?.close().catch(() => undefined);
   }
 
-  /** Commits a transaction. Returns null if it did not happen and never will, so that it can be repeated. */
+  /** Commits a transaction. Returns null if it did not commit and never will, so that it is safe to retry. */
   async commit(
     when: readonly Condition[],
     then: readonly Operation[],
@@ -54,18 +56,18 @@ export class CommitMarkers {
     const id = String(this.#random());
     const mark = put(marker.name, id, { lease });
     try {
-      const answer = await this.#store.txn(
+      const result = await this.#store.txn(
         [...when, unchanged(marker)],
         [...then, mark],
         [get(marker.name)],
         waiting(),
       );
       // Somebody may have deleted the marker, for example together with all other keys.
-      const found = answer.read[0]?.entries[0]?.revision ?? 0;
-      if (!answer.succeeded && found !== marker.revision) return null;
-      if (answer.succeeded) marker.revision = answer.revision;
+      const found = result.read[0]?.entries[0]?.revision ?? 0;
+      if (!result.succeeded && found !== marker.revision) return null;
+      if (result.succeeded) marker.revision = result.revision;
       this.#free.push(marker);
-      return answer;
+      return result;
     } catch (error) {
       if (error instanceof ClientError && error.code === 'LeaseLost') {
         this.#lease = null;
@@ -81,7 +83,7 @@ export class CommitMarkers {
     }
   }
 
-  /** Uses markers again, because each is a key that stays until this client ends. */
+  /** Reuses a free marker if possible, because each is a key that stays until this client closes. */
   async #acquire(lease: Lease, waiting: () => RequestOptions): Promise<Marker> {
     for (let marker = this.#free.pop(); marker !== undefined; marker = this.#free.pop()) {
       if (marker.lease !== lease) continue;
@@ -94,23 +96,23 @@ export class CommitMarkers {
     return { name, lease, revision: 0, isInDoubt: false };
   }
 
-  /** Returns whether the transaction `id` happened. If it did not, it never will. */
+  /** Returns whether the transaction `id` committed. If it did not, it never will. */
   async #resolveOutcome(marker: Marker, id: string, waiting: () => RequestOptions, lost: unknown): Promise<boolean> {
     const change = put(marker.name, NEVER, { lease: marker.lease });
     for (;;) {
-      let answer: TxnResult;
+      let result: TxnResult;
       try {
-        answer = await this.#store.txn([unchanged(marker)], [change], [get(marker.name)], waiting());
+        result = await this.#store.txn([unchanged(marker)], [change], [get(marker.name)], waiting());
       } catch (error) {
-        // The answer to this attempt was lost too.
+        // The response to this attempt was lost too.
         if (isUnknown(error)) continue;
         throw lost;
       }
-      const found = answer.read[0]?.entries[0];
-      marker.revision = answer.succeeded ? answer.revision : (found?.revision ?? 0);
+      const found = result.read[0]?.entries[0];
+      marker.revision = result.succeeded ? result.revision : (found?.revision ?? 0);
       marker.isInDoubt = false;
       // The marker disappeared with its lease.
-      if (!answer.succeeded && found === undefined) throw lost;
+      if (!result.succeeded && found === undefined) throw lost;
       return found?.text === id;
     }
   }

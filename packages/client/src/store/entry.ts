@@ -1,7 +1,7 @@
 import { misused } from '../support/error.ts';
 import type { Change, Entry } from './types.ts';
 
-/** An entry as the stores send it. */
+/** An entry as an in-process member returns it. */
 export interface StoredEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -11,7 +11,7 @@ export interface StoredEntry {
   readonly lease: bigint;
 }
 
-/** An entry as it arrives. gRPC and JSON have 64-bit numbers. */
+/** An entry from any transport. gRPC and JSON decode 64-bit numbers as bigints. */
 export type WireEntry = {
   readonly [Field in keyof StoredEntry]: StoredEntry[Field] extends number ? number | bigint : StoredEntry[Field];
 };
@@ -20,16 +20,16 @@ export interface WireEvent {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly isLast: boolean;
-  /** Missing: the key was deleted. */
+  /** Missing if the key was deleted. */
   readonly kv?: WireEntry;
-  /** null: there was none, or nobody asked for it. */
+  /** Null if the key did not exist, or if the previous entry was not requested. */
   readonly previous: WireEntry | null;
 }
 
 const KEY = new TextDecoder('utf-8', { ignoreBOM: true });
 const VALUE = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
 
-/** `prefixBytes`: length of the store's prefix, which programs do not see. */
+/** `prefixBytes` is the length of the store's prefix, which is stripped from the key. */
 export function toEntry(stored: WireEntry, prefixBytes: number): Entry {
   return new ReadEntry(stored, prefixBytes);
 }
@@ -41,7 +41,7 @@ export function toChange({ key, revision, isLast, kv, previous }: WireEvent, pre
   return { type: 'put', ...where, entry: toEntry(kv, prefixBytes), ...before };
 }
 
-/** The key as programs see it. */
+/** Strips the store's prefix from a key. */
 function keyOf(key: Uint8Array, prefixBytes: number): Pick<Entry, 'key' | 'keyBytes'> {
   const keyBytes = key.subarray(prefixBytes);
   return { key: KEY.decode(keyBytes), keyBytes };
@@ -71,7 +71,7 @@ class ReadEntry implements Entry {
     try {
       return VALUE.decode(this.bytes);
     } catch {
-      throw misused(`The value of ${this.key} is no UTF-8 text. Use its \`bytes\`.`);
+      throw misused(`The value of ${this.key} is not valid UTF-8. Use \`bytes\` instead of \`text\`.`);
     }
   }
 

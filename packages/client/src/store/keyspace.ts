@@ -1,13 +1,13 @@
-/** Puts a store's prefix before keys, and writes ranges of keys as etcd does. */
+/** Prepends a store's prefix to keys, and encodes key ranges as etcd does. */
 import { afterPrefix, bytes, type KeySpan } from './operations.ts';
 
-/** As the end of a range: no end. As a key: the first one. */
+/** etcd reads a single zero byte as "unbounded" at the end of a range. It is also the smallest key. */
 const ZERO = new Uint8Array([0]);
 const NONE = new Uint8Array(0);
-/** A range that no key is in. */
+/** An empty range. */
 const NOTHING: KeyRange = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
-/** `rangeEnd` empty: only `key`. */
+/** An empty `rangeEnd` selects only `key`. */
 export interface KeyRange {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
@@ -36,7 +36,7 @@ export class Keyspace {
     const key = this.key(from);
     if (to === null) return { key, rangeEnd: NONE };
     const end = to.length === 0 ? afterPrefix(this.#prefix) : this.key(to);
-    // No key is below the key of one zero byte, which etcd would read as "no end".
+    // A range that ends at the smallest key is empty, but etcd would read that end as "unbounded".
     if (to.length > 0 && end.length === 1 && end[0] === 0) return NOTHING;
     return { key: key.length === 0 ? ZERO : key, rangeEnd: end.length === 0 ? ZERO : end };
   }

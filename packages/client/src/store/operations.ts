@@ -1,15 +1,15 @@
-/** The parts of a transaction. They are plain data, so that every kind of store can send them. */
+/** The conditions and operations of a transaction. They are plain data, so that every transport can send them. */
 
 import { misused, wrongArgument } from '../support/error.ts';
 import { checkOptions } from '../support/options.ts';
 import type { Bytes, GetResult, Lease, Span } from './types.ts';
 
-/** What must hold for a transaction to happen. Made by `key(…)`, or taken from a lock's `held`. */
+/** A precondition of a transaction. Build one with `key(…)`, or use the `held` of a lock or a job. */
 export interface Condition {
   readonly condition: true;
 }
 
-/** What a transaction does. Made by `put`, `get` and `del`, or taken from a job's `done`. */
+/** A step of a transaction. Build one with `put`, `get` or `del`, or use a job's `done`. */
 export interface Operation {
   readonly operation: true;
 }
@@ -20,8 +20,8 @@ type Target =
   | { readonly target: 'value'; readonly value: Uint8Array };
 
 /**
- * A condition as the stores read it: compares one field of the entries in `span`. A single key that is missing counts as 0,
- * and so does a span without entries.
+ * The internal form of a condition, which compares one field of the entries in `span`. A missing key compares as 0, and
+ * so does an empty span.
  */
 export type Comparison = Condition & { readonly span: KeySpan; readonly result: 'equal' | 'greater' | 'less' } & Target;
 
@@ -54,7 +54,7 @@ export function checkParts(parts: unknown, name: string, kind: 'condition' | 'op
   }
 }
 
-/** An operation as the stores read it. */
+/** The internal form of an operation. */
 export type Step = Operation &
   (
     | {
@@ -72,7 +72,7 @@ export type Step = Operation &
         readonly when: readonly Condition[];
         readonly success: readonly Operation[];
         readonly failure: readonly Operation[];
-        /** Stands for all its keys in `transact`, which accepts a nested transaction only with one. */
+        /** Identifies the nested transaction among the writes of `transact`, which accepts none without it. */
         readonly key?: Uint8Array;
       }
   );
@@ -82,7 +82,7 @@ export interface ReadLimits {
   readonly keysOnly?: boolean;
 }
 
-/** The keys in [from, to). `to` null: one key; empty: all keys from `from` on. */
+/** The keys in [from, to). If `to` is null, only `from`. If `to` is empty, the range is unbounded. */
 export interface KeySpan {
   readonly from: Uint8Array;
   readonly to: Uint8Array | null;
@@ -121,14 +121,14 @@ export function key(name: Bytes): {
   };
 }
 
-/** Holds while the key is the one that this revision created. */
+/** True while the key exists and has this creation revision. */
 export function createdAt(name: Bytes, createRevision: number): Condition {
   const span: KeySpan = { from: keyBytes(name), to: null };
   const comparison: Comparison = { condition: true, span, result: 'equal', target: 'create', value: createRevision };
   return comparison;
 }
 
-/** Holds while nothing in the span was added or changed after the revision. */
+/** True while no key in the span has been created or modified after the revision. */
 export function unchangedSince(span: Span, revision: number): Condition {
   const comparison: Comparison = {
     condition: true,
@@ -140,7 +140,7 @@ export function unchangedSince(span: Span, revision: number): Condition {
   return comparison;
 }
 
-/** Without `lease`, the key is taken off the lease it had. */
+/** Builds a write. Without `lease`, the key is detached from its current lease. */
 export function put(name: Bytes, value: Bytes, options?: { readonly lease?: Lease | undefined }): Operation {
   if (options !== undefined) checkOptions('put', options, ['lease']);
   const step: Step = {
@@ -177,8 +177,9 @@ export function spanOf(which: Bytes | Span): KeySpan {
     const from = bytes(which.prefix);
     return { from, to: afterPrefix(from) };
   }
-  // Bytes without a length are what `afterPrefix` returns if there is no end. An empty text is a variable without a value.
-  if (which.to === '') throw misused('The end of a span is an empty text. Leave `to` out for all keys from `from` on.');
+  // `afterPrefix` returns empty bytes for an unbounded range. An empty string is more likely an unset variable.
+  if (which.to === '')
+    throw misused('The end of a span is an empty string. Omit `to` to select all keys from `from` on.');
   return { from: bytes(which.from), to: which.to === undefined ? ALL : bytes(which.to) };
 }
 
@@ -189,7 +190,7 @@ export function afterKey(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** Returns the first key after all keys that begin with `prefix`; empty: there is none. */
+/** Returns the first key after all keys that start with `prefix`, or empty bytes if there is none. */
 export function afterPrefix(prefix: Uint8Array): Uint8Array {
   const last = prefix.findLastIndex((byte) => byte < 0xff);
   if (last < 0) return ALL;
@@ -202,12 +203,12 @@ const UTF8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 export function keyBytes(name: Bytes): Uint8Array {
   const key = bytes(name);
-  if (key.length === 0) throw misused('A key is empty. Give at least one character.');
+  if (key.length === 0) throw misused('A key is empty. Keys must have at least one character.');
   if (typeof name !== 'string') checkUtf8(key);
   return key;
 }
 
-/** Entries have their key as a text. */
+/** Keys must be valid UTF-8, because entries expose them as strings. */
 function checkUtf8(key: Uint8Array): void {
   try {
     UTF8.decode(key);
@@ -220,6 +221,7 @@ export function bytes(value: Bytes): Uint8Array {
   if (value instanceof Uint8Array) return value;
   if (typeof value !== 'string')
     throw wrongArgument('A key or value', value, 'a string or a Uint8Array', "put('key', JSON.stringify(value))");
-  if (!value.isWellFormed()) throw misused('A text has half of a character, which UTF-8 cannot store. Give bytes.');
+  if (!value.isWellFormed())
+    throw misused('A string has a lone surrogate, which UTF-8 cannot store. Pass bytes instead.');
   return new TextEncoder().encode(value);
 }

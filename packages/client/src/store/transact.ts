@@ -1,6 +1,6 @@
 /**
- * Runs a function on one state of the store, and writes what it put unless something that it read has changed. Needs only
- * the calls of a `BasicStore`.
+ * Optimistic transactions: a function reads from one snapshot, and its writes commit only if nothing that it read has
+ * changed. Conflicts are retried with backoff. This needs only the primitives of a `BasicStore`.
  */
 
 import { abortError, type RecipeContext } from '../recipes/shared/context.ts';
@@ -44,7 +44,7 @@ export async function transact<T>(
   for (let attempts = 0; ; attempts++) {
     if (signal?.aborted) throw abortError(signal);
     const attempt = new Attempt(store, () => ({ signal, timeout: leftMs() }));
-    // With `once`, half of the time is left to find out what happened.
+    // With `once`, half of the remaining time is reserved for resolving an unknown outcome.
     const waiting = (): RequestOptions => ({ signal, timeout: once ? leftMs() / 2 : leftMs() });
     const startedMs = leftMs();
     try {
@@ -57,24 +57,24 @@ export async function transact<T>(
     }
     slowestMs = Math.max(slowestMs, startedMs - leftMs());
     const waitMs = backoff.nextDelayMs();
-    // An attempt that runs out of time while it writes would have an unknown outcome.
+    // Give up early, because an attempt that times out during its commit has an unknown outcome.
     if (waitMs + slowestMs >= leftMs()) throw conflictError(limitMs);
     await clock.sleep(waitMs, signal);
   }
 }
 
 function conflictError(limitMs: number): ClientError {
-  const text = `Others changed what the transaction had read, in each attempt within ${limitMs} ms. Nothing was written.`;
+  const text = `Every attempt of the transaction within ${limitMs} ms conflicted with a concurrent write. Nothing was written.`;
   return new ClientError('Conflict', 'notApplied', text);
 }
 
-/** `cause` names only the time that was left for its call. */
+/** Reports the whole timeout. `cause` names only the time that was left for its request. */
 function timeoutError(limitMs: number, cause: ClientError): ClientError {
   const effect =
     cause.outcome === 'notApplied'
       ? 'Nothing was written.'
-      : 'It may have been applied, or may be applied later. Read the keys before you repeat it.';
-  return new ClientError('Timeout', cause.outcome, `The transaction did not end within ${limitMs} ms. ${effect}`, {
+      : 'It may have been applied, or may be applied later. Read the keys before you retry.';
+  return new ClientError('Timeout', cause.outcome, `The transaction did not finish within ${limitMs} ms. ${effect}`, {
     cause,
   });
 }
@@ -86,10 +86,13 @@ class Attempt implements Transaction {
   #revision: Promise<number> | null = null;
   /** Whether a compaction removed that revision before the last read. */
   #isTooOld = false;
-  /** For each key or range that was read. The number of conditions of a transaction is limited. */
+  /**
+   * One condition for each key or range that was read. They are deduplicated, because a transaction may have only so
+   * many.
+   */
   readonly #conditions = new Map<string, Condition>();
   readonly #included: Condition[] = [];
-  /** By their keys. */
+  /** The buffered writes, by key. */
   readonly #writes = new Map<string, Step>();
 
   constructor(store: BasicStore, waiting: () => RequestOptions) {
@@ -126,7 +129,7 @@ class Attempt implements Transaction {
   async range(span: Span): Promise<readonly Entry[]> {
     const keys = spanOf(span);
     const { entries, revision } = await this.#read((waiting) => this.#store.range(span, waiting));
-    // No key was added or changed, and none was deleted.
+    // The first condition detects created and modified keys. Those for each entry detect deletions.
     this.#expect(keys, 'less', revision + 1);
     for (const { keyBytes: from, revision: changed } of entries) this.#expect({ from, to: null }, 'equal', changed);
     return this.#withWrites(keys, entries);
@@ -150,7 +153,8 @@ class Attempt implements Transaction {
         continue;
       }
       const step = part as Step;
-      if (!canInclude(step)) throw misused('`include` takes no lease, `get` or `del` of several keys. Use `txn`.');
+      if (!canInclude(step))
+        throw misused('`include` does not accept a put with a lease, a `get`, or a `del` of several keys. Use `txn`.');
       this.#writes.set(keyOf(step).join(), step);
     }
   }
@@ -158,7 +162,7 @@ class Attempt implements Transaction {
   /** Returns false if something that was read has changed. */
   async commit(waiting: () => RequestOptions, markers: Pick<CommitMarkers, 'commit'> | null): Promise<boolean> {
     const writes = [...this.#writes.values()];
-    // All reads saw one revision.
+    // A read-only transaction needs no commit, because all its reads saw one revision.
     if (writes.length + this.#included.length === 0) return true;
     const conditions = [...this.#conditions.values(), ...this.#included];
     const answer = await (markers === null
@@ -167,7 +171,7 @@ class Attempt implements Transaction {
     if (answer?.succeeded === true) return true;
     if (answer === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
     if (this.#included.length === 0) return false;
-    // A lock or a job that is lost does not come back, so running again would be in vain.
+    // A lost lock or job does not come back, so a retry would be pointless.
     const included = await this.#store.txn(this.#included, [], [], waiting()).catch(() => null);
     if (included?.succeeded !== false) return false;
     const text = 'An included condition does not hold, perhaps because a lock or a job is lost. Nothing was written.';
@@ -202,7 +206,7 @@ class Attempt implements Transaction {
   #withWrites(span: KeySpan, entries: readonly Entry[]): Entry[] {
     const mine = [...this.#writes].filter(([, step]) => spanContains(span, keyOf(step)));
     if (mine.length === 0) return [...entries];
-    // By bytes, because keys of other clients may be no text.
+    // Indexed by bytes, because the keys of other clients may not be valid UTF-8.
     const all = new Map(entries.map((entry) => [entry.keyBytes.join(), entry]));
     for (const [name, step] of mine) {
       const entry = pendingEntry(step);
@@ -227,7 +231,7 @@ function keyOf(step: Step): Uint8Array {
   return 'span' in step ? step.span.from : (step.key as Uint8Array);
 }
 
-/** An entry that this transaction has put: it has no revision yet. null: it was deleted. */
+/** Returns the entry of a buffered put, which has no revision yet, or null for a buffered delete. */
 function pendingEntry(step: Step): Entry | null {
   if (step.type !== 'put') return null;
   return toEntry({ ...step, createRevision: 0, modRevision: 0, version: 0 }, 0);

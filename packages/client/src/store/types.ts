@@ -1,9 +1,9 @@
-/** What a service needs of Polder or of etcd. */
+/** The public types of a store, which is a Polder or etcd cluster, and of the recipes built on it. */
 import type { Condition, Operation } from './operations.ts';
 
 export type Bytes = string | Uint8Array;
 
-/** Several keys: those that begin with `prefix`, or those from `from` to before `to`. */
+/** A range of keys: those that start with `prefix`, or those from `from` (inclusive) to `to` (exclusive). */
 export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly to?: Bytes | undefined };
 
 /** '5s', '200ms', or milliseconds. */
@@ -16,7 +16,7 @@ export interface RequestOptions {
 
 export interface Entry {
   readonly key: string;
-  /** The key as it is stored. Other clients may use keys that are no text, which `key` cannot show exactly. */
+  /** The raw key. Other clients may write keys that are not valid UTF-8, which `key` cannot represent exactly. */
   readonly keyBytes: Uint8Array;
   readonly bytes: Uint8Array;
   readonly text: string;
@@ -26,11 +26,13 @@ export interface Entry {
   readonly createRevision: number;
   /** Number of changes since the key was created. */
   readonly version: number;
-  /** 0n: none. */
+  /** The id of the key's lease, or 0n if it has none. */
   readonly lease: bigint;
 }
 
-/** `revision` is the store's, even if nothing was found: a watch from `revision + 1` misses nothing. */
+/**
+ * `revision` is the store's current revision, even if nothing was found: a watch from `revision + 1` misses nothing.
+ */
 export interface GetResult {
   readonly entry: Entry | null;
   readonly revision: number;
@@ -40,12 +42,12 @@ export interface RangeResult {
   readonly entries: readonly Entry[];
   /** Whether the range has more entries than `limit`. */
   readonly more: boolean;
-  /** Number of entries in the range, whatever the `limit`. */
+  /** Number of entries in the range, regardless of `limit`. */
   readonly count: number;
   readonly revision: number;
 }
 
-/** `isLast`: no further change of this revision follows, so a program can resume after it. */
+/** A watch event. `isLast` marks the last change of its revision, after which a watch can safely be resumed. */
 export type Change =
   | {
       readonly type: 'put';
@@ -72,13 +74,13 @@ export interface Lease extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** A place that only one has at a time. */
+/** Ownership of a lock or of leadership. */
 export interface Held extends AsyncDisposable {
-  /** Higher than that of every earlier holder: a fencing token. */
+  /** A fencing token: higher than that of every earlier holder. */
   readonly token: number;
   /** Aborted before the lease can expire. */
   readonly signal: AbortSignal;
-  /** For transactions: they have no effect once the place is lost. */
+  /** A condition that fences a transaction: it fails once ownership is lost. */
   readonly held: Condition;
   release(): Promise<void>;
 }
@@ -86,14 +88,14 @@ export interface Held extends AsyncDisposable {
 export interface Value<T> extends AsyncIterable<T>, AsyncDisposable {
   readonly value: T;
   readonly revision: number;
-  /** False when no member with a leader has answered for 10 s. */
+  /** False when no member with a leader has responded for 10 s, so that the value may be stale. */
   readonly isCurrent: boolean;
   update(change: (value: T) => T): Promise<T>;
   close(): Promise<void>;
 }
 
 export interface Registration extends AsyncDisposable {
-  /** Aborted when another service has taken the id. */
+  /** Aborted when another process has registered the same id. */
   readonly lost: AbortSignal;
   update(value: unknown): Promise<void>;
   close(): Promise<void>;
@@ -103,21 +105,24 @@ export interface Job<T> {
   readonly id: string;
   readonly value: T;
   readonly attempt: number;
-  /** Higher than that of every earlier attempt: a fencing token. */
+  /** A fencing token: higher than that of every earlier attempt. */
   readonly token: number;
   readonly signal: AbortSignal;
   readonly held: Condition;
-  /** Completes the job inside a transaction of the program. */
+  /** An operation that acks the job atomically with the other writes of a transaction. */
   readonly done: Operation;
-  /** Stores how far the job is, for `running`. Any value that JSON can have. */
+  /** Stores the job's progress, which `running` and `get` return. It may be any JSON-serializable value. */
   report(progress: unknown): Promise<void>;
-  /** When the function then returns, the job waits for this long and runs again. That does not use an attempt. */
+  /** Requeues the job with this delay once the handler returns. The attempt is not counted. */
   postpone(duration: Duration): void;
 }
 
 /**
- * How an attempt ended. `again`: it has failed, and the job runs again later. `failed`: the job was given up. `interrupted`: the worker
- * has lost the job or is ending, or the job was postponed or cancelled. `waitedMs`: since the job could begin.
+ * The result of an attempt.
+ *
+ * `again`: it failed, and the job will be retried. `failed`: it failed, and the job was dead-lettered. `interrupted`:
+ * the worker lost the job or is stopping, or the job was postponed or cancelled. `waitedMs` is the time from when the
+ * job was due until the attempt started.
  */
 export interface JobEnd<T> {
   readonly id: string;
@@ -135,41 +140,41 @@ interface ConcurrencyAlias {
 }
 
 export interface WorkOptions<T = unknown> extends ConcurrencyAlias {
-  /** When it is aborted, no new job begins, and `work` resolves after the running ones. */
+  /** Stops the worker gracefully: no new job starts, and `work` resolves when the running ones have finished. */
   readonly signal?: AbortSignal | undefined;
-  /** How many jobs run at the same time. Default: 1. */
+  /** Maximum number of jobs that this worker runs concurrently. Default: 1. */
   readonly concurrency?: number | undefined;
-  /** After this many attempts, a job is listed by `failed`. Default: 5. */
+  /** Maximum number of attempts before a job is dead-lettered and listed by `failed`. Default: 5. */
   readonly attempts?: number | undefined;
-  /** Longest time of an attempt. Then `job.signal` is aborted, and the attempt has failed. Default: no limit. */
+  /** Time limit of each attempt. When it expires, `job.signal` is aborted and the attempt fails. Default: no limit. */
   readonly timeout?: Duration | undefined;
   /**
-   * Returns how long a job waits after a failed attempt. null: it is given up at once. undefined: as by default, which is 1 s after the
-   * first attempt, and then twice as long each time, up to an hour.
+   * Returns the delay before a failed job is retried, or null to dead-letter it immediately. With undefined, the
+   * default applies: exponential backoff with jitter, from 1 s up to an hour.
    */
   readonly retry?: ((error: unknown, attempt: number) => Duration | null | undefined) | undefined;
   /** Called after each attempt, for logs and alerts. */
   readonly onEnd?: ((end: JobEnd<T>) => void) | undefined;
-  /** Others take over the jobs of a worker that was silent for this long. Default: 10 s. */
+  /** How long a worker may be unresponsive before others rescue its stalled jobs. Default: 10 s. */
   readonly ttl?: Duration | undefined;
 }
 
 export type Priority = 'high' | 'normal' | 'low';
 
 export interface AddOptions extends RequestOptions, ConcurrencyAlias {
-  /** With an id, repeating the call within a day adds no second job. */
+  /** A dedup key that makes `add` idempotent: adding the same id again within a day stores no second job. */
   readonly id?: string | undefined;
-  /** Jobs with the same key run one after the other, in the order in which they were added, by the clocks of their processes. */
+  /** Jobs with the same key form a group and run in FIFO order. The producers' clocks determine that order. */
   readonly key?: string | undefined;
-  /** How many jobs of this key may run at the same time, at most 100. Default: 1. */
+  /** Maximum number of jobs with this key that run concurrently, at most 100. Default: 1. */
   readonly concurrency?: number | undefined;
-  /** Workers take a job only when none with a higher priority may begin. Default: `normal`. */
+  /** Workers claim a job only when no job of a higher priority is ready. Default: `normal`. */
   readonly priority?: Priority | undefined;
-  /** The job does not begin earlier. */
+  /** Delay before the job may start. */
   readonly after?: Duration | undefined;
-  /** Replaces the waiting job with this `id`. If none waits, the job is added even if the id is known. */
+  /** Replaces the waiting job with this `id`. If none is waiting, the job is added even if the id was used before. */
   readonly replace?: boolean | undefined;
-  /** What `transact` passes to its function. The job is then stored together with the other writes, or not at all. */
+  /** The transaction that `transact` passes to its function. The job is stored atomically with its other writes. */
   readonly transaction?: Transaction | undefined;
 }
 
@@ -177,24 +182,27 @@ export interface AddOptions extends RequestOptions, ConcurrencyAlias {
 export type NewJob<T> = Omit<AddOptions, 'transaction' | keyof RequestOptions> & { readonly value: T };
 
 export interface QueueOptions {
-  /** All workers together start at most `limit` attempts in any time of the length `per`. Give every worker the same. */
+  /**
+   * All workers together start at most `limit` attempts in any window of length `per`. Give every worker the same
+   * limit.
+   */
   readonly rateLimit?: { readonly limit: number; readonly per: Duration } | undefined;
 }
 
 export interface BulkOptions {
-  /** Only jobs that failed at least this long ago. */
+  /** Selects only jobs that failed at least this long ago. */
   readonly olderThan?: Duration | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A job as `get` finds it. Times are milliseconds since 1970. */
+/** A job as `get` returns it. Times are Unix timestamps in milliseconds. */
 export interface JobDetails<T> {
   readonly id: string;
   readonly state: 'waiting' | 'delayed' | 'running' | 'failed';
   readonly value: T;
   readonly key?: string | undefined;
   readonly priority?: Priority | undefined;
-  /** Attempts that have started. */
+  /** Number of attempts that have started. */
   readonly attempt: number;
   /** The error of the last attempt that failed. */
   readonly error?: string | undefined;
@@ -207,16 +215,22 @@ export interface JobDetails<T> {
 export interface Queue<T> {
   /** Resolves when the job is stored. */
   add(value: T, options?: AddOptions): Promise<{ readonly id: string; readonly isNew: boolean }>;
-  /** Adds any number of jobs, as fast as the store takes them. Resolves with the number of new ones. After an error, some may be stored. */
+  /**
+   * Adds any number of jobs, with backpressure: it reads `jobs` only as fast as the store accepts them. Resolves with
+   * the number of new jobs. After an error, some may have been stored.
+   */
   addAll(
     jobs: Iterable<NewJob<T>> | AsyncIterable<NewJob<T>>,
     options?: { readonly signal?: AbortSignal | undefined },
   ): Promise<number>;
-  /** Takes jobs and runs `perform` for each, at least once. A job whose function throws begins again later. */
-  work(perform: (job: Job<T>) => unknown, options?: WorkOptions<T>): Promise<void>;
   /**
-   * Lists the jobs that were given up, by their id, with their last error. `details`: also its stack and causes, if it had some. Without
-   * `limit` it reads all; `fromId` begins at that job.
+   * Claims jobs and runs `handler` for each, at least once. A job is acked when the handler returns, and retried if it
+   * throws.
+   */
+  work(handler: (job: Job<T>) => unknown, options?: WorkOptions<T>): Promise<void>;
+  /**
+   * Lists the dead-lettered jobs in the order of their ids, each with its last error. `details` has that error's stack
+   * and causes, if any. The list starts at `fromId`, and is complete unless `limit` is given.
    */
   failed(options?: { readonly fromId?: string | undefined; readonly limit?: number | undefined }): Promise<
     readonly {
@@ -226,15 +240,16 @@ export interface Queue<T> {
       readonly error: string;
       readonly details?: string | undefined;
       readonly attempts?: number | undefined;
-      /** Milliseconds since 1970. Missing if version 0.2.0 or earlier gave the job up. */
+      /** A Unix timestamp in milliseconds. Missing if version 0.2.0 or earlier dead-lettered the job. */
       readonly failedMs?: number | undefined;
     }[]
   >;
-  /** Counts the jobs that wait, and those that workers have taken. */
+  /** Counts the waiting jobs and the jobs that workers have claimed. */
   status(): Promise<{ readonly waiting: number; readonly running: number; readonly isPaused: boolean }>;
   /**
-   * Lists waiting jobs, those that begin first at the beginning, and those behind others of their key at the end. `dueMs`: since
-   * 1970. `attempt`: how many attempts have begun. `error`: of the last one. Default `limit`: 100.
+   * Lists waiting jobs in the order in which they will start, followed by those that wait for a slot of their group.
+   * `dueMs` is a Unix timestamp, `attempt` the number of attempts so far, and `error` the error of the last one.
+   * Default `limit`: 100.
    */
   waiting(options?: { readonly limit?: number | undefined }): Promise<
     readonly {
@@ -247,7 +262,7 @@ export interface Queue<T> {
       readonly error?: string | undefined;
     }[]
   >;
-  /** Lists the jobs that workers have taken. */
+  /** Lists the jobs that workers have claimed. */
   running(): Promise<
     readonly {
       readonly id: string;
@@ -255,45 +270,56 @@ export interface Queue<T> {
       readonly value: T;
       readonly attempt: number;
       readonly progress?: unknown;
-      /** When a worker claimed the job, in milliseconds since 1970. */
+      /** When a worker claimed the job, as a Unix timestamp in milliseconds. */
       readonly startedMs?: number | undefined;
     }[]
   >;
-  /** Resolves with null if no such job waits, runs or has failed. */
+  /** Looks up a job. Resolves with null unless it is waiting, running or dead-lettered. */
   get(id: string): Promise<JobDetails<T> | null>;
-  /** Removes a waiting job. With `running`, also a running one, whose `signal` is aborted. Resolves with false if there is none. */
+  /**
+   * Removes a waiting job. With `running`, it also removes a running job and aborts its `signal`. Resolves with false
+   * if there is no such job.
+   */
   cancel(id: string, options?: { readonly running?: boolean | undefined }): Promise<boolean>;
-  /** Lets a waiting job begin after this time from now. Resolves with false if no such job waits. */
+  /** Sets a waiting job's due time to `after` from now. Resolves with false if no such job is waiting. */
   reschedule(id: string, options: { readonly after: Duration }): Promise<boolean>;
-  /** Lets no worker take a job until `resume`. Jobs can still be added, and running ones end. */
+  /** Stops all workers from claiming jobs until `resume`. Jobs can still be added, and running jobs finish. */
   pause(): Promise<void>;
   resume(): Promise<void>;
-  /** Lets a failed job begin again with its first attempt. Resolves with false if no such job has failed. */
+  /** Requeues a dead-lettered job and resets its attempts. Resolves with false if no such job has failed. */
   retry(id: string): Promise<boolean>;
-  /** Removes a failed job, and frees its id. Resolves with false if no such job has failed. */
+  /** Deletes a dead-lettered job and frees its id. Resolves with false if no such job has failed. */
   discard(id: string): Promise<boolean>;
-  /** Retries failed jobs in the order of their failures. Resolves with their number. After an error, some may have been retried. */
+  /**
+   * Requeues dead-lettered jobs in the order in which they failed, and resolves with their number. After an error, some
+   * may have been requeued.
+   */
   retryAll(options?: BulkOptions): Promise<number>;
-  /** As `retryAll`, but discards them. */
+  /** Like `retryAll`, but deletes the jobs. */
   discardAll(options?: BulkOptions): Promise<number>;
 }
 
-/** When a schedule runs: `every` so often, or at the times of a `cron` pattern in a `timeZone` such as `Europe/Amsterdam`. Default: UTC. */
+/**
+ * When a schedule runs: at the interval `every`, or on a `cron` pattern in a `timeZone` such as `Europe/Amsterdam`
+ * (default: UTC).
+ */
 export type ScheduleTimes =
   | { readonly every: Duration; readonly cron?: undefined; readonly timeZone?: undefined }
   | { readonly every?: undefined; readonly cron: string; readonly timeZone?: string | undefined };
 
 export interface ScheduledRun extends Held {
-  /** When the run was due, in milliseconds since 1970. If it makes up for several times, the first of them. */
+  /**
+   * When the run was due, as a Unix timestamp in milliseconds. If it catches up on several missed runs, the earliest.
+   */
   readonly dueMs: number;
 }
 
 export interface RateLimit {
-  /** Waits until one more call is allowed. */
+  /** Waits for a permit and consumes it. */
   take(options?: RequestOptions): Promise<void>;
 }
 
-/** An observer's word that a target is failing. */
+/** One observer's report that a target is failing. */
 export interface BreakerVote {
   readonly observer: string;
   readonly sequence: number;
@@ -312,8 +338,8 @@ export interface Transaction {
   put(key: Bytes, value: Bytes): void;
   delete(key: Bytes): void;
   /**
-   * Takes over parts of a `txn`, such as the `held` and `done` of a job. If a condition does not hold, nothing is written, and
-   * `transact` fails with `Conflict`.
+   * Adds conditions and operations as in `txn`, such as a job's `held` and `done`. If a condition is false, nothing is
+   * written and `transact` fails with `Conflict`.
    */
   include(...parts: readonly (Condition | Operation)[]): void;
 }
@@ -321,11 +347,11 @@ export interface Transaction {
 export interface TxnResult {
   readonly succeeded: boolean;
   readonly revision: number;
-  /** One answer for each `get` among the operations that ran. */
+  /** One result for each `get` in the branch that ran. */
   readonly read: readonly RangeResult[];
 }
 
-/** The calls that every kind of store has: a remote cluster, or a member in the same process. All recipes use only these. */
+/** The primitives of every store, whether it is a remote cluster or an in-process member. Recipes use nothing else. */
 export interface BasicStore {
   get(
     key: Bytes,
@@ -362,40 +388,48 @@ export interface BasicStore {
       readonly from?: number | undefined;
       readonly previous?: boolean | undefined;
       readonly signal?: AbortSignal | undefined;
-      /** Whether the process may end while the watch is open. Default: false. */
+      /** Whether the process may exit while the watch is open, like an unref'd timer. Default: false. */
       readonly isBackground?: boolean | undefined;
     },
   ): AsyncIterable<Change>;
-  /** `isRenewed` false: the lease ends after `ttl`, so its keys are timers at the servers. Default: true. */
+  /**
+   * Grants a lease and keeps it alive. With `isRenewed: false` it expires after `ttl`, so its keys act as server-side
+   * timers.
+   */
   lease(options: { readonly ttl: Duration; readonly isRenewed?: boolean | undefined }): Promise<Lease>;
   close(): Promise<void>;
 }
 
 export interface Store extends BasicStore, AsyncDisposable {
-  /** Runs `work` on one state of the store and writes what it put, unless something that it read has changed. */
+  /**
+   * Runs an optimistic transaction: `work` reads from one snapshot, and its writes commit only if nothing that it read
+   * has changed. On a conflict, `work` runs again. With `once`, a lost response is resolved, so that the transaction
+   * commits at most once.
+   */
   transact<T>(
     work: (t: Transaction) => Promise<T>,
     options?: RequestOptions & { readonly once?: boolean | undefined },
   ): Promise<T>;
   /**
-   * Yields all entries of the span, first at once and then after each change. Registered services stay in their map while the
-   * cluster is away, and until they had time to register again; `isOld` is true meanwhile.
+   * Lists and watches the span: yields all its entries immediately, and again after each change. During an outage,
+   * registered services stay in the map until they have had time to register again. `isOld` is true meanwhile.
    */
   follow(
     span: Span,
     options?: { readonly signal?: AbortSignal | undefined },
   ): AsyncIterable<ReadonlyMap<string, Entry> & { readonly isOld?: boolean }>;
   /**
-   * Waits for its turn, first come, first served. The lock ends with its process, `ttl` after the last sign of life (default:
-   * 10 s). `timeout` limits the wait; 0 tries once. `holders`: how many may have the lock at a time (default: 1).
+   * Acquires a lock, in FIFO order. If the process dies, the lock expires `ttl` after its last keep-alive (default: 10
+   * s). `timeout` limits the wait, and 0 makes it a try-lock. With `holders` above 1 (the default), the lock is a
+   * counting semaphore.
    */
   lock(
     name: string,
     options?: RequestOptions & { readonly ttl?: Duration | undefined; readonly holders?: number | undefined },
   ): Promise<Held>;
   /**
-   * Runs `work` whenever this process leads, until `work` ends while it leads or `signal` is aborted. `value` is what
-   * others see of the leader.
+   * Campaigns in an election, and runs `work` each time this process becomes leader. Resolves when `work` returns while
+   * the process still leads, or when `signal` is aborted. `value` is what `leader` reports to others.
    */
   lead(
     name: string,
@@ -406,12 +440,15 @@ export interface Store extends BasicStore, AsyncDisposable {
       readonly value?: string | undefined;
     },
   ): Promise<void>;
-  /** Yields the leader, and again after each change. null: nobody leads. */
+  /** Yields the current leader, and again after each change. It yields null while there is no leader. */
   leader(
     name: string,
     options?: { readonly signal?: AbortSignal | undefined },
   ): AsyncIterable<{ readonly value: string; readonly token: number } | null>;
-  /** Keeps a value at hand that is stored as JSON. `parse` checks it, and `initial` counts while there is none. */
+  /**
+   * Caches a key's JSON value and keeps it current. `parse` validates it, and `initial` applies while the key is
+   * absent.
+   */
   value<T>(
     key: string,
     options: {
@@ -423,18 +460,20 @@ export interface Store extends BasicStore, AsyncDisposable {
       readonly onRefused?: ((error: unknown) => void) | undefined;
     },
   ): Promise<Value<T>>;
-  /** Keeps the entry `services/SERVICE/ID` for others to `follow`, until this process ends. */
+  /**
+   * Registers a service instance as `services/SERVICE/ID` until this process exits. Others discover it with `follow`.
+   */
   register(
     service: string,
     id: string,
     value: unknown,
     options?: RequestOptions & { readonly ttl?: Duration | undefined },
   ): Promise<Registration>;
-  /** Jobs that survive the processes that add and run them. */
+  /** Opens a durable job queue. */
   queue<T>(name: string, options?: QueueOptions): Queue<T>;
   /**
-   * Runs `work` again and again, in one process at a time. A run that no process was there for, that was interrupted or that
-   * failed is made up for once. `onError` gets the errors of failed runs. Default: a warning of the process.
+   * Runs `work` on a schedule, in one process at a time. A run that was missed, was interrupted or failed is caught up
+   * once. `onError` receives the errors of failed runs, and defaults to a process warning.
    */
   schedule(
     name: string,
@@ -445,7 +484,7 @@ export interface Store extends BasicStore, AsyncDisposable {
       readonly onError?: ((error: unknown) => void) | undefined;
     },
   ): Promise<void>;
-  /** Allows `limit` calls in any time of the length `per`, in all processes together. */
+  /** A distributed rate limit: all processes together get `limit` permits in any window of length `per`. */
   rateLimit(name: string, options: { readonly limit: number; readonly per: Duration }): RateLimit;
   /** For the option `votes` of `sharedBreaker` in `@polder/resilience`. */
   breakerVotes(): BreakerVotes;
@@ -456,11 +495,11 @@ export interface ClusterMember {
   readonly name: string;
   /** URLs for clients. */
   readonly addresses: readonly string[];
-  /** Learners copy the data but do not vote. */
+  /** Learners replicate the data but do not vote. */
   readonly isLearner: boolean;
 }
 
-/** `problem`: why this member cannot be used now. */
+/** The status of one member. `problem` says why the member is unavailable. */
 export type MemberStatus =
   | { readonly endpoint: string; readonly problem: string }
   | {
@@ -471,14 +510,14 @@ export type MemberStatus =
       readonly isLeader: boolean;
       readonly isLearner: boolean;
       readonly storedBytes: number;
-      /** The member's own revision, which may be behind. */
+      /** The member's own revision, which may lag behind the leader's. */
       readonly revision: number;
     };
 
-/** A store over connections to a cluster. */
+/** A store that is connected to a cluster over the network. */
 export interface RemoteStore extends Store {
   members(options?: RequestOptions): Promise<readonly ClusterMember[]>;
-  /** Asks each member that the client knows. Never rejects because of a member. */
+  /** Queries every known member. A member that fails is reported in the result, and never causes a rejection. */
   status(): Promise<readonly MemberStatus[]>;
 }
 

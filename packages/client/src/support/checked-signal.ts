@@ -1,6 +1,6 @@
 /**
- * Returns the controller's signal, which calls `check` before it says whether it is aborted. After a pause, a process may
- * run the program's code before overdue timers; `check` then aborts the signal in time.
+ * Returns the controller's signal, patched to call `check` whenever its state is read. After a process pause, user code
+ * may run before overdue timers fire, and `check` can then abort the signal in time.
  */
 export function checkedSignal(controller: AbortController, check: () => void): AbortSignal {
   const { signal } = controller;

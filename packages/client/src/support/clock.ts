@@ -1,10 +1,10 @@
-/** Time and chance as this package sees them. Tests and simulators pass their own. */
+/** The clock and random source of this package. Tests and simulators inject their own. */
 import { MAX_TIMER_MS } from './duration.ts';
 
 export interface Clock {
-  /** Never goes back, but may stand still while the machine sleeps. */
+  /** Monotonic time, which may stand still while the machine is suspended. */
   monotonicMs(): number;
-  /** Also counts while the machine sleeps, but somebody may set it. */
+  /** Wall-clock time, which advances while the machine is suspended, but may jump. */
   wallMs(): number;
   /**
    * Resolves after `ms`, or as soon as `signal` is aborted; it never rejects. With `isBackground`, it does not keep the
@@ -43,14 +43,14 @@ export const systemClock: Clock = {
     }),
 };
 
-/** Lets the program do what else it has to do. Browsers have only timers for this. */
+/** Lets other tasks run. Browsers have no `setImmediate`, so a timer is used there. */
 export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => void ('setImmediate' in globalThis ? setImmediate(resolve) : setTimeout(resolve)));
 }
 
 /**
- * A point in time. Elapsed time is the longer one of two clocks: the monotonic clock may stand still while the machine
- * sleeps, and the wall clock may be set back.
+ * A point in time. Elapsed time is the maximum of both clocks, because the monotonic clock may stand still while the
+ * machine is suspended, and the wall clock may be set back.
  */
 export class Moment {
   readonly #clock: Clock;

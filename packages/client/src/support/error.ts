@@ -19,7 +19,7 @@ export type ErrorCode =
   | 'TooManyRequests'
   | 'Misused';
 
-/** `unknown`: the call may have had an effect, or may still have one. Read before you repeat it. */
+/** `unknown` means that the request may have been applied, or may still be. Read the key before you retry. */
 export type Outcome = 'notApplied' | 'unknown';
 
 export interface ErrorDetails {
@@ -34,9 +34,9 @@ export class ClientError extends Error {
   override readonly name = 'ClientError';
   readonly code: ErrorCode;
   readonly outcome: Outcome;
-  /** With `Compacted`: the oldest revision that can still be watched. */
+  /** Set for `Compacted`: the oldest revision that can still be watched. */
   declare readonly from?: number;
-  /** With errors of `connect`: what each endpoint answered. */
+  /** Set when `connect` fails: the error of each endpoint. */
   declare readonly endpoints?: ReadonlyMap<string, string>;
   /** With `Timeout`: the call was waiting for a lock or a permit. Circuit breakers do not count that against the store. */
   declare readonly isContended?: true;
@@ -52,17 +52,20 @@ export class ClientError extends Error {
   }
 }
 
-/** Shows an address without the name and the password that may stand before its host, because errors go to logs. */
+/** Removes the user name and password from an address, because errors end up in logs. */
 export function redactAddress(address: unknown): string {
   return String(address).replace(/^.*@/s, '…@');
 }
 
-/** For arguments that cannot be right. Nothing was sent. */
+/** Creates the error for an invalid argument. Nothing was sent. */
 export function misused(message: string): ClientError {
   return new ClientError('Misused', 'notApplied', message);
 }
 
-/** For an argument of the wrong type. It names only the type of the value, which may be secret. `usage`: a correct call. */
+/**
+ * Creates the error for an argument of the wrong type. It names only the type, because the value may be secret. `usage`
+ * is an example of a correct call.
+ */
 export function wrongArgument(name: string, value: unknown, expected: string, usage: string): ClientError {
   return misused(`${name} must be ${expected}, and is ${typeOf(value)}. Usage: ${usage}`);
 }
@@ -75,7 +78,7 @@ export function typeOf(value: unknown): string {
   return 'then' in value ? 'a promise' : 'an object';
 }
 
-/** For calls of a store that the program has closed. */
+/** Creates the error for a call on a closed store. */
 export function storeClosed(): ClientError {
   return new ClientError('Closed', 'notApplied', 'The store was closed.');
 }

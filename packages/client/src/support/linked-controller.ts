@@ -1,12 +1,12 @@
 /**
- * The controllers that follow a signal. They share one listener, because a signal compares each new listener with all
- * others: thousands of watches would block the event loop for seconds.
+ * The controllers that are linked to each signal. They share one listener, because `addEventListener` compares a new
+ * listener with all existing ones: thousands of watches would block the event loop for seconds.
  */
 const followers = new WeakMap<AbortSignal, Followers>();
 
 /**
- * Aborts also when one of the given signals does, until it is released. `AbortSignal.any` cannot be released: each call
- * would leave something behind at signals that live as long as the process.
+ * An `AbortController` that also aborts when one of the given signals does, until it is released. `AbortSignal.any`
+ * cannot be released, so it would leak memory on signals that live as long as the process.
  */
 export class LinkedController extends AbortController {
   readonly #links: readonly Followers[];

@@ -1,4 +1,4 @@
-/** Checks options also for programs that no compiler has checked. */
+/** Validates options at run time, for programs that no compiler has checked. */
 
 import type { Duration } from '../store/types.ts';
 import { milliseconds } from './duration.ts';
@@ -9,31 +9,32 @@ type Check = (value: unknown, name: string) => void;
 const isInteger = (min: number): Check => {
   return (value, name) => {
     if (Number.isSafeInteger(value) && (value as number) >= min) return;
-    throw misused(`${name} is ${String(value)}. Give a whole number from ${min} on.`);
+    throw misused(`${name} is ${String(value)}. Use an integer of at least ${min}.`);
   };
 };
 export const is = (type: string): Check => {
   return (value, name) => {
-    if (typeof value !== type) throw misused(`${name} is ${String(value)}. Give a ${type}.`);
+    if (typeof value !== type)
+      throw misused(`${name} is ${String(value)}. It must be ${type === 'object' ? 'an' : 'a'} ${type}.`);
   };
 };
 export const isSignal: Check = (value, name) => {
-  if (!(value instanceof AbortSignal)) throw misused(`${name} is no AbortSignal.`);
+  if (!(value instanceof AbortSignal)) throw misused(`${name} must be an AbortSignal.`);
 };
 const isDuration: Check = (value, name) => void milliseconds(value as Duration, name);
 
-/** An object with texts. */
+/** Accepts an object whose fields are strings and have the allowed names. */
 function hasStringFields(allowed: readonly string[]): Check {
   return (value, name) => {
     const entries = typeof value === 'object' && value !== null ? Object.entries(value) : [['', null] as const];
     const isValid = ([key, text]: readonly [string, unknown]): boolean =>
       allowed.includes(key) && (text === undefined || typeof text === 'string');
     if (!entries.every(isValid))
-      throw misused(`${name} is wrong. Give an object with the texts ${allowed.join(', ')}.`);
+      throw misused(`${name} must be an object with the string fields ${allowed.join(', ')}.`);
   };
 }
 
-/** An option means the same wherever it occurs. */
+/** The checks of shared options. An option has the same meaning in every call. */
 const OPTIONS = {
   signal: isSignal,
   timeout: isDuration,
@@ -64,11 +65,11 @@ const OPTIONS = {
   onEnd: is('function'),
   lease: (value, name) => {
     if (typeof (value as { readonly id?: unknown } | null)?.id !== 'bigint') {
-      throw misused(`${name} is no lease. Give what \`lease(…)\` resolves to.`);
+      throw misused(`${name} must be a lease, such as the result of \`await store.lease(…)\`.`);
     }
   },
   initial: () => undefined,
-  /** Checked by the queue, so that web pages need not load it. */
+  /** The queue validates these two, so that browsers need not load the code. */
   transaction: () => undefined,
   priority: () => undefined,
   tls: (value, name) => {
@@ -76,7 +77,7 @@ const OPTIONS = {
   },
   user: hasStringFields(['name', 'password']),
   onConnection: is('function'),
-  /** Checked by the queue page. */
+  /** The queue page validates this one. */
   queues: () => undefined,
 } satisfies Record<string, Check>;
 
@@ -102,15 +103,15 @@ export function checkOptions<Options extends object>(
 ): Options {
   const allowed: readonly string[] = own === undefined ? shared : [...shared, ...Object.keys(own)];
   if (typeof options !== 'object' || options === null || Array.isArray(options)) {
-    // A text may be a name with its password.
-    throw misused(`The options of ${call} are ${typeOf(options)}. Give an object such as { ${allowed.join(', ')} }.`);
+    // Only the type is shown, because a string may contain a password.
+    throw misused(`The options of ${call} are ${typeOf(options)}. Pass an object such as { ${allowed.join(', ')} }.`);
   }
   let resolved = options;
   for (const [given, value] of Object.entries(options)) {
     const name = ALIASES.get(given) ?? given;
     if (!allowed.includes(name)) {
-      const those = allowed.length === 0 ? 'It has none.' : `It has ${allowed.join(', ')}.`;
-      throw misused(`${call} has no option "${given}". ${those}`);
+      const hint = allowed.length === 0 ? 'It takes no options.' : `Its options are ${allowed.join(', ')}.`;
+      throw misused(`${call} has no option "${given}". ${hint}`);
     }
     if (value === undefined) continue;
     (own?.[name] ?? OPTIONS[name as OptionName])(value, `The option ${given} of ${call}`);
@@ -123,12 +124,12 @@ export function checkOptions<Options extends object>(
   return resolved;
 }
 
-/** `name`: of the argument, for the error. */
+/** Throws `Misused` unless the value is a function. `name` identifies the argument in the error. */
 export function checkFunction(value: unknown, name: string): void {
-  if (typeof value !== 'function') throw misused(`${name} is ${typeOf(value)}. Give a function.`);
+  if (typeof value !== 'function') throw misused(`${name} is ${typeOf(value)}. It must be a function.`);
 }
 
-/** Throws `Misused` unless the value is a store. `usage`: a correct call. */
+/** Throws `Misused` unless the value is a store. `usage` is an example of a correct call. */
 export function checkStore(value: unknown, name: string, usage: string): void {
   if (typeof (value as { readonly get?: unknown } | null)?.get === 'function') return;
   throw wrongArgument(name, value, 'a store, such as the result of `await connect(…)`', usage);

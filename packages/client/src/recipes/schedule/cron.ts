@@ -1,18 +1,18 @@
-/** The times of a schedule with a cron pattern. Loaded only by programs that have one. */
+/** The timetable of a cron schedule. It is loaded on demand. */
 import { Cron } from 'croner';
 import { misused } from '../../support/error.ts';
 import { errorText } from '../shared/error-text.ts';
 import type { Timetable } from './schedule.ts';
 import { TimeZone } from './time-zone.ts';
 
-/** How soon a waiting schedule notices that its clock was set, or that its machine has slept. */
+/** How often a waiting schedule checks whether the clock has jumped or the machine was suspended. */
 const CLOCK_CHECK_MS = 60_000;
-/** A last run that lies further ahead was stored by a process with a wrong clock, and does not count. */
+/** A last run further in the future than this was recorded with a wrong clock, and is ignored. */
 const MAX_CLOCK_SKEW_MS = 3_600_000;
 
 export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   const [zone, cron] = [parseZone(timeZone), parsePattern(pattern)];
-  // The library's own time zones apply the rule for summer time only to patterns with one time a day.
+  // Croner's own time zone support handles daylight saving time only for patterns with one run a day.
   const timeAfter = (ms: number): number => {
     const localMs = localTimeAfter(cron, zone.latestLocalTime(ms));
     return Number.isFinite(localMs) ? zone.firstInstant(localMs) : localMs;
@@ -23,7 +23,7 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
     nextInMs: (nowMs) => timeAfter(nowMs) - nowMs,
     wait: async (lastMs, clock, signal) => {
       const dueMs = timeAfter(lastMs > clock.wallMs() + MAX_CLOCK_SKEW_MS ? clock.wallMs() : lastMs);
-      // A run that began a moment early would be due again.
+      // A run that started slightly early would be due again.
       while (!signal.aborted && clock.wallMs() < dueMs) {
         await clock.sleep(Math.min(CLOCK_CHECK_MS, dueMs - clock.wallMs()), signal);
       }
@@ -42,12 +42,12 @@ function parseZone(timeZone: string): TimeZone {
   try {
     return new TimeZone(timeZone);
   } catch {
-    throw misused(`The option timeZone of schedule is "${timeZone}". Give a name such as Europe/Amsterdam.`);
+    throw misused(`The option timeZone of schedule is "${timeZone}". Use an IANA name such as Europe/Amsterdam.`);
   }
 }
 
 function parsePattern(pattern: string): Cron {
-  let reason = 'It names no time that repeats.';
+  let reason = 'It has no recurring time.';
   try {
     const cron = new Cron(pattern, { utcOffset: 0 });
     // With a colon, the library would read a single date.
@@ -55,5 +55,5 @@ function parsePattern(pattern: string): Cron {
   } catch (error) {
     reason = `${errorText(error).replace(/^CronPattern: |\.$/g, '')}.`;
   }
-  throw misused(`The option cron of schedule is "${pattern}". ${reason} Give a pattern such as "30 8 * * MON-FRI".`);
+  throw misused(`The option cron of schedule is "${pattern}". ${reason} Use a pattern such as "30 8 * * MON-FRI".`);
 }

@@ -14,12 +14,15 @@ import { DEFAULT_TTL_MS } from '../shared/leases.ts';
 import { notify, TrackedSignal } from '../shared/user-callbacks.ts';
 import { type Ownership } from '../shared/waiter.ts';
 
-/** Doubles after each failure, up to the time between two runs. */
+/** The initial backoff after a failed run. The backoff is capped at the time until the next run. */
 const FIRST_RETRY_MS = 1_000;
-/** Stored until a run has ended. Read as a time, it says that the next run is due, as released versions also read it. */
+/**
+ * Stored as the time of the last run while a run is in progress. Read as a timestamp, as older versions do, it makes
+ * the next run due.
+ */
 const UNFINISHED = 0;
 
-/** Stored in a key beside the time of the last run, because released versions expect only that number in the schedule's key. */
+/** Stored in a second key, because older versions expect only the time of the last run in the schedule's key. */
 interface Details {
   readonly definition: string;
   /** The due time of the run that is unfinished. */
@@ -28,10 +31,7 @@ interface Details {
 
 type Options = Parameters<Store['schedule']>[2];
 
-/**
- * Runs `work` again and again, in one process at a time. A run that was due while no process was there, was interrupted or
- * failed is made up for once.
- */
+/** Implements `Store.schedule`. The processes hold an election, and the leader runs `work` when it is due. */
 export async function schedule(
   context: RecipeContext,
   name: string,
@@ -56,7 +56,7 @@ export async function schedule(
       if (runs.failure === null) return;
       const { error } = runs.failure;
       notify('onError of schedule', () => onError(error));
-      // Meanwhile another process tries, because the reason may be in this one.
+      // During the backoff another process can take over, in case the failure is local to this one.
       await runs.backOff(until.signal);
     }
   } finally {
@@ -66,28 +66,28 @@ export async function schedule(
 
 /** When a schedule runs. */
 export interface Timetable {
-  /** Changes with the options that set the times. */
+  /** A fingerprint of the timing options, which shows that a schedule was redefined. */
   readonly definition: string;
-  /** Whether a new schedule runs at once. */
+  /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
-  /** Resolves when the run after the one that began at `lastMs` is due, with its due time. */
+  /** Waits until the run after the one that started at `lastMs` is due, and resolves with its due time. */
   wait(lastMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
-  /** Returns the time until the run after one that begins now. */
+  /** Returns the time until the next run, if one starts now. */
   nextInMs(nowMs: number): number;
 }
 
 async function createTimetable({ every, cron, timeZone }: Options): Promise<Timetable> {
   if (cron !== undefined && every === undefined) return (await import('./cron.ts')).cronTimetable(cron, timeZone);
   if (every === undefined || (cron ?? timeZone) !== undefined) {
-    throw misused('The times of a schedule are not clear. Give either every, or cron with an optional timeZone.');
+    throw misused('A schedule needs either the option every, or the option cron with an optional timeZone.');
   }
   const everyMs = milliseconds(every, 'The option every of schedule');
-  if (everyMs === 0) throw misused('The option every of schedule is 0. Give the time between two runs.');
+  if (everyMs === 0) throw misused('The option every of schedule is 0. It must be the interval between two runs.');
   return {
     definition: String(everyMs),
     startsImmediately: true,
     wait: async (lastMs, clock, signal) => {
-      // The process before may have had a wrong clock.
+      // The previous leader's clock may have been ahead.
       const dueMs = Math.min(lastMs, clock.wallMs()) + everyMs;
       await clock.sleep(dueMs - clock.wallMs(), signal);
       return dueMs;
@@ -99,7 +99,7 @@ async function createTimetable({ every, cron, timeZone }: Options): Promise<Time
 class ScheduleRunner {
   readonly key: string;
   readonly #detailsKey: string;
-  /** Of the last run here. */
+  /** The failure of this process's last run. */
   failure: { readonly error: unknown } | null = null;
   readonly #context: RecipeContext;
   readonly #times: Timetable;
@@ -123,7 +123,7 @@ class ScheduleRunner {
     while (!signal.aborted) {
       const { lastMs, details } = await this.#read(signal);
       if (lastMs === null ? !startsImmediately : details?.definition !== definition) {
-        // A new or changed pattern counts from now on: none of its earlier times was missed.
+        // A new or changed pattern starts now, so its earlier times do not count as missed.
         const isChanged = details !== null && lastMs !== UNFINISHED && !startsImmediately;
         const fromMs = lastMs === null || isChanged ? clock.wallMs() : lastMs;
         if (!(await this.#write(term, fromMs, details?.dueMs))) await this.#waitAfterLostTerm(signal);
@@ -134,7 +134,7 @@ class ScheduleRunner {
       const startedMs = clock.wallMs();
       if (!(await this.#write(term, UNFINISHED, dueMs))) await this.#waitAfterLostTerm(signal);
       else if (!(await this.#run(term, dueMs))) return;
-      // The program may have ended the schedule during the run, which counts all the same.
+      // A completed run is recorded even if the program stopped the schedule meanwhile.
       else await this.#write(term, startedMs, undefined, term.leaseLost);
     }
   }
@@ -155,12 +155,12 @@ class ScheduleRunner {
     await clock.sleep(backoffDelayMs(policy, this.#retries++, clock.random()), signal);
   }
 
-  /** Waits after a write without success: the term was lost, and its signal will soon say so. */
+  /** A fenced write has failed, so the term is lost. This waits for its signal to say so. */
   async #waitAfterLostTerm(signal: AbortSignal): Promise<void> {
     await this.#context.clock.sleep(FIRST_RETRY_MS, signal);
   }
 
-  /** Returns whether the run has reached its end. */
+  /** Returns whether the run completed. */
   async #run(term: Ownership, dueMs: number): Promise<boolean> {
     const tracked = new TrackedSignal(term.signal);
     const run: ScheduledRun = {
@@ -178,7 +178,7 @@ class ScheduleRunner {
       this.#retries = 0;
       return !tracked.mayHaveInterrupted;
     } catch (error) {
-      // A run that was interrupted is not the program's fault.
+      // An error after an interruption does not count as a failure.
       if (!term.signal.aborted) this.failure = { error };
       return false;
     }
@@ -195,5 +195,5 @@ class ScheduleRunner {
 }
 
 function warn(name: string, error: unknown): void {
-  process.emitWarning(`The schedule ${name} runs again, because it failed: ${errorText(error)}`);
+  process.emitWarning(`The schedule ${name} failed and will be retried: ${errorText(error)}`);
 }

@@ -4,7 +4,7 @@
 const WINDOW_MS = 24 * 3_600_000;
 const OFFSET = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
 
-/** A change of the offset, as at the start or end of summer time. Without a change, both offsets are equal. */
+/** A change of the UTC offset, as for daylight saving time. If there is no change, both offsets are equal. */
 interface Transition {
   readonly atMs: number;
   readonly oldOffsetMs: number;

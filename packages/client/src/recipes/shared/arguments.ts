@@ -3,7 +3,7 @@ import { misused, typeOf } from '../../support/error.ts';
 
 export function checkName(name: string, what: string): void {
   if (typeof name !== 'string' || name === '')
-    throw misused(`${what} needs a name, which is ${typeOf(name)}. Give a string that is not empty.`);
+    throw misused(`${what} needs a name, which is ${typeOf(name)}. Use a non-empty string.`);
   if (!name.isWellFormed())
     throw misused(`${what} has a name with a lone surrogate, which UTF-8 cannot store. Use toWellFormed().`);
 }
@@ -13,11 +13,11 @@ export function toJson(value: unknown): string {
   try {
     json = JSON.stringify(value);
   } catch (error) {
-    throw misused(`JSON cannot hold this value: ${(error as Error).message}`);
+    throw misused(`The value is not JSON-serializable: ${(error as Error).message}`);
   }
   if (json === undefined)
     throw misused(
-      `The value is ${typeOf(value)}, which JSON cannot hold. Give an object, a list, a text, a number, true, false or null.`,
+      `The value is ${typeOf(value)}, which is not JSON-serializable. Use an object, an array, a string, a number, a boolean or null.`,
     );
   return json;
 }

@@ -4,24 +4,27 @@ import type { Clock } from '../../support/clock.ts';
 import { ClientError, type ErrorCode } from '../../support/error.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 
-/** What all recipes of one store share. */
+/** The state that all recipes of one store share. */
 export interface RecipeContext {
   readonly store: BasicStore;
   readonly clock: Clock;
-  /** Aborted with `Closed` when the store begins to close. Calls still work for a moment, so that work can end properly. */
+  /**
+   * Aborted with `Closed` when the store starts to close. Requests still work for a moment, so that recipes can clean
+   * up.
+   */
   readonly closing: AbortSignal;
-  /** What must end before the store is closed. */
+  /** The work that closing the store waits for. */
   readonly pendingWork: Set<Promise<unknown>>;
-  /** Whether the recipe runs until the program ends it. Default: false. */
+  /** Whether the recipe runs until the program stops it. Default: false. */
   readonly isLongRunning?: boolean;
 }
 
-/** For recipes that run until the program ends them. */
+/** Returns the context for a recipe that runs until the program stops it, and so retries more kinds of errors. */
 export function asLongRunning(context: RecipeContext): RecipeContext {
   return { ...context, isLongRunning: true };
 }
 
-/** The store closes when this has ended, or after 2 s. */
+/** Makes closing the store wait for `work`, for at most 2 s. */
 export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Promise<T> {
   const ended = work.then(
     () => void pendingWork.delete(ended),
@@ -32,41 +35,42 @@ export function track<T>({ pendingWork }: RecipeContext, work: Promise<T>): Prom
 }
 
 /**
- * After which errors a recipe goes on. `soon`: members and networks recover by themselves, so every recipe repeats its call.
- * `later`: somebody has to repair something first. What runs until the program ends it, such as `lead`, outlives that too, but
- * a single call reports it.
+ * The errors that recipes retry. `transient`: members and networks recover by themselves, so every recipe retries.
+ * `needsOperator`: somebody must repair the cluster first. Long-running recipes such as `lead` wait for that, but a
+ * single call reports the error.
  *
- * All other errors reach the program, or the recipe decides itself what follows. A program that only waited would hide that its
- * user, its certificate or its permissions are wrong.
+ * Other errors reach the program, unless the recipe handles them. Retrying them would hide wrong credentials,
+ * certificates or permissions.
  */
-const RECOVERY: Readonly<Partial<Record<ErrorCode, 'soon' | 'later'>>> = {
-  NoAnswer: 'soon',
-  NoLeader: 'soon',
-  Timeout: 'soon',
-  Unknown: 'soon',
-  TooManyRequests: 'soon',
-  NoSpace: 'later',
-  CorruptCluster: 'later',
+const RECOVERY: Readonly<Partial<Record<ErrorCode, 'transient' | 'needsOperator'>>> = {
+  NoAnswer: 'transient',
+  NoLeader: 'transient',
+  Timeout: 'transient',
+  Unknown: 'transient',
+  TooManyRequests: 'transient',
+  NoSpace: 'needsOperator',
+  CorruptCluster: 'needsOperator',
 };
 /**
- * Time for the first attempt of a write that may be repeated. Each further one has twice as long. A member that went silent
- * may never answer, but after 2 s calls go to another one.
+ * Timeout of the first attempt of an idempotent write. It doubles with each retry. An unresponsive member may never
+ * respond, but after 2 s the client has failed over to another one.
  */
-const FIRST_ATTEMPT_MS = 2_500;
-const MAX_ATTEMPT_MS = 20_000;
+const FIRST_ATTEMPT_TIMEOUT_MS = 2_500;
+const MAX_ATTEMPT_TIMEOUT_MS = 20_000;
 
-/** Whether to repeat a call that failed with this error. */
+/** Whether to retry a request that failed with this error. */
 export function isRetryable(
   error: unknown,
   { isLongRunning: isLasting = false }: Pick<RecipeContext, 'isLongRunning'> = {},
 ): boolean {
   const recovery = error instanceof ClientError ? RECOVERY[error.code] : undefined;
-  return recovery === 'soon' || (recovery === 'later' && isLasting);
+  return recovery === 'transient' || (recovery === 'needsOperator' && isLasting);
 }
 
 /**
- * Repeats a call until a member answers. The call must be safe to repeat even if an earlier attempt takes effect later.
- * When `signal` is aborted, throws its reason as a `ClientError`. `call` gets the limits for writes. Reads need only the signal.
+ * Retries a request with backoff until a member responds. The request must be idempotent, even if an earlier attempt is
+ * applied late. When `signal` is aborted, throws its reason as a `ClientError`. Writes should pass `limits` on; reads
+ * need only the signal.
  */
 export async function retryUntilAnswered<T>(
   context: RecipeContext,
@@ -74,7 +78,7 @@ export async function retryUntilAnswered<T>(
   call: (limits: { readonly signal: AbortSignal; readonly timeout: number }) => Promise<T>,
 ): Promise<T> {
   const backoff = new Backoff(context.clock);
-  for (let timeout = FIRST_ATTEMPT_MS; ; timeout = Math.min(MAX_ATTEMPT_MS, timeout * 2)) {
+  for (let timeout = FIRST_ATTEMPT_TIMEOUT_MS; ; timeout = Math.min(MAX_ATTEMPT_TIMEOUT_MS, timeout * 2)) {
     if (signal.aborted) throw abortError(signal);
     try {
       return await call({ signal, timeout });
@@ -87,15 +91,17 @@ export async function retryUntilAnswered<T>(
 }
 
 export interface Deadline {
-  /** Of the program. */
+  /** The caller's signal. */
   readonly signal?: AbortSignal | undefined;
-  /** null: no limit. */
+  /** Null means no timeout. */
   readonly timeoutMs: number | null;
-  /** Returns the error for when the time is up. */
+  /** Creates the error for when the timeout expires. */
   readonly timeoutError: () => ClientError;
 }
 
-/** Calls `work` with a signal that is aborted when the program's is, when the time is up, or when the store closes. */
+/**
+ * Calls `work` with a signal that is aborted when the caller's is, when the timeout expires, or when the store closes.
+ */
 export async function withDeadline<T>(
   { clock, closing }: RecipeContext,
   { signal, timeoutMs, timeoutError }: Deadline,
@@ -111,15 +117,15 @@ export async function withDeadline<T>(
     return await work(wait.signal);
   } finally {
     wait.release();
-    // Ends the timer. Without a reason, the platform would create an error, which takes longer than everything else here.
+    // Cancels the timer. Without a reason, `abort` would create an error, which costs more than everything else here.
     wait.abort(null);
   }
 }
 
-/** Settles as `promise`, but rejects as soon as `signal` is aborted. */
+/** Settles like `promise`, but rejects as soon as `signal` is aborted. */
 export async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   if (signal.aborted) {
-    // Nobody else waits for it, and an unhandled rejection would end the process.
+    // Nothing else awaits the promise, and an unhandled rejection would crash the process.
     promise.catch(() => undefined);
     throw abortError(signal);
   }
@@ -133,7 +139,7 @@ export async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal)
   }
 }
 
-/** The reason of a program's signal can be any value. */
+/** Converts an abort reason, which can be any value, to a `ClientError`. */
 export function abortError({ reason }: AbortSignal): ClientError {
   if (reason instanceof ClientError) return reason;
   return new ClientError('Aborted', 'notApplied', 'The wait was aborted by its signal.', { cause: reason });

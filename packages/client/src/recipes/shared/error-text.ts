@@ -1,4 +1,4 @@
-/** Converts what a program throws to strings of a bounded length. */
+/** Converts thrown values to strings of bounded length. */
 
 /** Databases quote whole statements in their errors. */
 export const MAX_ERROR_LENGTH = 10_000;
@@ -9,7 +9,7 @@ export function errorText(error: unknown): string {
   try {
     return truncate(messageOf(error));
   } catch {
-    return 'an error without a text';
+    return 'an error without a message';
   }
 }
 

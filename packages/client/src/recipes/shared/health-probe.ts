@@ -3,17 +3,20 @@ import type { RecipeContext } from './context.ts';
 
 const PROBE_INTERVAL_MS = 3_000;
 const STALE_AFTER_MS = 10_000;
-/** Time without an answer after which leases may have ended that nobody wanted to end. */
+/** After this long without a response, the leases of healthy processes may have expired. */
 const OUTAGE_MS = 4_000;
-/** Time in which services register again after an outage: they try every 2 s, and a new leader may have to be elected. */
+/**
+ * How long services get to register again after an outage. They retry every 2 s, and a leader may have to be elected
+ * first.
+ */
 const RECOVERY_MS = 10_000;
 
-/** Knows whether a member with a leader still answers. However many values a program keeps, one key is read. */
+/** Tracks whether a member with a leader still responds. It polls one key, however many values the program watches. */
 export class HealthProbe {
   readonly #context: RecipeContext;
   readonly #keys = new Set<string>();
   #lastResponse: Moment;
-  /** End of the last outage. */
+  /** When the last outage ended. */
   #recoveredAt: Moment | null = null;
   #isRunning = false;
 
@@ -34,7 +37,7 @@ export class HealthProbe {
     );
   }
 
-  /** `key`: one that the program may read. */
+  /** Starts probing if necessary. `key` must be one that the program has permission to read. */
   addKey(key: string): void {
     this.#lastResponse = new Moment(this.#context.clock);
     this.#keys.add(key);
@@ -58,7 +61,7 @@ export class HealthProbe {
         if (this.#lastResponse.elapsedMs() > OUTAGE_MS) this.#recoveredAt = new Moment(clock);
         this.#lastResponse = sentAt;
       } catch {
-        // The values are old until a member answers.
+        // Values count as stale until a member responds.
       }
     }
     this.#isRunning = false;

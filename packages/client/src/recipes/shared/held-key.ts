@@ -3,11 +3,11 @@ import type { Lease } from '../../store/types.ts';
 import { checkedSignal } from '../../support/checked-signal.ts';
 import { ClientError } from '../../support/error.ts';
 
-/** A key on a lease that stands for something that only its owner may do. */
+/** A key on a lease that gives its owner an exclusive right: a lock, leadership, or a worker's claims. */
 export class HeldKey {
-  /** The revision that created the key, which is higher than that of every earlier owner's key. */
+  /** The fencing token: the key's creation revision, which is higher than that of every earlier owner's key. */
   readonly token: number;
-  /** Aborted when the key may be gone, or when one of `endings` is aborted. */
+  /** Aborted when the key may be gone, or when one of `abortSources` is aborted. */
   readonly signal: AbortSignal;
   readonly held: Condition;
   readonly #key: string;
@@ -25,10 +25,10 @@ export class HeldKey {
     this.#lease = lease;
     // Reading the lease's signal checks the clock.
     this.signal = checkedSignal(this.#ended, () => void (this.#isSettled || lease.lost.aborted));
-    for (const ending of [lease.lost, ...abortSources]) {
-      const end = (): void => this.#end(ending?.reason);
-      ending?.addEventListener('abort', end, { once: true, signal: this.#released.signal });
-      if (ending?.aborted === true) end();
+    for (const source of [lease.lost, ...abortSources]) {
+      const end = (): void => this.#end(source?.reason);
+      source?.addEventListener('abort', end, { once: true, signal: this.#released.signal });
+      if (source?.aborted === true) end();
     }
   }
 
@@ -37,24 +37,26 @@ export class HeldKey {
     return this.#isDeleted || this.#lease.lost.aborted;
   }
 
-  /** Not aborted by the end of the program's signal or of the store, as `signal` is. */
+  /**
+   * Aborted only when the lease is lost. Unlike `signal`, it ignores the caller's signal and the closing of the store.
+   */
   get leaseLost(): AbortSignal {
     return this.#lease.lost;
   }
 
-  /** Aborted when the owner needs the key no more, or has lost it. */
+  /** Aborted when the owner has released or lost the key. */
   get released(): AbortSignal {
     return this.#released.signal;
   }
 
-  /** Call it when the key was deleted by somebody else. */
+  /** Must be called when another client has deleted the key. */
   onDeleted(): void {
     this.#isDeleted = true;
-    const message = `${this.#key} was deleted, by somebody who revoked its lease or deleted the key. Another process may have its place now.`;
+    const message = `${this.#key} was deleted, or its lease was revoked. Another process may have taken over.`;
     this.#end(new ClientError('LeaseLost', 'notApplied', message));
   }
 
-  /** Call it before the owner deletes the key. `signal` is no longer aborted. */
+  /** Must be called before the owner deletes the key, so that the deletion does not abort `signal`. */
   beginRelease(): void {
     this.#isSettled = true;
   }
@@ -66,10 +68,10 @@ export class HeldKey {
 
   #end(reason: unknown): void {
     if (this.#isSettled) return;
-    // First, because reading `signal.aborted` checks again.
+    // This comes first, because reading `signal.aborted` runs the check again.
     this.#isSettled = true;
     this.#ended.abort(reason);
-    // There is nothing left to keep.
+    // A lost key needs no release.
     if (this.isLost) this.#released.abort();
   }
 }

@@ -1,6 +1,6 @@
 import { WakeUpSignal } from './wake-up-signal.ts';
 
-/** Hands the newest value to one reader, who may skip older ones. */
+/** A conflating channel for one reader: a slow reader gets only the newest value. */
 export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
   readonly #wakeUp = new WakeUpSignal();
   #value: { readonly value: T } | null = null;
@@ -11,7 +11,7 @@ export class LatestValue<T> implements AsyncIterableIterator<T, void, void> {
     this.#wakeUp.notify();
   }
 
-  /** Without an error, the reader's loop just ends. The newest value still arrives. */
+  /** Ends the iteration, with an error if one is given. A pending value is delivered first. */
   end(end: { readonly error?: unknown } = {}): void {
     this.#end ??= end;
     this.#wakeUp.notify();

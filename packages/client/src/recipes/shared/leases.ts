@@ -4,7 +4,7 @@ import { isRetryable, type RecipeContext, retryUntilAnswered, track, unlessAbort
 
 export const DEFAULT_TTL_MS = 10_000;
 
-/** How often a lease is revoked in the background before it is left to expire. An attempt without an answer takes 2 s. */
+/** Attempts to revoke a lease in the background before it is left to expire. An unanswered attempt takes 2 s. */
 const MAX_REVOKE_ATTEMPTS = 5;
 
 interface LeaseOptions {
@@ -13,7 +13,7 @@ interface LeaseOptions {
   readonly signal: AbortSignal;
 }
 
-/** A lease that nobody waits for any more is closed when it arrives. */
+/** Grants a lease, with retries. A lease that arrives after `signal` was aborted is revoked. */
 export function grantLease(context: RecipeContext, { signal, ttlMs, isRenewed = true }: LeaseOptions): Promise<Lease> {
   return retryUntilAnswered(context, signal, async () => {
     const lease = context.store.lease({ ttl: ttlMs, isRenewed });
@@ -26,7 +26,10 @@ export function grantLease(context: RecipeContext, { signal, ttlMs, isRenewed = 
   });
 }
 
-/** As `lease.close()`. If no member answers, others would wait until the lease expires, so it is revoked in the background. */
+/**
+ * Like `lease.close()`, but keeps trying in the background after a failure. Otherwise others would have to wait for the
+ * lease to expire.
+ */
 export async function closeLease(context: RecipeContext, lease: Lease): Promise<void> {
   try {
     await lease.close();
@@ -36,7 +39,6 @@ export async function closeLease(context: RecipeContext, lease: Lease): Promise<
   }
 }
 
-/** Revokes the lease in the background. */
 export function revokeInBackground(context: RecipeContext, lease: Lease): void {
   void track(context, revoke(lease));
 }

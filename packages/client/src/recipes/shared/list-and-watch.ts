@@ -10,7 +10,7 @@ const PAGE_SIZE = 1_000;
 
 export type State = ReadonlyMap<string, Entry>;
 
-/** `changed`: the keys that differ from the state before; null: everything was read again. */
+/** `changed` lists the keys that differ from the previous state. It is null after a full read. */
 export type OnState = (state: State, revision: number, changed: readonly string[] | null) => void;
 
 interface KnownState {
@@ -21,13 +21,13 @@ interface KnownState {
 interface ListAndWatchOptions {
   readonly signal: AbortSignal;
   readonly isBackground?: boolean;
-  /** What was just read, so that it is not read again. */
+  /** A state that the caller has just read, which saves the first listing. */
   readonly known?: KnownState;
 }
 
 /**
- * Calls `onState` with all entries of the span, and again after each revision that changed them, until `signal` is
- * aborted. It always passes the same map. After a compaction or a restore it reads everything again.
+ * Calls `onState` with all entries of the span, and again after each revision that changes them, until `signal` is
+ * aborted. It mutates one map between listings. After a compaction or a restore it lists the span again.
  */
 export async function listAndWatch(
   context: RecipeContext,
@@ -64,7 +64,7 @@ export async function listAndWatch(
   }
 }
 
-/** Reads in pages of one revision, because a single answer could be too large. */
+/** Reads the span in pages at one revision, because a single response could be too large. */
 async function readAll(context: RecipeContext, span: Span, signal: AbortSignal): Promise<KnownState> {
   const { store } = context;
   const state = new Map<string, Entry>();
@@ -83,12 +83,14 @@ async function readAll(context: RecipeContext, span: Span, signal: AbortSignal):
   }
 }
 
-/** Whether a watch ended because the changes that it would report next are unknown. */
+/** Whether a watch failed because the history that it needs is gone. */
 function mustRelist(error: unknown): boolean {
   return error instanceof ClientError && (error.code === 'Compacted' || error.code === 'Reset');
 }
 
-/** Waits until one of the keys is deleted after `revision`. May return early, so the caller looks again. */
+/**
+ * Waits until one of the keys is deleted after `revision`. It may return spuriously, so the caller must check again.
+ */
 export function waitForDeletion(
   context: RecipeContext,
   which: string | Span,
@@ -98,7 +100,7 @@ export function waitForDeletion(
   return waitForChange(context, which, revision, signal, ({ type }) => type === 'delete');
 }
 
-/** As `untilDeletion`, for any change that matches. */
+/** Like `waitForDeletion`, for any change that matches. */
 export async function waitForChange(
   { store, clock }: RecipeContext,
   which: string | Span,
@@ -115,7 +117,7 @@ export async function waitForChange(
   }
 }
 
-/** For `keepUp`, which reads ranges. */
+/** Returns the span that contains only `key`. */
 export function singleKeySpan(key: string): Span {
   return { from: key, to: `${key}\0` };
 }

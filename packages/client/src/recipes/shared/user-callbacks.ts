@@ -1,7 +1,7 @@
-/** What queues and schedules need to call the functions of a program. */
+/** Helpers with which queues and schedules call user code. */
 import { errorText } from './error-text.ts';
 
-/** Offers a signal to a function, and tells afterwards whether the function may have returned early because of it. */
+/** Records whether a handler accessed its abort signal, and so may have returned early because of it. */
 export class TrackedSignal {
   readonly #signal: AbortSignal;
   #wasAccessed = false;
@@ -15,13 +15,13 @@ export class TrackedSignal {
     return this.#signal;
   }
 
-  /** A function that never took the signal has run to its end. */
+  /** A handler that never accessed the signal has run to completion. */
   get mayHaveInterrupted(): boolean {
     return this.#wasAccessed && this.#signal.aborted;
   }
 }
 
-/** Calls a listener in a later microtask. If it throws or rejects, the process gets a warning and goes on. */
+/** Calls a listener in a later microtask. If it throws or rejects, a process warning is emitted. */
 export function notify(option: string, listener: () => unknown): void {
   Promise.resolve()
     .then(listener)

@@ -1,6 +1,7 @@
 /**
- * A place in the queue `NAME/`, of which the first has the lock or leads. The keys are those of `etcdctl lock`, `etcdctl
- * elect` and Go's `concurrency`: `NAME/LEASE-IN-HEX`, ordered by creation.
+ * The FIFO queue of waiters behind locks and elections. The first waiter holds the lock or leads. The keys are
+ * compatible with `etcdctl lock`, `etcdctl elect` and Go's `concurrency` package: `NAME/LEASE-IN-HEX`, ordered by
+ * creation revision.
  */
 
 import { get, key, put } from '../../store/operations.ts';
@@ -14,21 +15,24 @@ import { listAndWatch, type State, singleKeySpan, waitForDeletion } from './list
 
 export interface AcquireOptions {
   readonly ttlMs: number;
-  /** For everybody to read, such as the leader's address. */
+  /** The value of the waiter's key, such as the leader's address. */
   readonly value: string;
-  /** Ends the wait. The error that is thrown then is its reason. */
+  /** Aborts the wait, which then throws the signal's reason. */
   readonly signal: AbortSignal;
-  /** Fail with `Timeout` if somebody else is first. */
+  /** Whether to fail with `Timeout` instead of waiting. */
   readonly isTryOnly?: boolean | undefined;
-  /** How many may have the place at a time. Default: 1. */
+  /** Maximum number of concurrent holders. Default: 1. */
   readonly holders?: number | undefined;
-  /** Whether other keys may begin with the name. Default: those without a lease are an error, because `etcdctl` waits for them. */
+  /**
+   * Whether keys without a lease may share the prefix. By default they are an error, because `etcdctl` would wait for
+   * them forever.
+   */
   readonly sharesPrefix?: boolean | undefined;
-  /** Also aborts the signal of the place. */
+  /** Aborts the signal of the resulting `Ownership`. */
   readonly until?: AbortSignal | undefined;
 }
 
-/** Resolves when this place is the first, or one of the first `holders`. If its lease expires before, it joins again at the end. */
+/** Resolves when this waiter is among the first `holders`. If its lease expires before that, it rejoins at the back. */
 export async function acquire(context: RecipeContext, name: string, options: AcquireOptions): Promise<Ownership> {
   const { signal } = options;
   for (;;) {
@@ -36,7 +40,7 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
     const wait = new LinkedController(signal, lease.lost);
     try {
       const found = await new Waiter(context, name, lease, options).waitUntilFirst(wait.signal);
-      // Reading `aborted` checks the clock: a lease that ran out during a pause holds nothing.
+      // Reading `aborted` checks the clock, because the lease may have expired during a process pause.
       if (found !== null && !lease.lost.aborted) return new Ownership(context, found, lease, options.until);
     } catch (error) {
       const isLeaseLost = lease.lost.aborted || (error instanceof ClientError && error.code === 'LeaseLost');
@@ -51,7 +55,7 @@ export async function acquire(context: RecipeContext, name: string, options: Acq
   }
 }
 
-/** `revision`: the store's when the entry was seen. */
+/** A waiter's key, and the store's revision when it was read. */
 interface WaiterEntry {
   readonly entry: Entry;
   readonly revision: number;
@@ -72,7 +76,7 @@ class Waiter {
     this.#options = options;
   }
 
-  /** Resolves with this place's entry when no earlier one is left, or with null if it has lost its place. */
+  /** Resolves with this waiter's entry when it may hold the lock, or with null if its key was deleted. */
   async waitUntilFirst(signal: AbortSignal): Promise<WaiterEntry | null> {
     const { store } = this.#context;
     const span = { prefix: `${this.#name}/` };
@@ -84,14 +88,15 @@ class Waiter {
       const earlier = this.#predecessors(mine, found);
       if (earlier.length < holders) return { entry: mine, revision: found.revision };
       if (isTryOnly) throw acquireTimeoutError(this.#name);
-      // Only the next waiter watches an entry, so that a release wakes one. With several holders, any of them may leave.
+      // Each waiter watches only its predecessor, which avoids a thundering herd. With several holders, any of them may
+      // leave, so it watches all keys.
       const which = holders === 1 ? (earlier.at(-1) as Entry).key : span;
       await waitForDeletion(this.#context, which, found.revision, signal);
       found = await retryUntilAnswered(this.#context, signal, () => store.range(span, { signal }));
     }
   }
 
-  /** Can be repeated: only this lease's owner writes the key, and only if it is absent. */
+  /** Creates this waiter's key. It is idempotent: only the lease's owner writes the key, and only if it is absent. */
   async #join(signal: AbortSignal): Promise<RangeResult> {
     const { store } = this.#context;
     const write = put(this.#key, this.#options.value, { lease: this.#lease });
@@ -105,7 +110,7 @@ class Waiter {
   #predecessors(mine: Entry, { entries }: RangeResult): readonly Entry[] {
     const blocking = entries.find(({ lease }) => lease === 0n);
     if (blocking !== undefined && this.#options.sharesPrefix !== true) {
-      const message = `${blocking.key} has no lease, so it would block ${this.#name} for ever. Keep other keys out of ${this.#name}/, and delete it.`;
+      const message = `${blocking.key} has no lease, so it would block ${this.#name} forever. Keep other keys out of ${this.#name}/, and delete it.`;
       throw misused(message);
     }
     return entries
@@ -116,12 +121,12 @@ class Waiter {
   }
 }
 
-/** Other names may begin with this one and a slash, and have places of their own. */
+/** Whether a key is directly below `name/`. Deeper keys belong to longer names, such as `name/other`. */
 export function isDirectChild(name: string, key: string): boolean {
   return !key.includes('/', name.length + 1);
 }
 
-/** The first place of a queue. */
+/** A held lock, or a term of leadership. */
 export class Ownership extends HeldKey implements Held {
   readonly #context: RecipeContext;
   readonly #lease: Lease;
@@ -146,7 +151,7 @@ export class Ownership extends HeldKey implements Held {
     await this.release().catch(() => undefined);
   }
 
-  /** Notices when somebody else deletes the key or revokes the lease. */
+  /** Detects that another client has deleted the key or revoked the lease. */
   async #watch({ entry, revision }: WaiterEntry): Promise<void> {
     const { key } = entry;
     const isMine = (state: State): boolean => state.get(key)?.createRevision === this.token;
@@ -163,7 +168,7 @@ export function acquireTimeoutError(name: string): ClientError {
   return new ClientError(
     'Timeout',
     'notApplied',
-    `${name} was not free in time, or no member answered. Try again later.`,
+    `Timed out waiting for ${name}: it is held by another process, or no member responded. Try again later.`,
     { isContended: true },
   );
 }

@@ -1,4 +1,4 @@
-/** Tells one waiting loop that there is something to do. A notice that comes while nobody waits is kept. */
+/** Wakes one waiting loop. A notification that arrives while nobody waits is kept for the next `wait`. */
 export class WakeUpSignal {
   #isPending = false;
   #wake: () => void = () => undefined;

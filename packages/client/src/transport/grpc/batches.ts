@@ -1,4 +1,4 @@
-/** Sends the calls of one turn of the event loop as one transaction. */
+/** Batches the requests of one event-loop iteration into one transaction. */
 
 import { type RequestOp, type ResponseOp, TxnRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { afterReading } from '../../grpc/client.ts';
@@ -10,12 +10,12 @@ import { ClientError, type ErrorCode, type Outcome } from '../../support/error.t
 import { abortError, type Calls, TIMEOUT_MS } from '../remote/calls.ts';
 import { revisionOf } from '../remote/wire.ts';
 
-/** etcd's default limit, and less than its limit for the size of a request. */
+/** etcd's default limit on operations, and a size safely below its limit for requests. */
 const MAX_OPERATIONS = 128;
 const MAX_BYTES = 1_000_000;
 const NONE = new Uint8Array(0);
 
-/** The server refuses the whole batch because of one call with such an error. */
+/** Errors with which a single request makes the server reject its whole batch. */
 const SINGLE_CALL_ERRORS: readonly ErrorCode[] = [
   'PermissionDenied',
   'LeaseLost',
@@ -33,17 +33,17 @@ export interface BatchedResponse {
 interface QueuedCall {
   readonly request: NonNullable<RequestOp['request']>;
   readonly timeoutMs: number;
-  /** Whether the caller no longer waits. */
+  /** Whether the caller has its result, has timed out, or has aborted. */
   isSettled: boolean;
   isSent: boolean;
-  readonly resolve: (answer: BatchedResponse) => void;
+  readonly resolve: (txnResponse: BatchedResponse) => void;
   readonly reject: (error: unknown) => void;
 }
 
 export class Batcher {
   readonly #calls: Calls;
   #queue: QueuedCall[] = [];
-  /** Batches without an answer yet. */
+  /** The batches in flight. */
   readonly #pending = new Set<Batch>();
 
   constructor(calls: Calls) {
@@ -64,7 +64,7 @@ export class Batcher {
         timeoutMs,
         isSettled: false,
         isSent: false,
-        resolve: (answer) => end(() => resolve(answer)),
+        resolve: (txnResponse) => end(() => resolve(txnResponse)),
         reject: (error) => end(() => reject(error)),
       };
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
@@ -116,12 +116,13 @@ export class Batcher {
     const message = TxnRequest.encode({ compare: [], success, failure: [] }).finish();
     const timeout = Math.max(...calls.map(({ timeoutMs }) => timeoutMs));
     const type = ordered.some(isWrite) ? 'write' : 'read';
-    const answer = decodeTxnResponse(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
-    const revision = revisionOf(answer);
-    for (const [at, { resolve }] of ordered.entries()) resolve({ response: answer.responses[at]?.response, revision });
+    const txnResponse = decodeTxnResponse(await this.#calls.call(type, '/etcdserverpb.KV/Txn', message, { timeout }));
+    const revision = revisionOf(txnResponse);
+    for (const [at, { resolve }] of ordered.entries())
+      resolve({ response: txnResponse.responses[at]?.response, revision });
   }
 
-  /** Sends calls one by one if only some of them may fail with this error. */
+  /** Retries requests individually if the error may concern only some of them. */
   async #onFailure(calls: readonly QueuedCall[], error: unknown): Promise<void> {
     const isUnknown = error instanceof ClientError && error.outcome === 'unknown';
     const isSingleCallError =

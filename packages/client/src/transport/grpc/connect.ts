@@ -11,8 +11,9 @@ import { GrpcTransport } from './grpc-transport.ts';
 import { listMembers, memberStatuses } from './members.ts';
 
 /**
- * Connects to a cluster of Polder or of etcd 3.4 or newer. Resolves when a member that knows a leader has answered.
- * `endpoints`: addresses such as `10.0.0.1:2379`. One is enough, but others are needed while that one is down.
+ * Connects to a cluster of Polder, or of etcd 3.4 or newer. Resolves when a member that has a leader has responded.
+ * `endpoints` are addresses such as `10.0.0.1:2379`. One is enough, but with several the client can connect while one
+ * is down.
  */
 export async function connect(endpoints: readonly string[], options: ConnectOptions = {}): Promise<RemoteStore> {
   const calls = await openCalls(endpoints, options, systemClock);
@@ -20,7 +21,7 @@ export async function connect(endpoints: readonly string[], options: ConnectOpti
   return { ...withRecipes(calls), members, status };
 }
 
-/** The part of `connect` that needs a connection. */
+/** Like `connect`, but without the recipes. */
 export async function openCalls(
   endpoints: readonly string[],
   options: ConnectOptions,
@@ -34,7 +35,7 @@ export async function openCalls(
   const shared = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
   checkSchemes(shared.endpoints, tls !== undefined);
   const batches = batch ? (await import('./batches.ts')).Batcher : null;
-  // An error of the program's function must not disturb the connection.
+  // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
   const members = new Failover({ ...shared, onConnection: (event) => queueMicrotask(() => onConnection?.(event)) });
   const streams = new Failover(shared);
   const transport = new GrpcTransport({ clock, members, streams, batches });

@@ -8,8 +8,8 @@ export interface Endpoint {
   readonly port: number;
   readonly isSecure: boolean;
   /**
-   * null: the program gave the address. Otherwise the cluster whose member list has it. For this client, it may lead to
-   * another program, such as one on its own machine.
+   * Null if the program gave the address. Otherwise the id of the cluster that advertised it. From this client, an
+   * advertised address such as localhost may reach a different server.
    */
   readonly clusterId: bigint | null;
 }
@@ -21,14 +21,14 @@ export class Endpoints {
   readonly #isSecure: boolean;
   readonly #given: readonly Endpoint[];
   #learned: readonly Endpoint[] = [];
-  /** When an endpoint failed last: the number of earlier failures. */
+  /** For each address, the sequence number of its last failure. */
   readonly #failures = new Map<string, number>();
   #failureCount = 0;
 
-  /** Throws `Misused` if an address has another form. */
+  /** Throws `Misused` if an address is malformed. */
   constructor(given: readonly string[], hasTls: boolean, random: () => number) {
     if (!Array.isArray(given) || given.length === 0) {
-      throw misused('There is no address to connect to. Give a list such as ["10.0.0.1:2379"].');
+      throw misused('There is no address to connect to. Pass an array such as ["10.0.0.1:2379"].');
     }
     this.#isSecure = hasTls || given.some((address) => String(address).startsWith('https:'));
     const parsed = given.map((address) => parse(address, null, this.#isSecure));
@@ -37,14 +37,14 @@ export class Endpoints {
     this.#given = [...parsed.slice(start), ...parsed.slice(0, start)];
   }
 
-  /** In any order. */
+  /** All endpoints, in no particular order. */
   get all(): readonly Endpoint[] {
     return [...this.#given, ...this.#learned];
   }
 
-  /** `urls`: the client addresses in the current member list of this cluster. */
+  /** Replaces the discovered endpoints with `urls`, the client URLs in the cluster's current member list. */
   learn(urls: readonly string[], clusterId: bigint): void {
-    // Nobody could tell whether the right cluster answers there.
+    // Without the cluster's id, the client could not verify who responds at a discovered address.
     if (clusterId === 0n) return;
     const known = new Set(this.#given.map(({ address }) => address));
     const learned: Endpoint[] = [];
@@ -59,8 +59,8 @@ export class Endpoints {
   }
 
   /**
-   * What to try, in this order. First what the program gave, because the client may not reach the addresses that members
-   * use among themselves. In both groups, what failed longest ago comes first.
+   * Returns the endpoints in dial order. The given ones come first, because advertised addresses may be unreachable
+   * from here. Within each group, the least recently failed comes first.
    */
   inOrder(): Endpoint[] {
     const failed = ({ address }: Endpoint): number => this.#failures.get(address) ?? 0;
@@ -76,18 +76,18 @@ export class Endpoints {
   }
 }
 
-/** A program that wants TLS should not lose it through one wrong address. Throws `Misused`. */
+/** Throws `Misused` for a mix of schemes, so that one wrong address cannot silently disable TLS. */
 export function checkSchemes({ all }: Endpoints, hasTls: boolean): void {
   const secure = all.filter(({ isSecure }) => isSecure).length;
   if (secure === all.length || (secure === 0 && !hasTls)) return;
-  throw misused('Some addresses have TLS and others do not. Give all of them https://, or none.');
+  throw misused('Some addresses have TLS and others do not. Use https:// for all of them, or for none.');
 }
 
 function parse(text: string, clusterId: bigint | null, isSecureByDefault: boolean): Endpoint {
   const [, scheme, name = '', digits] = ADDRESS_PATTERN.exec(String(text)) ?? [];
   const port = Number(digits);
   if (name === '' || !(port >= 1 && port <= 65_535)) {
-    const advice = 'Give one such as "10.0.0.1:2379", and name and password as the option user.';
+    const advice = 'Use an address such as "10.0.0.1:2379", and pass credentials in the option user.';
     throw misused(`The address "${redactAddress(text)}" is not of the form HOST:PORT. ${advice}`);
   }
   // A list that comes from a member must not make the client send a password without TLS.

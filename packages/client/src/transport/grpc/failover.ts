@@ -1,4 +1,4 @@
-/** Keeps a connection to one member that has a leader, and finds another member when that one fails. */
+/** Maintains a connection to one member that has a leader, and fails over to another when that one fails. */
 
 import { whyNotTrusted } from '../../grpc/reasons.ts';
 import { GrpcError } from '../../grpc/status.ts';
@@ -10,9 +10,12 @@ import { classifyFailure } from '../remote/failure.ts';
 import type { Endpoint, Endpoints } from './endpoints.ts';
 import { MemberConnection } from './member-connection.ts';
 
-/** Head start of each member before the client also tries the next one. */
+/** Delay before the next member is dialed in parallel, as in Happy Eyeballs (RFC 8305). */
 const DIAL_STAGGER_MS = 250;
-/** How often the client asks for the member list. If all members that it knows are replaced within this time, it loses the cluster. */
+/**
+ * How often the member list is refreshed. If all known members are replaced within this time, the client loses the
+ * cluster.
+ */
 const DISCOVERY_INTERVAL_MS = 60_000;
 const DISCOVERY_TIMEOUT_MS = 2_000;
 
@@ -24,11 +27,11 @@ export interface FailoverOptions {
   readonly tls: ConnectOptions['tls'];
   readonly user: User | undefined;
   readonly onConnection?: (event: ConnectionEvent) => void;
-  /** Uses only the addresses that the program gave. Default: also those in the member list. */
+  /** Whether to use only the given addresses. By default, those in the member list are used too. */
   readonly isStatic?: boolean | undefined;
-  /** false: `connection` rejects as soon as no member can be reached. Default: true. */
+  /** If false, `connection` rejects as soon as no member is reachable. Default: true. */
   readonly waitForReady?: boolean | undefined;
-  /** Default: true. */
+  /** Whether to skip members that have no leader. Default: true. */
   readonly needsLeader?: boolean | undefined;
 }
 
@@ -63,34 +66,34 @@ export class Failover {
     this.#options = options;
   }
 
-  /** The cluster of the newest connection; 0n: unknown. */
+  /** The cluster id of the newest connection, or 0n if it is unknown. */
   get clusterId(): bigint {
     return this.#clusterId;
   }
 
-  /** What each member answered, by address. */
-  get answers(): Map<string, string> {
+  /** The last error of each member, by address. */
+  get lastErrors(): Map<string, string> {
     const { endpoints } = this.#options;
     return new Map(
-      endpoints.inOrder().map(({ address }) => [address, this.#failures.get(address)?.message ?? 'no answer yet']),
+      endpoints.inOrder().map(({ address }) => [address, this.#failures.get(address)?.message ?? 'no response yet']),
     );
   }
 
-  /** The answer that says most about why there is no connection. */
+  /** The failure that best explains why there is no connection. */
   get problem(): ClientError | null {
     const failures = [...this.#failures.values()];
     const byRelevance = CODES_BY_RELEVANCE.map((code) => failures.find((failure) => failure.code === code));
     return byRelevance.find((failure) => failure !== undefined) ?? failures[0] ?? null;
   }
 
-  /** null: there is no usable connection now. */
+  /** The current connection, or null if none is usable. */
   get ready(): MemberConnection | null {
     return this.#current?.isUsable === true ? this.#current : null;
   }
 
   /**
-   * Waits for a connection until `signal` is aborted, and rejects with its reason. Rejects earlier if no member accepts
-   * the user or can be trusted, because waiting does not help then.
+   * Waits for a connection until `signal` is aborted, and then rejects with its reason. Rejects earlier if the
+   * credentials are wrong or TLS fails with every member, because waiting cannot help then.
    */
   async connection(signal: AbortSignal): Promise<MemberConnection> {
     for (;;) {
@@ -102,9 +105,9 @@ export class Failover {
     }
   }
 
-  /** New calls go to another member. Calls in progress may still end here. */
+  /** Sends new requests to another member. Requests in flight may still complete on this one. */
   failOver(connection: MemberConnection, reason: string): void {
-    // It was left before.
+    // The client has already failed over from this connection.
     if (this.#current !== connection) return;
     this.#current = null;
     connection.retire();
@@ -113,20 +116,20 @@ export class Failover {
     void this.#reconnect();
   }
 
-  /** Calls `ask` with each member, on a connection of its own. */
-  async queryEachMember<T>(ask: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
-    const answers = this.#options.endpoints
+  /** Calls `query` for each member, on a dedicated connection. */
+  async queryEachMember<T>(query: (connection: MemberConnection) => Promise<T>): Promise<Map<string, T | ClientError>> {
+    const results = this.#options.endpoints
       .inOrder()
       .map(async (endpoint): Promise<readonly [string, T | ClientError]> => {
         try {
           const connection = await this.#open(endpoint);
-          const answer = await ask(connection).finally(() => connection.close());
-          return [endpoint.address, answer];
+          const result = await query(connection).finally(() => connection.close());
+          return [endpoint.address, result];
         } catch (error) {
           return [endpoint.address, connectError(error)];
         }
       });
-    return new Map(await Promise.all(answers));
+    return new Map(await Promise.all(results));
   }
 
   close(): void {
@@ -170,7 +173,7 @@ export class Failover {
     this.#isReconnecting = false;
   }
 
-  /** Tries the members one after the other, the next as soon as the one before it has failed or used its head start. */
+  /** Dials the members in order. Each dial starts when the previous one has failed or `DIAL_STAGGER_MS` has passed. */
   async #dialAny(): Promise<MemberConnection | null> {
     const { endpoints, clock } = this.#options;
     const found = new AbortController();
@@ -198,8 +201,8 @@ export class Failover {
   }
 
   /**
-   * Retries the members that had no leader while other attempts are pending. A silent member takes seconds to fail, which a
-   * short lease cannot spare, and the others may elect a leader meanwhile.
+   * Redials the members that had no leader while other dials are pending. An unresponsive member takes seconds to time
+   * out, which a short lease cannot afford, and the others may elect a leader meanwhile.
    */
   async #redialLeaderless({ members, attempts, dialing, dial, found }: DialRound): Promise<void> {
     const isLeaderless = ({ address }: Endpoint): boolean =>
@@ -244,7 +247,7 @@ export class Failover {
     const { endpoint, clusterId } = connection;
     this.#clusterId = clusterId;
     endpoints.onConnected(endpoint);
-    // The one before accepts no more streams, or it would still be in use.
+    // The previous connection has reached its stream limit, or it would still be in use.
     this.#current?.retire();
     this.#current = connection;
     this.#connections.add(connection);
@@ -258,8 +261,9 @@ export class Failover {
   }
 
   /**
-   * Members may be replaced while the connection lasts. The question also keeps routers from forgetting an idle connection,
-   * and shows whether one has: a write that is sent there would have an unknown outcome.
+   * Refreshes the member list periodically, because members may be replaced while the connection lasts. The request
+   * also keeps NAT routers from dropping an idle connection, and detects if one has. A write sent on such a connection
+   * would have an unknown outcome.
    */
   async #discoverMembers(connection: MemberConnection): Promise<void> {
     const { endpoints, clock, isStatic } = this.#options;
@@ -270,7 +274,7 @@ export class Failover {
     }
   }
 
-  /** Returns null if a later attempt may succeed without the program's help. */
+  /** Returns the error that no retry can fix, or null if a later attempt may succeed. */
   #permanentFailure(): ClientError | null {
     const failures = [...this.#failures.values()];
     const wrongUser = failures.find(({ code }) => code === 'Unauthenticated');
@@ -289,10 +293,10 @@ export class Failover {
   }
 }
 
-/** `error`: why a connection could not be opened. */
+/** Classifies the error of a failed attempt to connect. */
 function connectError(error: unknown): ClientError {
   const details = { cause: error };
-  // What the function for `tls` throws.
+  // Only the program's `tls` callback throws other errors.
   if (!(error instanceof GrpcError)) return new ClientError('NotTrusted', 'notApplied', String(error), details);
   const { code, text } = classifyFailure(error);
   if (whyNotTrusted(error.cause) !== null || error.mayBeUntrusted)

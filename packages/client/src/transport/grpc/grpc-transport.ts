@@ -12,16 +12,16 @@ import { grantLease } from './leases.ts';
 export interface GrpcTransportOptions {
   readonly clock: Clock;
   readonly members: Failover;
-  /** Others than `members`, so that long answers to calls cannot delay watches and leases. */
+  /** Separate connections for watches and leases, so that large responses cannot delay them (head-of-line blocking). */
   readonly streams: Failover;
-  /** Sends calls together. null: each call is sent by itself. */
+  /** The class that batches requests, or null to send each on its own. */
   readonly batches: typeof Batcher | null;
 }
 
 export class GrpcTransport extends RemoteTransport {
   readonly #clock: Clock;
   readonly #streams: Failover;
-  /** For leases. */
+  /** Sends lease requests over `streams`. */
   readonly #streamCalls: Calls;
   readonly #batches: Batcher | null;
 

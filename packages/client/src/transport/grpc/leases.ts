@@ -12,29 +12,29 @@ import { classifyOrRethrow } from '../remote/failure.ts';
 import type { Failover } from './failover.ts';
 import type { MemberConnection } from './member-connection.ts';
 
-/** A keep-alive that takes longer was replaced by others long ago. */
+/** By this time, a keep-alive has long been superseded by its retries. */
 const KEEP_ALIVE_TIMEOUT_MS = 60_000;
 
 interface LeaseContext {
-  /** Over the connection for watches and leases. */
+  /** Sends requests over the connection for watches and leases. */
   readonly calls: Calls;
   readonly streams: Failover;
 }
 
 export async function grantLease({ calls, streams }: LeaseContext, ttlSeconds: number): Promise<Grant> {
   const request = LeaseGrantRequest.encode({ TTL: BigInt(ttlSeconds), ID: 0n }).finish();
-  // May be repeated like a read: a lease that nobody knows of expires.
-  const answer = LeaseGrantResponse.decode(await calls.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
-  const { ID: id } = answer;
+  // A grant is safe to retry like a read, because an orphaned lease expires.
+  const response = LeaseGrantResponse.decode(await calls.call('read', '/etcdserverpb.Lease/LeaseGrant', request, {}));
+  const { ID: id } = response;
   const keepAlive = new KeepAliveCalls(id, streams);
   return {
     id,
-    ttlMs: Number(answer.TTL) * 1_000,
+    ttlMs: Number(response.TTL) * 1_000,
     renew: (signal) => keepAlive.send(signal),
     revoke: async (signal) => {
       const revoke = LeaseRevokeRequest.encode({ ID: id }).finish();
       try {
-        // May be repeated, because a lease can be revoked only once.
+        // Revoking is idempotent.
         await calls.call('read', '/etcdserverpb.Lease/LeaseRevoke', revoke, { signal });
       } catch (error) {
         if (!(error instanceof ClientError) || error.code !== 'LeaseLost') throw error;
@@ -55,18 +55,19 @@ class KeepAliveCalls {
     this.#streams = streams;
   }
 
-  /** Resolves with the lease time, or 0 if there is no such lease. */
+  /** Resolves with the TTL in milliseconds, or 0 if there is no such lease. */
   async send(signal: AbortSignal): Promise<number> {
-    if (this.#waitingFor !== null) this.#streams.failOver(this.#waitingFor, 'the member did not answer a keep-alive');
+    if (this.#waitingFor !== null)
+      this.#streams.failOver(this.#waitingFor, 'the member did not respond to a keep-alive');
     const connection = await this.#streams.connection(signal);
     this.#waitingFor = connection;
     try {
       const limits = { timeoutMs: KEEP_ALIVE_TIMEOUT_MS, signal };
-      const answer = await connection.call('/etcdserverpb.Lease/LeaseKeepAlive', this.#request, limits, false);
+      const response = await connection.call('/etcdserverpb.Lease/LeaseKeepAlive', this.#request, limits, false);
       this.#waitingFor = null;
-      return Number(LeaseKeepAliveResponse.decode(answer).TTL) * 1_000;
+      return Number(LeaseKeepAliveResponse.decode(response).TTL) * 1_000;
     } catch (error) {
-      // The next one logs in again, at the same member.
+      // The next keep-alive logs in again at the same member, instead of failing over.
       if (classifyOrRethrow(error).remedy === 'newLogin') this.#waitingFor = null;
       throw error;
     }

@@ -1,4 +1,4 @@
-/** One connection to one member: its login, and the question whether a silent member still lives. */
+/** A connection to one member, with its auth token and its health probes. */
 import {
   AuthenticateRequest,
   AuthenticateResponse,
@@ -16,11 +16,11 @@ import type { Certificates, User } from '../remote/connect-options.ts';
 import { classifyFailure, isAuthDisabled } from '../remote/failure.ts';
 import type { Endpoint } from './endpoints.ts';
 
-/** Time without an answer after which the client asks whether the member still lives, and time for that answer. */
+/** How long a request may go unanswered before the member's health is probed. It is also the probe's timeout. */
 const PROBE_AFTER_MS = 1_000;
 const CONNECT_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
-/** Every call asks for a leader. Otherwise a member without one accepts writes that nobody will ever confirm. */
+/** The metadata that requires a leader. Without it, a leaderless member accepts writes that it can never commit. */
 const NEEDS_LEADER = { hasleader: 'true' };
 const NONE = new Uint8Array(0);
 const FIRST_KEY = new Uint8Array([0]);
@@ -30,24 +30,24 @@ type Metadata = Readonly<Record<string, string>>;
 export interface CallLimits {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
-  /** Sent besides the login. */
+  /** Metadata to send in addition to the auth token. */
   readonly metadata?: Metadata | undefined;
 }
 
 export interface DialOptions {
   readonly endpoint: Endpoint;
-  /** `{}` trusts Node's CAs; undefined: without TLS. */
+  /** `{}` trusts Node's CAs, and undefined disables TLS. */
   readonly tls: Certificates | undefined;
   readonly user: User | undefined;
-  /** Default: true. */
+  /** Whether requests fail if the member has no leader. Default: true. */
   readonly needsLeader?: boolean | undefined;
-  /** Called when the member has no leader, or gives no sign of life. */
+  /** Called when the member has no leader or is unresponsive. */
   readonly onUnhealthy: (connection: MemberConnection, reason: string) => void;
 }
 
 export class MemberConnection {
   readonly endpoint: Endpoint;
-  /** 0n if this user may not know it. */
+  /** The cluster's id, or 0n if this user may not list the members. */
   clusterId = 0n;
   /** The cluster's client addresses. */
   addresses: readonly string[] = [];
@@ -92,7 +92,7 @@ export class MemberConnection {
     this.#grpc.onClosed(listener);
   }
 
-  /** `isRead`: the call may be repeated, so it fails as soon as the member is in trouble. */
+  /** Sends a unary request. With `isRead` it is safe to retry, so it fails as soon as the member looks unhealthy. */
   async call(
     method: string,
     message: Uint8Array,
@@ -139,35 +139,35 @@ export class MemberConnection {
     }
   }
 
-  /** The next call logs in again. */
+  /** Drops the auth token, so that the next request logs in again. */
   invalidateToken(): void {
     this.#login = null;
   }
 
-  /** Asks for the member list, which only a member with a leader answers. */
+  /** Fetches the member list. It doubles as a health probe, because only a member with a leader returns it. */
   async refresh(timeoutMs: number, isRetry = false): Promise<void> {
     try {
       const request = MemberListRequest.encode({ linearizable: false }).finish();
       const metadata = await this.#metadata();
-      const answer = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', request, { timeoutMs, metadata });
-      const { header, members } = MemberListResponse.decode(answer);
+      const response = await this.#grpc.call('/etcdserverpb.Cluster/MemberList', request, { timeoutMs, metadata });
+      const { header, members } = MemberListResponse.decode(response);
       this.clusterId = header?.clusterId ?? 0n;
       this.addresses = members.flatMap(({ clientURLs }) => clientURLs);
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       const { code, remedy } = classifyFailure(error);
-      // A member that refuses to list the members has a leader too.
+      // A member that denies permission has a leader, too.
       if (code === 'PermissionDenied') return;
       if (remedy !== 'newLogin' || this.#options.user === undefined || isRetry) throw error;
-      // The login has expired, or somebody has just changed the user.
+      // The token has expired, or the user has just been modified.
       this.invalidateToken();
       await this.refresh(timeoutMs, true);
     }
   }
 
   /**
-   * Throws unless the member belongs to this cluster. A stranger must not get the password, and the question must not
-   * need one: the answer to a watch names the cluster even if it refuses the watch.
+   * Throws unless the member belongs to this cluster. A foreign server must not see the password, so the check cannot
+   * log in. It opens a watch, whose response has the cluster id even if the watch is rejected.
    */
   async #checkCluster(clusterId: bigint): Promise<void> {
     const value = { ...WatchCreateRequest.decode(NONE), key: FIRST_KEY };
@@ -176,8 +176,8 @@ export class MemberConnection {
     const timer = setTimeout(() => limit.abort(), CONNECT_TIMEOUT_MS);
     let [text, cause]: [string, unknown] = ['it does not say which cluster it belongs to', undefined];
     try {
-      for await (const answer of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, { signal: limit.signal })) {
-        if (WatchResponse.decode(answer).header?.clusterId === clusterId) return;
+      for await (const response of this.#grpc.stream('/etcdserverpb.Watch/Watch', request, { signal: limit.signal })) {
+        if (WatchResponse.decode(response).header?.clusterId === clusterId) return;
         text = 'it belongs to another cluster';
         break;
       }
@@ -186,21 +186,21 @@ export class MemberConnection {
     } finally {
       clearTimeout(timer);
     }
-    // Not with the code of a stranger's refusal, which would look as if the user were wrong.
+    // A foreign server's status code is dropped, because it could suggest that the credentials are wrong.
     throw new GrpcError(GrpcCode.unavailable, text, { neverSent: true, cause });
   }
 
-  /** etcd tells its members to everybody. Only reading a key shows whether it asks for a user. */
+  /** Throws if the cluster requires a login. etcd lists its members to anyone, so only reading a key shows that. */
   async #checkAccess(): Promise<void> {
     const request = RangeRequest.encode({ ...RangeRequest.decode(NONE), key: FIRST_KEY, serializable: true }).finish();
     const limits = { timeoutMs: CONNECT_TIMEOUT_MS, metadata: this.#anonymous };
     await this.#grpc.call('/etcdserverpb.KV/Range', request, limits).catch((error: unknown) => {
-      // The server knows the user from the certificate of this client.
+      // A permission error means that the server has identified the user by the client certificate.
       if (!(error instanceof GrpcError && classifyFailure(error).code === 'PermissionDenied')) throw error;
     });
   }
 
-  /** Accepts no more calls. Those in progress may end. */
+  /** Stops accepting requests, and closes the connection when those in flight have completed. */
   retire(): void {
     this.#isRetired = true;
     this.#closeIfDone();
@@ -214,7 +214,7 @@ export class MemberConnection {
     if (this.#isRetired && this.#grpc.callsInProgress === 0) this.close();
   }
 
-  /** Returns null if the member lives and has a leader. */
+  /** Resolves with the member's problem, or with null if it is healthy. Concurrent callers share one probe. */
   #checkHealth(): Promise<string | null> {
     this.#healthCheck ??= this.#probe().finally(() => {
       this.#healthCheck = null;
@@ -229,12 +229,12 @@ export class MemberConnection {
       return null;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
-      // If this process was busy, it first reads what has arrived meanwhile.
+      // If the event loop was blocked, first read the data that has arrived meanwhile.
       await new Promise((resolve) => setImmediate(resolve));
-      // A long answer to another call may delay this one.
+      // A large response to another request may have delayed the probe.
       if (error.code === GrpcCode.deadlineExceeded && this.#grpc.bytesReceived > before) return null;
       const isSilent = error.code === GrpcCode.deadlineExceeded;
-      const reason = isSilent ? 'the member gives no sign of life' : error.message;
+      const reason = isSilent ? 'the member is unresponsive' : error.message;
       this.#options.onUnhealthy(this, reason);
       return reason;
     }
@@ -251,13 +251,13 @@ export class MemberConnection {
     const request = AuthenticateRequest.encode({ name: user.name, password: user.password }).finish();
     const limits = { timeoutMs: LOGIN_TIMEOUT_MS, metadata: this.#anonymous };
     try {
-      const answer = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, limits);
-      return { ...this.#anonymous, token: AuthenticateResponse.decode(answer).token };
+      const response = await this.#grpc.call('/etcdserverpb.Auth/Authenticate', request, limits);
+      return { ...this.#anonymous, token: AuthenticateResponse.decode(response).token };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       if (isAuthDisabled(error)) return this.#anonymous;
       this.#login = null;
-      // The call that needed this login was not sent.
+      // The request that needed this login was never sent.
       if (classifyFailure(error).isRejected) throw error;
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
     }

@@ -1,4 +1,4 @@
-/** Tells which members the cluster has, and how they are. */
+/** Lists the members of a cluster, and queries their status. */
 
 import {
   MemberListRequest,
@@ -12,26 +12,26 @@ import { checkOptions } from '../../support/options.ts';
 import type { Calls } from '../remote/calls.ts';
 import type { Failover } from './failover.ts';
 
-const STATUS_MS = 2_000;
+const STATUS_TIMEOUT_MS = 2_000;
 
 export async function listMembers(calls: Calls, options: RequestOptions = {}): Promise<readonly ClusterMember[]> {
   checkOptions('members', options, ['signal', 'timeout']);
   const request = MemberListRequest.encode({ linearizable: true }).finish();
-  const answer = await calls.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
-  return MemberListResponse.decode(answer).members.map(({ ID: id, name, clientURLs: addresses, isLearner }) => {
+  const response = await calls.call('read', '/etcdserverpb.Cluster/MemberList', request, options);
+  return MemberListResponse.decode(response).members.map(({ ID: id, name, clientURLs: addresses, isLearner }) => {
     return { id, name, addresses, isLearner };
   });
 }
 
 export async function memberStatuses(members: Failover): Promise<readonly MemberStatus[]> {
   const request = StatusRequest.encode({}).finish();
-  const answers = await members.queryEachMember(async (connection) => {
-    const limits = { timeoutMs: STATUS_MS };
+  const responses = await members.queryEachMember(async (connection) => {
+    const limits = { timeoutMs: STATUS_TIMEOUT_MS };
     return StatusResponse.decode(await connection.call('/etcdserverpb.Maintenance/Status', request, limits, true));
   });
-  return [...answers].map(([endpoint, answer]): MemberStatus => {
-    if (answer instanceof ClientError) return { endpoint, problem: answer.message };
-    const { header, version, leader, dbSize, isLearner } = answer;
+  return [...responses].map(([endpoint, response]): MemberStatus => {
+    if (response instanceof ClientError) return { endpoint, problem: response.message };
+    const { header, version, leader, dbSize, isLearner } = response;
     const id = header?.memberId ?? 0n;
     const isLeader = leader !== 0n && id === leader;
     return {

@@ -1,13 +1,13 @@
 /**
- * What the client needs of a member in the same process. `startMember` of `@polder/server` resolves to one. Requests and
- * responses have etcd's form.
+ * The interface that the client needs of an in-process member. `startMember` of `@polder/server` resolves to one.
+ * Requests and responses are shaped like etcd's.
  */
 import type { StoredEntry } from '../../store/entry.ts';
 import type { Bytes } from '../../store/types.ts';
 
 interface Range {
   readonly key: Uint8Array;
-  /** Exclusive end. Missing: only `key`. One zero byte: no end. */
+  /** The exclusive end. If it is missing, only `key` is selected. A single zero byte means unbounded. */
   readonly rangeEnd?: Uint8Array;
 }
 
@@ -70,7 +70,7 @@ interface CallOptions {
   readonly timeoutMs?: number;
 }
 
-/** Its errors have a `code`, and an `outcome` as those of the client. */
+/** A member in this process. Like the client's errors, its errors have a `code` and an `outcome`. */
 export interface EmbeddedMember {
   propose(request: MemberRequest, options: CallOptions): Promise<MemberResult>;
   read(
@@ -81,6 +81,6 @@ export interface EmbeddedMember {
     which: Bytes | { readonly from: Bytes; readonly to?: Bytes },
     options: { readonly fromRevision?: number; readonly previous?: boolean; readonly signal?: AbortSignal },
   ): AsyncIterable<MemberEvent>;
-  /** Resolves with the lease's seconds; 0: there is no such lease. */
+  /** Renews a lease. Resolves with its TTL in seconds, or 0 if there is no such lease. */
   keepAlive(lease: bigint, options: CallOptions): Promise<number>;
 }

@@ -35,14 +35,14 @@ const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 25, maxMs: 100 };
 
 export interface EmbeddedStoreOptions {
-  /** Added to every key and hidden from the program. */
+  /** A namespace: it is prepended to every key that is sent, and stripped from every key that is returned. */
   readonly prefix?: string | undefined;
   readonly clock?: Clock | undefined;
 }
 
 /**
- * The store of a member in this process, which `startMember` of `@polder/server` resolves to. Closing the store does not
- * close the member, which may serve others.
+ * Returns the store of an in-process member, which `startMember` of `@polder/server` resolves to. Closing the store
+ * does not close the member, which may have other users.
  */
 export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOptions, 'prefix'> = {}): Store {
   if (typeof member?.keepAlive !== 'function')
@@ -51,7 +51,7 @@ export function inProcess(member: EmbeddedMember, options: Pick<EmbeddedStoreOpt
   return withRecipes(embeddedStore(member, options));
 }
 
-/** Without the recipes, and for tests with another clock. */
+/** Like `inProcess`, but without the recipes. Tests can inject a clock. */
 export function embeddedStore(
   member: EmbeddedMember,
   { prefix, clock = systemClock }: EmbeddedStoreOptions = {},
@@ -98,7 +98,7 @@ class MemberTransport implements Transport {
     const ended = new LinkedController(this.#closed.signal, signal);
     if (ended.signal.aborted) return this.#changes([], prefixBytes, ended, signal);
     try {
-      // Now, not when the loop starts: no change after this call may be missed.
+      // The watch opens now, not when iteration starts, so that no change after this call is missed.
       const events = this.#member.watch(toWatchTarget(key, rangeEnd), {
         signal: ended.signal,
         ...(from === undefined ? {} : { fromRevision: from }),
@@ -139,7 +139,7 @@ class MemberTransport implements Transport {
     return (limits) => this.#member.propose(request, limits);
   }
 
-  /** Repeats calls that certainly had no effect, until the time is up. */
+  /** Retries requests that certainly had no effect, until the timeout expires. */
   async #callWithRetries<Answer>(
     type: 'read' | 'write',
     { signal, timeout = TIMEOUT_MS }: RequestOptions,
@@ -183,12 +183,12 @@ class MemberTransport implements Transport {
     } finally {
       ended.release();
     }
-    // The program ended it. Otherwise the changes to come would be lost silently.
+    // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
     if (signal?.aborted !== true && this.#closed.signal.aborted) throw storeClosed();
   }
 }
 
-// ── the member's form ─────────────────────────────────────────────────────────────────────────────────────────
+// ── conversions ───────────────────────────────────────────────────────────────────────────────────────────────
 
 function toMemberRequest(request: StoreRequest): MemberOperation | MemberTxn {
   if (request.type !== 'txn') return request;
@@ -233,7 +233,7 @@ function toWatchTarget(from: Uint8Array, to: Uint8Array): Parameters<EmbeddedMem
 
 // ── errors ────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** The member's codes. The store's reasons to refuse a request begin with a small letter in results. */
+/** Maps the member's error codes to the client's. They are capitalized in thrown errors, but not in results. */
 const CODES: Readonly<Record<string, ErrorCode>> = {
   timeout: 'Timeout',
   aborted: 'Aborted',
@@ -260,7 +260,7 @@ function codeOf(code: string): ErrorCode {
 }
 
 function rejectionError(code: string): ClientError {
-  return new ClientError(codeOf(code), 'notApplied', `The store refused the request: ${code}. Nothing was changed.`);
+  return new ClientError(codeOf(code), 'notApplied', `The store rejected the request: ${code}. Nothing was changed.`);
 }
 
 function toClientError(error: unknown, type: 'read' | 'write'): ClientError {
@@ -271,7 +271,7 @@ function toClientError(error: unknown, type: 'read' | 'write'): ClientError {
     readonly message: string;
     readonly fromRevision?: number;
   };
-  // Without a code it is a bug, which must not look like a failed call.
+  // An error without a code is a bug, which must not look like a failed request.
   if (code === undefined) throw error;
   // Reads change nothing.
   return new ClientError(codeOf(code), type === 'read' ? 'notApplied' : (outcome ?? 'unknown'), message, {

@@ -1,4 +1,4 @@
-/** Calls one member through its JSON gateway, with `fetch`. */
+/** Sends requests to one member's JSON gateway, with `fetch`. */
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { LinkedController } from '../../support/linked-controller.ts';
 import type { CallLimits } from '../grpc/member-connection.ts';
@@ -9,7 +9,7 @@ import { decodeJson, encodeJson } from './json.ts';
 
 const CHECK_TIMEOUT_MS = 2_000;
 const LOGIN_TIMEOUT_MS = 5_000;
-/** How often an open watch checks that its member lives and has a leader. A lost connection may stay open for minutes. */
+/** How often an open watch probes its member's health. A dead connection may otherwise stay open for minutes. */
 const PROBE_INTERVAL_MS = 10_000;
 const FIRST_KEY = new Uint8Array([0]);
 const NEWLINE = 10;
@@ -19,7 +19,10 @@ type Headers = Readonly<Record<string, string>>;
 export class Gateway implements Connection {
   readonly url: string;
   readonly endpoint: { readonly host: string; readonly port: number };
-  /** Whether a call had no answer. A page has no connection that would be closed, so the member must be checked. */
+  /**
+   * Whether a request went unanswered. `fetch` exposes no connection that could close, so the member must be probed
+   * before it is used again.
+   */
   isLost = false;
   readonly #user: User | undefined;
   #login: Promise<Headers> | null = null;
@@ -34,10 +37,10 @@ export class Gateway implements Connection {
   async call(method: string, message: Uint8Array, { timeoutMs, signal }: CallLimits, isRead: boolean) {
     const login = this.#headers();
     const headers = await login;
-    // A member that is cut off may never answer, so half of the time is left for another one.
-    const silentMs = isRead ? Math.max(CHECK_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
+    // A partitioned member may never respond, so half of the timeout is reserved for another one.
+    const headersTimeoutMs = isRead ? Math.max(CHECK_TIMEOUT_MS, timeoutMs / 2) : timeoutMs;
     try {
-      return await this.#post(pathOf(method), message, headers, { timeoutMs, silentMs, signal });
+      return await this.#post(pathOf(method), message, headers, { timeoutMs, headersTimeoutMs, signal });
     } catch (error) {
       // Another call may have logged in again meanwhile.
       if (error instanceof GrpcError && classifyFailure(error).remedy === 'newLogin' && login === this.#login)
@@ -75,7 +78,7 @@ export class Gateway implements Connection {
     try {
       await this.call('/etcdserverpb.KV/Range', encodeJson({ key: FIRST_KEY, countOnly: true }), { timeoutMs }, true);
     } catch (error) {
-      // A member that refuses this key knows the user.
+      // A permission error means that the member has accepted the user.
       if (!(error instanceof GrpcError) || classifyFailure(error).code !== 'PermissionDenied') throw error;
     }
   }
@@ -87,27 +90,27 @@ export class Gateway implements Connection {
 
   async #logIn(): Promise<Headers> {
     if (this.#user === undefined) return {};
-    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, silentMs: LOGIN_TIMEOUT_MS };
+    const limits = { timeoutMs: LOGIN_TIMEOUT_MS, headersTimeoutMs: LOGIN_TIMEOUT_MS };
     try {
       const { name, password } = this.#user;
-      const answer = await this.#post('auth/authenticate', encodeJson({ name, password }), {}, limits);
-      return { authorization: String(decodeJson(answer)['token']) };
+      const body = await this.#post('auth/authenticate', encodeJson({ name, password }), {}, limits);
+      return { authorization: String(decodeJson(body)['token']) };
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       if (isAuthDisabled(error)) return {};
       this.#login = null;
-      // The call that needed this login was not sent.
+      // The request that needed this login was never sent.
       if (classifyFailure(error).isRejected) throw error;
       throw new GrpcError(error.code, error.message, { neverSent: true, cause: error });
     }
   }
 
-  /** `silentMs`: time until the answer must begin. */
+  /** `headersTimeoutMs` is the timeout for the response's headers. */
   async #post(
     path: string,
     message: Uint8Array,
     headers: Headers,
-    { timeoutMs, silentMs, signal }: CallLimits & { readonly silentMs: number },
+    { timeoutMs, headersTimeoutMs, signal }: CallLimits & { readonly headersTimeoutMs: number },
   ): Promise<Uint8Array> {
     const ended = new LinkedController(signal);
     const endAfter = (ms: number, code: number, text: string) =>
@@ -115,8 +118,8 @@ export class Gateway implements Connection {
         this.isLost = true;
         ended.abort(new GrpcError(code, text));
       }, ms);
-    const late = endAfter(timeoutMs, GrpcCode.deadlineExceeded, `no answer within ${Math.round(timeoutMs)} ms`);
-    const silent = endAfter(silentMs, GrpcCode.unavailable, 'the member gives no sign of life');
+    const late = endAfter(timeoutMs, GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`);
+    const silent = endAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
     try {
       const response = await this.#fetch(path, message, headers, ended.signal);
       clearTimeout(silent);
@@ -143,14 +146,14 @@ export class Gateway implements Connection {
     const rejection = parseErrorBody(await response.text());
     if (rejection !== null) throw rejection;
     this.isLost = true;
-    throw new GrpcError(GrpcCode.unavailable, `${this.url} answered with status ${response.status}`);
+    throw new GrpcError(GrpcCode.unavailable, `${this.url} responded with status ${response.status}`);
   }
 
   /** Browsers do not tell pages why a request failed. */
   #errorOf(cause: unknown): GrpcError {
     if (cause instanceof GrpcError) return cause;
     this.isLost = true;
-    const text = `no answer from ${this.url}: perhaps it is down, or does not allow this page (--cors)`;
+    const text = `no response from ${this.url}: perhaps it is down, or does not allow this page (--cors)`;
     return new GrpcError(GrpcCode.unavailable, text, { cause });
   }
 }
@@ -161,7 +164,7 @@ function pathOf(method: string): string {
   return name === 'watch' ? name : `kv/${name}`;
 }
 
-/** Returns null if a proxy or something else has answered. */
+/** Returns null if the body is not a gateway's error, for example because a proxy sent it. */
 function parseErrorBody(text: string): GrpcError | null {
   try {
     const { code, message } = JSON.parse(text) as { readonly code?: unknown; readonly message?: unknown };

@@ -1,4 +1,4 @@
-/** Finds a member that answers, has a leader and accepts the user. */
+/** Finds a member that responds, has a leader and accepts the user. */
 
 import { GrpcError } from '../../grpc/status.ts';
 import { unlessAborted } from '../../recipes/shared/context.ts';
@@ -14,8 +14,8 @@ const BACKOFF: BackoffPolicy = { initialMs: 500, maxMs: 750 };
 
 export class Gateways implements Connections {
   readonly clusterId = 0n;
-  /** By URL. */
-  readonly answers = new Map<string, string>();
+  /** The last error of each member, by URL. */
+  readonly lastErrors = new Map<string, string>();
   readonly #members: readonly Gateway[];
   readonly #clock: Clock;
   #ready: Gateway | null = null;
@@ -23,8 +23,8 @@ export class Gateways implements Connections {
   #search: Promise<void> | null = null;
 
   constructor(urls: readonly string[], user: User | undefined, clock: Clock) {
-    if (!Array.isArray(urls) || urls.length === 0) throw misused('There is no URL. Give a list with at least one.');
-    this.#members = urls.map((url) => new Gateway(checkedUrl(url), user));
+    if (!Array.isArray(urls) || urls.length === 0) throw misused('There is no URL. Pass an array with at least one.');
+    this.#members = urls.map((url) => new Gateway(parseUrl(url), user));
     this.#clock = clock;
   }
 
@@ -57,11 +57,11 @@ export class Gateways implements Connections {
 
   close(): void {}
 
-  /** Asks all members and takes the first that can be used. */
+  /** Probes all members in parallel, and picks the first healthy one. */
   async #find(): Promise<void> {
     this.#problem = null;
     this.#ready = null;
-    const asked = this.#members.map(async (member) => {
+    const probes = this.#members.map(async (member) => {
       try {
         await member.check();
         member.isLost = false;
@@ -69,21 +69,21 @@ export class Gateways implements Connections {
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error;
         const { code, isRejected, text } = classifyFailure(error);
-        this.answers.set(member.url, text);
+        this.lastErrors.set(member.url, text);
         const problem = new ClientError(isRejected ? code : 'NoAnswer', 'notApplied', text, { cause: error });
         if (this.#problem === null || isRejected) this.#problem = problem;
         throw error;
       }
     });
-    await Promise.any(asked).catch(() => undefined);
+    await Promise.any(probes).catch(() => undefined);
   }
 }
 
-function checkedUrl(url: string): string {
-  // Browsers refuse to send requests to URLs with a name or a password.
+function parseUrl(url: string): string {
+  // Browsers reject URLs that contain credentials.
   if (!/^https?:\/\//.test(url) || !URL.canParse(url) || new URL(url).username !== '') {
-    const advice = 'Give one such as https://10.0.0.1:2379, and name and password as the option user.';
-    throw misused(`"${redactAddress(url)}" is no URL of a member. ${advice}`);
+    const advice = 'Use a URL such as https://10.0.0.1:2379, and pass credentials in the option user.';
+    throw misused(`"${redactAddress(url)}" is not a valid member URL. ${advice}`);
   }
   return url.replace(/\/+$/, '');
 }

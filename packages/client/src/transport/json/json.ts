@@ -1,4 +1,7 @@
-/** etcd's messages as its JSON gateway writes them: bytes in base64, 64-bit numbers as text, and no field with a default value. */
+/**
+ * etcd's messages as its JSON gateway encodes them: bytes as base64, 64-bit numbers as strings, and default values
+ * omitted.
+ */
 import type {
   DeleteRangeResponse,
   RangeResponse,
@@ -10,22 +13,22 @@ import { Event_EventType as EventType, type KeyValue } from '../../generated/mvc
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import type { Messages } from '../remote/wire.ts';
 
-/** An object of an answer. */
+/** A JSON object in a response. */
 type Json = Readonly<Record<string, unknown>>;
 
 const TEXT = new TextDecoder();
-/** Arguments that a function can take in every browser. */
+/** The number of arguments that every browser accepts in one call. */
 const CHUNK = 8_192;
 
 export function encodeJson(message: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(toJson(message)));
 }
 
-export function decodeJson(answer: Uint8Array): Json {
-  return JSON.parse(TEXT.decode(answer)) as Json;
+export function decodeJson(response: Uint8Array): Json {
+  return JSON.parse(TEXT.decode(response)) as Json;
 }
 
-/** Converts a message of the generated code. The gateway accepts its names, too. */
+/** Encodes a message of the generated code. The gateway also accepts its camelCase field names. */
 function toJson(value: unknown): unknown {
   if (value instanceof Uint8Array) return toBase64(value);
   if (typeof value === 'bigint') return String(value);
@@ -66,8 +69,8 @@ function listOf(value: unknown): readonly Json[] {
   return (value as readonly Json[] | undefined) ?? [];
 }
 
-function headerOf(answer: Json): { readonly header: ResponseHeader } {
-  const header = (answer['header'] ?? {}) as Json;
+function headerOf(response: Json): { readonly header: ResponseHeader } {
+  const header = (response['header'] ?? {}) as Json;
   const [clusterId, memberId] = [numberOf(header['cluster_id']), numberOf(header['member_id'])];
   return {
     header: { clusterId, memberId, revision: numberOf(header['revision']), raftTerm: numberOf(header['raft_term']) },
@@ -85,54 +88,54 @@ function keyValueOf(json: Json): KeyValue {
   };
 }
 
-function rangeOf(answer: Json): RangeResponse {
-  const kvs = listOf(answer['kvs']).map(keyValueOf);
-  return { ...headerOf(answer), kvs, more: answer['more'] === true, count: numberOf(answer['count']) };
+function rangeOf(response: Json): RangeResponse {
+  const kvs = listOf(response['kvs']).map(keyValueOf);
+  return { ...headerOf(response), kvs, more: response['more'] === true, count: numberOf(response['count']) };
 }
 
-function deletionOf(answer: Json): DeleteRangeResponse {
-  return { ...headerOf(answer), deleted: numberOf(answer['deleted']), prevKvs: [] };
+function deletionOf(response: Json): DeleteRangeResponse {
+  return { ...headerOf(response), deleted: numberOf(response['deleted']), prevKvs: [] };
 }
 
-/** Includes only the answers to reads. */
-function txnOf(answer: Json): TxnResponse {
-  const responses = listOf(answer['responses']).flatMap(({ response_range: range }) =>
+/** Decodes only the responses to reads. */
+function txnOf(response: Json): TxnResponse {
+  const responses = listOf(response['responses']).flatMap(({ response_range: range }) =>
     range === undefined ? [] : [{ response: { $case: 'responseRange' as const, value: rangeOf(range as Json) } }],
   );
-  return { ...headerOf(answer), succeeded: answer['succeeded'] === true, responses };
+  return { ...headerOf(response), succeeded: response['succeeded'] === true, responses };
 }
 
-/** `answer`: one line of a stream. Throws a GrpcError if the line is the stream's last one and says why. */
+/** Decodes one line of a watch stream. Throws a GrpcError if the line reports why the stream ends. */
 function watchOf({ result, error }: Json): WatchResponse {
   if (error !== undefined) {
     const { grpc_code: code, message } = error as Json;
     throw new GrpcError(Number(code ?? GrpcCode.unknown), String(message));
   }
-  const answer = (result ?? {}) as Json;
-  const events = listOf(answer['events']).map(({ type, kv, prev_kv: previous }) => ({
+  const response = (result ?? {}) as Json;
+  const events = listOf(response['events']).map(({ type, kv, prev_kv: previous }) => ({
     type: type === 'DELETE' ? EventType.DELETE : EventType.PUT,
     kv: keyValueOf((kv ?? {}) as Json),
     prevKv: previous === undefined ? undefined : keyValueOf(previous as Json),
   }));
   return {
-    ...headerOf(answer),
-    watchId: numberOf(answer['watch_id']),
-    created: answer['created'] === true,
-    canceled: answer['canceled'] === true,
-    compactRevision: numberOf(answer['compact_revision']),
-    cancelReason: textOf(answer['cancel_reason']),
+    ...headerOf(response),
+    watchId: numberOf(response['watch_id']),
+    created: response['created'] === true,
+    canceled: response['canceled'] === true,
+    compactRevision: numberOf(response['compact_revision']),
+    cancelReason: textOf(response['cancel_reason']),
     fragment: false,
     events,
   };
 }
 
 export const jsonMessages: Messages = {
-  Range: { encode: encodeJson, decode: (answer) => rangeOf(decodeJson(answer)) },
-  Put: { encode: encodeJson, decode: (answer) => headerOf(decodeJson(answer)) },
-  DeleteRange: { encode: encodeJson, decode: (answer) => deletionOf(decodeJson(answer)) },
-  Txn: { encode: encodeJson, decode: (answer) => txnOf(decodeJson(answer)) },
+  Range: { encode: encodeJson, decode: (response) => rangeOf(decodeJson(response)) },
+  Put: { encode: encodeJson, decode: (response) => headerOf(decodeJson(response)) },
+  DeleteRange: { encode: encodeJson, decode: (response) => deletionOf(decodeJson(response)) },
+  Txn: { encode: encodeJson, decode: (response) => txnOf(decodeJson(response)) },
   Watch: {
     encode: (createRequest) => encodeJson({ createRequest }),
-    decode: (answer) => watchOf(decodeJson(answer)),
+    decode: (response) => watchOf(decodeJson(response)),
   },
 };

@@ -1,4 +1,7 @@
-/** Makes calls, and repeats those that may be repeated: reads, and writes that certainly had no effect. */
+/**
+ * Sends requests, and retries with backoff those that are safe to retry: reads, and writes that certainly had no
+ * effect.
+ */
 
 import type { RequestOptions } from '../../store/types.ts';
 import { Backoff, type BackoffPolicy } from '../../support/backoff.ts';
@@ -12,10 +15,10 @@ import { classifyOrRethrow, type Failure } from './failure.ts';
 
 export const TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
-/** How often a refused call or watch logs in again. It may be refused for a reason that a new login does not change. */
+/** Maximum logins after a request or watch is rejected. The rejection may have a cause that no login fixes. */
 export const MAX_LOGINS = 2;
 
-/** `read`: may be repeated even if an earlier attempt took effect. */
+/** A `read` is idempotent: it may be retried even if an earlier attempt was applied. */
 export type CallType = 'read' | 'write';
 
 export class Calls {
@@ -31,7 +34,7 @@ export class Calls {
     this.#closed = closed;
   }
 
-  /** Writes are sent only when `done` has settled. */
+  /** Holds back all writes until `done` has settled. */
   holdWritesUntil(done: Promise<unknown>): void {
     const settled: Promise<unknown> = done.then(
       () => this.#beforeWrites.delete(settled),
@@ -40,7 +43,7 @@ export class Calls {
     this.#beforeWrites.add(settled);
   }
 
-  /** For a call whose time is up. */
+  /** Creates the error for a request that timed out. */
   lateError(timeoutMs: number, outcome: Outcome): ClientError {
     return timeoutError(this.#members, timeoutMs, outcome, null);
   }
@@ -73,7 +76,7 @@ class Call {
   readonly #startedMs: number;
   readonly #backoff: Backoff;
   #logins = 0;
-  /** Why the last attempt failed. It had no effect that matters, or this would be over. */
+  /** Why the last attempt failed. It was safe to retry, or the call would have ended. */
   #lastFailure: Failure | null = null;
 
   constructor(
@@ -120,18 +123,18 @@ class Call {
       return;
     }
     if (failure.remedy === 'otherMember') this.#members.failOver(connection, failure.text);
-    // Another member may answer at once.
+    // The first failover skips its backoff, because another member may respond immediately.
     if (failure.remedy === 'otherMember' && this.#backoff.retries === 0) {
       this.#backoff.retries++;
       return;
     }
     const delayMs = this.#backoff.nextDelayMs();
-    // A write that is sent just before its time is up would have an unknown outcome. Until now, nothing has happened.
+    // Give up while the outcome is still known. A write sent just before the timeout would have an unknown one.
     if (this.#remainingMs() < 2 * delayMs) throw this.#timeoutError('notApplied');
     await this.#clock.sleep(delayMs, this.#signal);
   }
 
-  /** Waits for `done` while the call has time, and nobody has aborted it. Nothing was sent yet. */
+  /** Waits for `done` until the call times out or is aborted. No request is in flight meanwhile. */
   async withDeadline<T>(done: (limit: AbortSignal) => Promise<T>): Promise<T> {
     const limit = new LinkedController(this.#signal, this.#closed);
     const over = new Promise<never>((_, reject) => {
@@ -149,7 +152,7 @@ class Call {
     }
   }
 
-  /** Throws if the time is up, or if the caller or the store wants no more attempts. */
+  /** Throws if the store is closed, the caller has aborted, or the timeout has expired. */
   #throwIfEnded(outcome: Outcome): void {
     if (this.#closed.aborted)
       throw new ClientError('Closed', outcome, `The store was closed. ${describeOutcome(outcome)}`);
@@ -168,31 +171,31 @@ class Call {
 
 function timeoutError(members: Connections, timeoutMs: number, outcome: Outcome, own: Failure | null): ClientError {
   const problem = members.ready === null ? members.problem : null;
-  // A member's refusal explains more than a failure to connect to another one.
+  // A member's rejection is more informative than a failure to connect to another member.
   const last = own === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : own;
   if (outcome === 'unknown' || last === null) {
     return new ClientError(
       'Timeout',
       outcome,
-      `There was no answer within ${Math.round(timeoutMs)} ms. ${describeOutcome(outcome)}`,
+      `There was no response within ${Math.round(timeoutMs)} ms. ${describeOutcome(outcome)}`,
     );
   }
   const why = 'text' in last ? last.text : last.message;
-  const text = `No member could serve the call within ${Math.round(timeoutMs)} ms. The last answer: ${why}.`;
+  const text = `No member could serve the request within ${Math.round(timeoutMs)} ms. Last error: ${why}.`;
   return new ClientError(last.code, outcome, text);
 }
 
 export function abortError(signal: AbortSignal | undefined, outcome: Outcome): ClientError {
-  const text = `The call was aborted by its signal. ${describeOutcome(outcome)}`;
+  const text = `The request was aborted by its signal. ${describeOutcome(outcome)}`;
   return new ClientError('Aborted', outcome, text, { cause: signal?.reason });
 }
 
 function describeOutcome(outcome: Outcome): string {
   return outcome === 'notApplied'
     ? 'It had no effect.'
-    : 'The write may have been applied, or may be applied later. Read the key before you repeat it.';
+    : 'The write may have been applied, or may be applied later. Read the key before you retry.';
 }
 
 function toClientError({ code, text }: Failure, outcome: Outcome, cause: unknown): ClientError {
-  return new ClientError(code, outcome, `The call failed: ${text}. ${describeOutcome(outcome)}`, { cause });
+  return new ClientError(code, outcome, `The request failed: ${text}. ${describeOutcome(outcome)}`, { cause });
 }

@@ -1,6 +1,6 @@
 import type { RequestOptions } from '../../store/types.ts';
 
-/** PEM texts, not paths. */
+/** Certificates and keys as PEM strings, not as paths. */
 export interface Certificates {
   /** Verifies the members' certificates. Default: the CAs that Node trusts. */
   readonly ca?: string | undefined;
@@ -20,12 +20,12 @@ export interface ConnectionEvent {
 }
 
 export interface ConnectOptions extends RequestOptions {
-  /** A function is called for each new connection, so that certificates can be renewed. */
+  /** TLS certificates. A function is called for each new connection, so that certificates can be rotated. */
   readonly tls?: Certificates | (() => Certificates | Promise<Certificates>) | undefined;
   readonly user?: User | undefined;
-  /** Added to every key and hidden from the program. */
+  /** A namespace: it is prepended to every key that is sent, and stripped from every key that is returned. */
   readonly prefix?: string | undefined;
-  /** Sends the calls of one event-loop turn as one transaction. Default: false. */
+  /** Batches the requests of one event-loop iteration into one transaction. Default: false. */
   readonly batch?: boolean | undefined;
   readonly onConnection?: ((event: ConnectionEvent) => void) | undefined;
 }

@@ -8,20 +8,20 @@
 import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { type ClientError, type ErrorCode, misused } from '../../support/error.ts';
 
-/** What may make the same call succeed. */
+/** What may make a retry of the request succeed. */
 type Remedy = 'none' | 'newLogin' | 'otherMember' | 'laterAttempt';
 
 export interface Failure {
   readonly code: ErrorCode;
-  /** Whether the call certainly had no effect. */
+  /** Whether the request certainly had no effect. */
   readonly isRejected: boolean;
   readonly remedy: Remedy;
   readonly text: string;
 }
 
-/** Texts of errors for calls without an effect. Servers use the same gRPC code for different reasons. */
+/** The messages of errors that mean that the request had no effect. One gRPC status code covers several causes. */
 const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
-  // The login is too old, or authentication was enabled after it.
+  // The auth token has expired, or authentication was enabled after the login.
   [/invalid auth token|user name is empty|auth store is old|in header is old/, 'Unauthenticated', 'newLogin'],
   [/authentication failed/, 'Unauthenticated', 'none'],
   [/permission denied/, 'PermissionDenied', 'none'],
@@ -36,7 +36,7 @@ const REJECTIONS: readonly (readonly [RegExp, ErrorCode, Remedy])[] = [
   [/future revision/, 'Reset', 'none'],
 ];
 
-/** Servers check these before they execute a request. */
+/** Servers return these codes before they execute a request. */
 const INVALID_REQUEST_CODES: readonly number[] = [
   GrpcCode.invalidArgument,
   GrpcCode.notFound,
@@ -76,7 +76,9 @@ export function watchCancelError(reason: string): ClientError | GrpcError {
   return new GrpcError(code, reason || 'the server ended the watch');
 }
 
-/** Errors of other kinds are bugs, which must not look like failed calls. */
+/**
+ * Classifies a `GrpcError`. Any other error is a bug and is rethrown, so that it does not look like a failed request.
+ */
 export function classifyOrRethrow(error: unknown): Failure {
   if (error instanceof GrpcError) return classifyFailure(error);
   throw error;

@@ -7,11 +7,11 @@ import type { Connections } from './connections.ts';
 const TIMEOUT_MS = 5_000;
 
 interface Members extends Connections {
-  /** What each member answered, by address. */
-  readonly answers: ReadonlyMap<string, string>;
+  /** The last error of each member, by address. */
+  readonly lastErrors: ReadonlyMap<string, string>;
 }
 
-/** Waits for the first connection of a store. The error lists what every member answered. */
+/** Waits for a store's first connection. If there is none in time, the error lists each member's failure. */
 export async function waitForFirstConnection(
   members: Members,
   { timeout = TIMEOUT_MS, signal }: RequestOptions,
@@ -25,9 +25,9 @@ export async function waitForFirstConnection(
     if (signal?.aborted === true) {
       throw new ClientError('Aborted', 'notApplied', 'The attempt to connect was aborted.', { cause: signal.reason });
     }
-    const { answers: endpoints, problem } = members;
-    const answers = [...endpoints].map(([address, text]) => `\n${address}: ${text}`).join('');
-    const text = `No member of the cluster could be used within ${timeoutMs} ms.${answers}`;
+    const { lastErrors: endpoints, problem } = members;
+    const lastErrors = [...endpoints].map(([address, text]) => `\n${address}: ${text}`).join('');
+    const text = `Could not connect to any member of the cluster within ${timeoutMs} ms.${lastErrors}`;
     throw new ClientError(problem?.code ?? 'NoAnswer', 'notApplied', text, { cause, endpoints });
   } finally {
     clearTimeout(timer);

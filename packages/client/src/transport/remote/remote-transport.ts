@@ -1,4 +1,4 @@
-/** Makes a store's calls over connections to the members of a cluster. */
+/** The part of a transport that gRPC and JSON share: requests and watches over connections to a cluster's members. */
 
 import {
   isRead,
@@ -28,18 +28,18 @@ import {
 export interface RemoteTransportOptions {
   readonly clock: Clock;
   readonly messages: Messages;
-  /** For calls. */
+  /** The connections for unary requests. */
   readonly members: Connections;
-  /** For watches and leases. They may be the same as those for calls. */
+  /** The connections for watches and leases. They may be the same as `members`. */
   readonly streams: Connections;
 }
 
-/** gRPC and JSON differ in their connections and messages, and in who can keep a lease. */
+/** Subclasses supply the connections and the codecs, and decide whether leases are supported. */
 export abstract class RemoteTransport implements Transport {
   readonly calls: Calls;
   readonly #options: RemoteTransportOptions;
   readonly #closed = new AbortController();
-  /** A read that is not sent yet. */
+  /** The revision read that the watches of this tick share, until it is sent. */
   #sharedRead: Promise<StorePosition> | null = null;
 
   constructor(options: RemoteTransportOptions) {
@@ -85,8 +85,8 @@ export abstract class RemoteTransport implements Transport {
   }
 
   /**
-   * Watches that begin together share one read. If the user may not read the key of the first one, each watch asks for
-   * itself.
+   * Reads the revision at which a watch starts. Watches that start together share one read. If the user may not read
+   * the first watch's key, each watch reads its own.
    */
   #currentPosition(range: KeyRange): Promise<StorePosition> {
     this.#sharedRead ??= Promise.resolve().then(() => {

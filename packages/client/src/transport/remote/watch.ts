@@ -1,6 +1,6 @@
 /**
- * Watches keys over changing connections. A server only knows its own stream, so the client remembers how far it got and
- * continues there on the next member.
+ * A watch that survives failover. A server knows only its own stream, so the client tracks the last revision and
+ * resumes from it on the next member.
  */
 
 import type { WatchResponse } from '../../generated/etcdserverpb/rpc.ts';
@@ -20,8 +20,8 @@ import { type Messages, revisionOf, revisionRequest, type StorePosition } from '
 
 const REVISION_READ_TIMEOUT_MS = 5_000;
 const BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 1_000 };
-/** A timer that is never due: Node then waits for the loop over the watch. */
-const LONG_MS = 2 ** 31 - 1;
+/** The interval of a timer that never fires. It keeps the process alive while the watch is open. */
+const NEVER_MS = 2 ** 31 - 1;
 
 export interface WatchedRange {
   readonly range: KeyRange;
@@ -30,9 +30,9 @@ export interface WatchedRange {
   readonly messages: Pick<Messages, 'Range' | 'Watch'>;
   readonly streams: Connections;
   readonly clock: Clock;
-  /** The first revision to report, or what a majority tells now: the watch reports what comes after that. */
+  /** The first revision to report, or the result of a linearizable read, after whose revision the watch starts. */
   readonly from: number | Promise<StorePosition>;
-  /** The cluster that a revision in `from` belongs to; 0n: unknown. */
+  /** The id of the cluster that a numeric `from` refers to, or 0n if it is unknown. */
   readonly clusterId: bigint;
   readonly previous: boolean;
   readonly signal: AbortSignal | undefined;
@@ -46,17 +46,17 @@ export interface WatchedRange {
 export async function* watchChanges(watched: WatchedRange): AsyncGenerator<Change, void, void> {
   const { signal, closed, isBackground } = watched;
   const ended = new LinkedController(signal, closed);
-  const awake = isBackground ? null : setInterval(() => undefined, LONG_MS);
+  const keepAliveTimer = isBackground ? null : setInterval(() => undefined, NEVER_MS);
   try {
     const from = await Promise.race([watched.from, untilAborted(ended.signal)]);
     yield* new Watch(watched, ended.signal).changes(from);
   } catch (error) {
     if (!ended.signal.aborted) throw error;
   } finally {
-    if (awake !== null) clearInterval(awake);
+    if (keepAliveTimer !== null) clearInterval(keepAliveTimer);
     ended.release();
   }
-  // The program ended it. Otherwise the changes to come would be lost silently.
+  // An abort by the caller ends the loop normally. A closed store is an error, or changes would be missed silently.
   if (signal?.aborted !== true && closed.aborted) throw closed.reason;
 }
 
@@ -75,13 +75,13 @@ class Watch {
   #clusterId: bigint;
   readonly #backoff: Backoff;
   /**
-   * Number of revisions that are requested again. If exactly `#next` was compacted, etcd accepts the watch, but has already
-   * removed that revision's deletions.
+   * Number of revisions before `#next` that are requested again. If the store was compacted at exactly `#next`, etcd
+   * accepts the watch although it has already dropped that revision's deletions.
    */
   #overlap: number;
-  /** Whether a majority has just told the revision to begin with. */
+  /** Whether the start revision has just come from a linearizable read, and so needs no check. */
   #isChecked: boolean;
-  /** Number of refused attempts since the last change. */
+  /** Number of authentication and permission errors since the last response. */
   #authFailures = 0;
 
   constructor(watched: WatchedRange, ended: AbortSignal) {
@@ -115,9 +115,9 @@ class Watch {
   #onFailure(connection: Connection, error: unknown): void {
     const { code, remedy, text } = classifyOrRethrow(error);
     if (code === 'Unauthenticated' || code === 'PermissionDenied') {
-      // Servers also refuse watches whose login has expired.
+      // Servers report an expired token on a watch as a permission error.
       if (++this.#authFailures > MAX_LOGINS)
-        throw new ClientError(code, 'notApplied', `The watch was refused: ${text}.`, { cause: error });
+        throw new ClientError(code, 'notApplied', `The watch was rejected: ${text}.`, { cause: error });
       return connection.invalidateToken();
     }
     if (remedy !== 'none' || code === 'Timeout' || code === 'Unknown') {
@@ -127,16 +127,16 @@ class Watch {
   }
 
   /**
-   * Servers accept a watch from a revision that they have not reached, and stay silent. So a store that was restored would
-   * look like one without changes. The read asks a majority, because this member may only be behind.
+   * Detects a restore from a backup. Servers silently accept a watch from a future revision, so a restored store would
+   * look like an idle one. The read is linearizable, because this member may merely lag behind.
    */
   async #checkHistory(connection: Connection): Promise<void> {
     const limits = { timeoutMs: REVISION_READ_TIMEOUT_MS, signal: this.#ended };
     const { messages, range } = this.#watched;
     const request = messages.Range.encode(revisionRequest(range));
-    const answer = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
-    this.#checkCluster(answer.header?.clusterId);
-    const revision = revisionOf(answer);
+    const response = messages.Range.decode(await connection.call('/etcdserverpb.KV/Range', request, limits, true));
+    this.#checkCluster(response.header?.clusterId);
+    const revision = revisionOf(response);
     if (revision >= this.#next - 1) return;
     const text = `The store went back to revision ${revision}, but the watch had reached ${this.#next - 1}. It was restored.`;
     throw new ClientError('Reset', 'notApplied', `${text} Read the current state, and watch from there.`);
@@ -151,21 +151,21 @@ class Watch {
 
   async *#changesFrom(connection: Connection): AsyncGenerator<Change, void, void> {
     for await (const bytes of connection.stream('/etcdserverpb.Watch/Watch', this.#request(), this.#ended)) {
-      const answer = this.#watched.messages.Watch.decode(bytes);
-      if (answer.canceled) this.#throwCanceled(answer);
-      this.#checkCluster(answer.header?.clusterId);
-      if (answer.created) continue;
+      const response = this.#watched.messages.Watch.decode(bytes);
+      if (response.canceled) this.#throwCanceled(response);
+      this.#checkCluster(response.header?.clusterId);
+      if (response.created) continue;
       this.#backoff.reset();
       this.#authFailures = 0;
       this.#overlap = 1;
-      // An answer without events says how far the member has looked. Other answers may have a revision that is ahead of
-      // events to come.
-      if (answer.events.length === 0) this.#next = Math.max(this.#next, revisionOf(answer) + 1);
-      else yield* this.#report(answer.events);
+      // A response without events is a progress notification. In other responses, the header's revision may be ahead of
+      // events that are still to come.
+      if (response.events.length === 0) this.#next = Math.max(this.#next, revisionOf(response) + 1);
+      else yield* this.#report(response.events);
     }
   }
 
-  /** A revision's events are always in one answer. */
+  /** Yields the events of a response, which always has all events of each of its revisions. */
   *#report(events: readonly Event[]): Generator<Change, void, void> {
     for (const [at, event] of events.entries()) {
       const revision = Number(event.kv?.modRevision);
