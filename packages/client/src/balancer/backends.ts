@@ -1,7 +1,7 @@
 import type { Platform } from '@polder/resilience';
 import type { Entry } from '../store/types.ts';
 import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
-import { type BackendStatus, Choice, type Picked } from './choice.ts';
+import { type BackendStatus, type Picked, Picker } from './picker.ts';
 
 /** Addresses, or the entries of registered services as `store.follow` yields them. */
 export type BackendSource = Iterable<string> | AsyncIterable<ReadonlyMap<string, Entry>>;
@@ -16,12 +16,12 @@ export interface BackendOptions {
 }
 
 /** How long a call waits for the first list of registered services. */
-const FIRST_LIST_MS = 5_000;
+const FIRST_LIST_TIMEOUT_MS = 5_000;
 const USAGE = "balancer(['10.0.0.1:8080']), or balancer(store.follow({ prefix: 'services/api/' }))";
 
-/** The current backends, and the choice among them. */
+/** Tracks the current backends, and picks among them. */
 export class Backends {
-  readonly #choice: Choice;
+  readonly #picker: Picker;
   readonly #platform: Platform;
   readonly #options: BackendOptions;
   readonly #listeners = new Set<() => void>();
@@ -31,10 +31,10 @@ export class Backends {
   #services: AsyncIterator<ReadonlyMap<string, Entry>> | null = null;
 
   constructor(source: BackendSource, options: BackendOptions, platform: Platform) {
-    this.#choice = new Choice(platform);
+    this.#picker = new Picker(platform);
     this.#platform = platform;
     this.#options = options;
-    // Nobody may be waiting when it fails.
+    // Avoids an unhandled rejection if nothing is waiting when it fails.
     this.#listed.promise.catch(() => {});
     if (isAsyncIterable(source)) void this.#follow(source);
     else this.set(source);
@@ -51,26 +51,26 @@ export class Backends {
 
   set(addresses: Iterable<string>): void {
     if (typeof addresses === 'string')
-      throw misused(`The backends are the text "${redactAddress(addresses)}". Give a list of addresses.`);
+      throw misused(`The backends are the string "${redactAddress(addresses)}". Pass an array of addresses.`);
     if (!(Symbol.iterator in Object(addresses)))
       throw wrongArgument('The list of backends', addresses, 'iterable', USAGE);
     const list = [...new Set(addresses)];
     for (const address of list) originOf(address);
     this.#addresses = list;
-    this.#choice.set(list);
+    this.#picker.set(list);
     this.#listed.resolve();
     for (const listener of this.#listeners) listener();
   }
 
   pick(isUsable?: (address: string) => boolean): Picked | null {
-    return this.#choice.pick(isUsable);
+    return this.#picker.pick(isUsable);
   }
 
   status(): BackendStatus[] {
-    return this.#choice.status();
+    return this.#picker.status();
   }
 
-  /** Calls `listener` after each change of the list. Returns a function that ends this. */
+  /** Calls `listener` after each change of the list. Returns a function that unsubscribes. */
   subscribe(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -80,21 +80,21 @@ export class Backends {
   async ready(signal?: AbortSignal | null): Promise<void> {
     if (this.#addresses !== null) return;
     signal?.throwIfAborted();
-    const given = Promise.withResolvers<never>();
-    const alarm = this.#platform.schedule(FIRST_LIST_MS, () => given.reject(noList()));
-    const onAbort = (): void => given.reject(signal?.reason);
+    const failure = Promise.withResolvers<never>();
+    const alarm = this.#platform.schedule(FIRST_LIST_TIMEOUT_MS, () => failure.reject(noListError()));
+    const onAbort = (): void => failure.reject(signal?.reason);
     signal?.addEventListener('abort', onAbort, { once: true });
     try {
-      await Promise.race([this.#listed.promise, given.promise]);
+      await Promise.race([this.#listed.promise, failure.promise]);
     } finally {
       alarm.cancel();
       signal?.removeEventListener('abort', onAbort);
     }
   }
 
-  /** Keeps the last list. What `store.follow` has opened ends with its store, or with the signal that it was given. */
+  /** Stops updating the backends. The watch behind `store.follow` ends with its store, or with its own signal. */
   close(): void {
-    // It resolves only after the next change if the services are an async generator.
+    // Not awaited, because an async generator returns only after its next value.
     this.#services?.return?.()?.catch(() => {});
     this.#services = null;
     this.#listeners.clear();
@@ -119,7 +119,7 @@ export class Backends {
     }
   }
 
-  /** One wrong registration must not stop the calls to all others. */
+  /** Skips an invalid registration, which must not block requests to the other backends. */
   #addressOf(entry: Entry): string[] {
     try {
       const address = this.#options.address?.(entry) ?? entry.json<{ readonly address?: unknown } | null>()?.address;
@@ -133,13 +133,13 @@ export class Backends {
   }
 }
 
-/** Reads an address: `host:port`, for which `protocol` decides, or a URL with http or https. */
+/** Parses an address: an http or https URL, or `host:port`, which gets the scheme `protocol`. */
 export function originOf(address: string, protocol = 'http:'): URL {
   if (typeof address !== 'string') throw wrongArgument('The address of a backend', address, 'a string', USAGE);
   const url = URL.parse(address.includes('://') ? address : `${protocol}//${address}`);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
   throw misused(
-    `"${redactAddress(address)}" is no address of a backend. Give host:port, or a URL that begins with http:// or https://.`,
+    `"${redactAddress(address)}" is not a valid backend address. Use host:port, or a URL that begins with http:// or https://.`,
   );
 }
 
@@ -147,7 +147,7 @@ function isAsyncIterable(source: BackendSource): source is AsyncIterable<Readonl
   return Symbol.asyncIterator in Object(source);
 }
 
-function noList(): ClientError {
+function noListError(): ClientError {
   return new ClientError(
     'NoAnswer',
     'notApplied',

@@ -11,14 +11,14 @@ import {
 import { ClientError, misused, redactAddress, wrongArgument } from '../support/error.ts';
 import { type Backends, originOf } from './backends.ts';
 
-/** As for `fetch`, and whether the call may be repeated. */
+/** The options of `fetch`, and whether the request may be retried. */
 export interface BalancedInit extends RequestInit {
-  /** Whether a repeated call does no harm. Default: true for GET, HEAD and OPTIONS. */
+  /** Whether the request is safe to retry. Default: true for GET, HEAD and OPTIONS. */
   readonly idempotent?: boolean | undefined;
 }
 
 export interface FetchOptions {
-  /** Limits each attempt until its headers arrive. */
+  /** Timeout for the response headers of each attempt. */
   readonly timeoutMs: number | null;
   readonly fetch: typeof fetch;
   readonly runtime: Runtime;
@@ -26,10 +26,10 @@ export interface FetchOptions {
 }
 
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
-/** Too early, and too many requests: the backend refused the call before it did anything. */
-const REFUSALS = new Set([425, 429]);
-/** The waits are short, because each attempt goes to another backend. */
-const WAITS = { baseDelay: 10, maxDelay: 250 } as const;
+/** Too Early and Too Many Requests: the backend rejected the request without processing it. */
+const NOT_PROCESSED_STATUSES = new Set([425, 429]);
+/** The backoff is short, because each attempt goes to another backend. */
+const BACKOFF = { baseDelay: 10, maxDelay: 250 } as const;
 const MAX_RETRIES = 2;
 const USAGE = "api.fetch('/users/7', { method: 'DELETE' })";
 
@@ -63,13 +63,13 @@ export class BalancedCall {
     const { signal, isReplayable } = this.#arguments;
     await this.#backends.ready(signal);
     const policy = retry({
-      ...WAITS,
+      ...BACKOFF,
       runtime,
       budget,
       maxRetries: isReplayable ? MAX_RETRIES : 0,
       idempotent: this.#idempotent,
-      on: (outcome) => this.#mayRepeat(outcome),
-      // This backend's wish says nothing about the next one.
+      on: (outcome) => this.#isRetryable(outcome),
+      // One backend's Retry-After header does not apply to the next backend.
       retryAfter: () => undefined,
     });
     const outcome = await policy.tryRun((context) => this.#attempt(context.signal), { signal });
@@ -79,19 +79,19 @@ export class BalancedCall {
     throw code === 'BUDGET_EXHAUSTED' ? cause : outcome.error;
   }
 
-  /** The policy itself refuses to repeat a call that broke off, unless it is idempotent. */
-  #mayRepeat(outcome: Outcome<unknown>): boolean {
+  /** The retry policy itself does not retry an interrupted request unless it is idempotent. */
+  #isRetryable(outcome: Outcome<unknown>): boolean {
     if (!isTransient(outcome) || this.#backends.addresses.every((address) => this.#tried.has(address))) return false;
     // A status such as 503 does not prove that nothing happened. It may come from a proxy that lost the connection, or from
     // a handler that stopped half-way.
-    return this.#idempotent || !outcome.ok || REFUSALS.has((outcome.value as Response).status);
+    return this.#idempotent || !outcome.ok || NOT_PROCESSED_STATUSES.has((outcome.value as Response).status);
   }
 
   async #attempt(signal: AbortSignal): Promise<Response> {
     const picked = this.#backends.pick((address) => !this.#tried.has(address));
-    if (picked === null) throw noBackend(this.#tried.size > 0);
+    if (picked === null) throw noBackendError(this.#tried.size > 0);
     this.#tried.add(picked.address);
-    const limit = this.#startLimit();
+    const limit = this.#startTimeout();
     try {
       const response = await this.#send(
         picked.address,
@@ -120,7 +120,7 @@ export class BalancedCall {
     return this.#options.fetch(input instanceof Request ? new Request(url, input) : url, { ...init, signal });
   }
 
-  #startLimit(): { readonly signal: AbortSignal; readonly alarm: Alarm } | null {
+  #startTimeout(): { readonly signal: AbortSignal; readonly alarm: Alarm } | null {
     const { timeoutMs, runtime } = this.#options;
     if (timeoutMs === null) return null;
     const limit = new AbortController();
@@ -129,8 +129,8 @@ export class BalancedCall {
   }
 }
 
-function noBackend(wasTried: boolean): ClientError {
+function noBackendError(wasTried: boolean): ClientError {
   if (wasTried)
-    return new ClientError('NoAnswer', 'unknown', 'The call failed, and no other backend is left to repeat it.');
+    return new ClientError('NoAnswer', 'unknown', 'The call failed, and no other backend is left to retry it.');
   return new ClientError('NoAnswer', 'notApplied', 'There is no backend. Start one, or wait until one is registered.');
 }

@@ -8,7 +8,7 @@ import { experimental, Metadata, connectivityState as State, status as Status, t
 import { misused, wrongArgument } from '../support/error.ts';
 import { checkOptions, is } from '../support/options.ts';
 import { type Backends, originOf } from './backends.ts';
-import type { CallResult, Picked } from './choice.ts';
+import type { CallResult, Picked } from './picker.ts';
 
 type Connection = InstanceType<typeof experimental.LeafLoadBalancer>;
 type Addresses = Parameters<experimental.LoadBalancer['updateAddressList']>[0];
@@ -18,15 +18,15 @@ export interface GrpcTargetOptions {
   /** The host for which TLS certificates are checked. Default: `backend`. */
   readonly authority?: string | undefined;
   /**
-   * What may be repeated after UNAVAILABLE: a method (`package.Service/Method`) or all methods of a service (`package.Service`). Other
-   * calls are repeated only if no server has processed them.
+   * The methods (`package.Service/Method`) or whole services (`package.Service`) that may be retried after UNAVAILABLE.
+   * Other calls are retried only if no server has processed them.
    */
   readonly idempotent?: readonly string[] | undefined;
 }
 
 const NAME = 'polder';
-/** At first to another backend, so the wait is short. */
-const RETRIES = {
+/** The backoff is short, because a retry prefers another backend. */
+const RETRY_POLICY = {
   maxAttempts: 3,
   initialBackoff: '0.01s',
   maxBackoff: '0.25s',
@@ -37,7 +37,7 @@ const RETRIES = {
 /** No retries while more than about a sixth of the calls fail, because they would make an outage worse. */
 const THROTTLING = { maxTokens: 10, tokenRatio: 0.2 };
 
-/** By the path of their target. */
+/** The registered targets, by their path. */
 const targets = new Map<string, { readonly backends: Backends; readonly options: GrpcTargetOptions }>();
 
 /** Returns the address for gRPC clients: `new Greeter(grpcTarget(api), credentials)`. Call it once for each service. */
@@ -64,7 +64,7 @@ export function grpcTarget(backends: Backends, options: GrpcTargetOptions = {}):
 function targetOf({ path }: experimental.GrpcUri) {
   const target = targets.get(path);
   if (target === undefined)
-    throw new Error(`There is no gRPC target ${NAME}:${path}. Use the text that grpcTarget returned.`);
+    throw new Error(`There is no gRPC target ${NAME}:${path}. Use the string that grpcTarget returned.`);
   return target;
 }
 
@@ -79,7 +79,7 @@ class BackendsResolver implements experimental.Resolver {
     const { backends, options } = targetOf(target);
     this.#backends = backends;
     this.#listener = listener;
-    // Always the same one: the channel would close its connections if their options changed.
+    // The selector is created once, because the channel would close its connections if their options changed.
     this.#selector = { invoke: (method) => configOf(method, options.idempotent ?? []), unref: () => {} };
   }
 
@@ -128,7 +128,7 @@ class Attempts extends experimental.BaseFilter {
   #current: Picked | null = null;
 
   begin(picked: Picked): void {
-    // A choice that came to nothing, because the connection was lost in the same moment.
+    // The previous pick was never used, because its connection was lost at that moment.
     this.#current?.end('ignored');
     this.#current = picked;
   }
@@ -149,17 +149,17 @@ class Attempts extends experimental.BaseFilter {
   }
 }
 
-/** By the object that the channel passes to each choice for the call. */
+/** The attempts of each call, by the object that the channel passes to each of its picks. */
 const attemptsOf = new WeakMap<object, Attempts>();
 
 function configOf(path: string, idempotent: readonly string[]): CallConfig {
   const [, service = '', method = ''] = path.split('/');
-  const mayRepeat = idempotent.includes(service) || idempotent.includes(`${service}/${method}`);
+  const isIdempotent = idempotent.includes(service) || idempotent.includes(`${service}/${method}`);
   const attempts = new Attempts();
   const pickInformation = {};
   attemptsOf.set(pickInformation, attempts);
   return {
-    methodConfig: { name: [], ...(mayRepeat ? { retryPolicy: RETRIES } : {}) },
+    methodConfig: { name: [], ...(isIdempotent ? { retryPolicy: RETRY_POLICY } : {}) },
     pickInformation,
     status: Status.OK,
     dynamicFilterFactories: [{ createFilter: () => attempts }],
@@ -232,7 +232,7 @@ class BackendsPolicy implements experimental.LoadBalancer {
   /** There is always a connection to each backend, so nothing wakes up. */
   exitIdle(): void {}
 
-  /** Each connection has its own waits. */
+  /** Each connection has its own backoff. */
   resetBackoff(): void {}
 
   destroy(): void {
@@ -278,7 +278,7 @@ class ReadyPicker implements experimental.Picker {
     const attempts = attemptsOf.get(call.extraPickInfo);
     const isReady = (address: string): boolean => this.#ready.has(address);
     const isOther = (address: string): boolean => isReady(address) && attempts?.tried.has(address) !== true;
-    // A single backend that restarts gets the call again, which it has not processed.
+    // If all were tried, one may be picked again: a sole backend that restarts has not processed the call.
     const picked = this.#backends.pick(isOther) ?? this.#backends.pick(isReady);
     const connection = this.#ready.get(picked?.address ?? '');
     if (picked === null || connection === undefined) return new experimental.UnavailablePicker().pick(call);

@@ -1,4 +1,4 @@
-/** Sends each call to the better of two random backends. */
+/** Client-side load balancing: each request goes to the better of two random backends. */
 
 import { type RetryBudget, type Runtime, retryBudget, systemRuntime } from '@polder/resilience';
 import type { Duration } from '../store/types.ts';
@@ -9,24 +9,24 @@ import { BalancedCall, type BalancedInit } from './balanced-fetch.ts';
 
 export type { BackendOptions, BackendSource } from './backends.ts';
 export type { BalancedInit } from './balanced-fetch.ts';
-export type { BackendStatus, CallResult, Picked } from './choice.ts';
+export type { BackendStatus, CallResult, Picked } from './picker.ts';
 
 export interface BalancerOptions extends BackendOptions {
-  /** Limits each attempt of `fetch` until its headers arrive. Default: the limit of `fetch` itself, 5 minutes in Node. */
+  /** Timeout for the response headers of each attempt. Default: that of `fetch` itself, 5 minutes in Node. */
   readonly timeout?: Duration | undefined;
   /** Sends the requests. Default: the global `fetch`. */
   readonly fetch?: typeof fetch | undefined;
-  /** Limits the repeated calls. Default: a fifth of the calls, and 3 per second. */
+  /** The retry budget. Default: a fifth of the requests, plus 3 per second. */
   readonly budget?: RetryBudget | undefined;
   /** Time and randomness, for tests. */
   readonly runtime?: Runtime | undefined;
 }
 
-/** The backends of one service. */
+/** A load balancer for the backends of one service. */
 export class Balancer extends Backends implements Disposable {
   /**
-   * Works like the global `fetch`, with the chosen backend in place of the URL's host. A failed call is repeated at up to two other
-   * backends, but only if it certainly had no effect or is idempotent, and if its body is no stream.
+   * Works like the global `fetch`, with the chosen backend as the URL's host. A failed request is retried on up to two
+   * other backends, if it certainly had no effect or is idempotent, and if its body is not a stream.
    */
   readonly fetch: (input: string | URL | Request, init?: BalancedInit) => Promise<Response>;
 
@@ -50,7 +50,10 @@ export class Balancer extends Backends implements Disposable {
   }
 }
 
-/** `source`: `store.follow({ prefix: 'services/api/' })`, or a list of addresses, which `set` replaces. */
+/**
+ * Creates a load balancer. `source` is `store.follow({ prefix: 'services/api/' })`, or a list of addresses, which `set`
+ * can replace.
+ */
 export function balancer(source: BackendSource, options?: BalancerOptions): Balancer {
   return new Balancer(source, options);
 }

@@ -71,7 +71,7 @@ it('uses another member if one does not answer, and says why none does', async (
   expect((await other.get('page/limit')).entry?.text).toBe('7');
   const failure = await failureOf(connect([dead], { timeout: '1s' }));
   expect(failure).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
-  expect(failure.message).toContain(`${dead}: no answer from ${dead}: perhaps it is down, or does not allow this page`);
+  expect(failure.message).toContain(`${dead}: no response from ${dead}: perhaps it is down, or does not allow this page`);
 });
 
 it('moves on when its member is gone: a write may be lost with it, and watches miss nothing', async () => {

@@ -1,13 +1,13 @@
 import { startDecoding } from './early-pairs.ts';
 import { COMPRESSED, HEADER_BYTES, messageLength, refuseCompressed } from './frame.ts';
 
-/** Answers may be larger than requests: etcd does not limit the size of a range either. */
-const MAX_ANSWER_BYTES = 512 * 1024 * 1024;
+/** Responses may be larger than requests: etcd does not limit the size of a range either. */
+const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
 /**
- * Collects the message of an answer. It trusts the server, unlike `FrameReader`, and reserves the space that the server
- * announces. So a long answer is copied once, and its pairs are decoded while it arrives.
+ * Collects the message of a unary response. Unlike `FrameReader`, it trusts the server and allocates the announced size
+ * up front. So a large response is copied once, and its key-value pairs are decoded as it arrives.
  */
 export class AnswerReader {
   readonly #hasPairs: boolean;
@@ -20,7 +20,7 @@ export class AnswerReader {
   /** null: no message has arrived yet. */
   answer: Uint8Array | null = null;
 
-  /** `hasPairs`: the answer is a `RangeResponse`. */
+  /** `hasPairs` says that the response is a `RangeResponse`. */
   constructor(hasPairs: boolean) {
     this.#hasPairs = hasPairs;
   }
@@ -34,14 +34,14 @@ export class AnswerReader {
 
   /** Returns the bytes that are left. */
   #begin(chunk: Uint8Array): Uint8Array {
-    const bytes = this.#header.length === 0 ? chunk : joined(this.#header, chunk);
+    const bytes = this.#header.length === 0 ? chunk : concat(this.#header, chunk);
     this.#header = NO_BYTES;
     if (bytes.length < HEADER_BYTES) {
       this.#header = bytes;
       return NO_BYTES;
     }
     if (bytes[0] === COMPRESSED) refuseCompressed();
-    const end = HEADER_BYTES + messageLength(bytes, MAX_ANSWER_BYTES);
+    const end = HEADER_BYTES + messageLength(bytes, MAX_RESPONSE_BYTES);
     if (bytes.length >= end) {
       this.answer = bytes.subarray(HEADER_BYTES, end);
     } else {
@@ -65,7 +65,7 @@ export class AnswerReader {
   }
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+function concat(first: Uint8Array, second: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(first.length + second.length);
   bytes.set(first);
   bytes.set(second, first.length);

@@ -1,4 +1,4 @@
-/** How a client says over plain HTTP that it wants to be the user in its certificate. */
+/** The header with which an HTTP client asks to be authenticated as the user in its certificate. */
 import type { TLSSocket } from 'node:tls';
 
 export const PROOF_HEADER = 'polder-certificate-proof';
@@ -6,9 +6,9 @@ export const PROOF_HEADER = 'polder-certificate-proof';
 const PROOF_BYTES = 32;
 
 /**
- * Returns what only the two ends of a TLS connection know (RFC 9266). So neither the clients of a proxy, which shows its own
- * certificate for all of them, nor web pages, for which a browser shows its owner's, can send this header. `socket`: after its
- * handshake.
+ * Returns the TLS channel binding (RFC 9266), which only the two ends of the connection know. Neither the clients of a
+ * proxy, which presents its own certificate for all of them, nor web pages, for which a browser presents its owner's,
+ * can forge this header. The socket must have finished its handshake.
  */
 export function certificateProof(socket: TLSSocket): Buffer {
   return socket.exportKeyingMaterial(PROOF_BYTES, 'EXPORTER-Channel-Binding', Buffer.alloc(0));

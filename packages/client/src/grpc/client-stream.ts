@@ -5,7 +5,7 @@ import type { KeepAlive } from './keep-alive.ts';
 import { decodeGrpcMessage, GrpcCode, GrpcError } from './status.ts';
 
 /** The server sends all events of a revision together, however large they are. */
-const MAX_ANSWER_BYTES = 512 * 1024 * 1024;
+const MAX_RESPONSE_BYTES = 512 * 1024 * 1024;
 
 export interface StreamOptions {
   /** Ends the stream without an error. */
@@ -21,7 +21,7 @@ export async function* streamCall(
   message: Uint8Array,
   { signal, metadata }: StreamOptions,
 ): AsyncGenerator<Uint8Array, void, void> {
-  if (isOver(signal)) return;
+  if (isAborted(signal)) return;
   const stream = open(session, { ...metadata, ':path': method });
   let status: IncomingHttpHeaders | null = null;
   stream.on('response', (headers) => {
@@ -34,7 +34,7 @@ export async function* streamCall(
   stream.on('error', () => undefined);
   const end = (): void => stream.close(constants.NGHTTP2_CANCEL);
   signal?.addEventListener('abort', end, { once: true });
-  const frames = new FrameReader(MAX_ANSWER_BYTES);
+  const frames = new FrameReader(MAX_RESPONSE_BYTES);
   const release = keepAlive.hold();
   try {
     stream.write(frameMessage(message));
@@ -43,14 +43,14 @@ export async function* streamCall(
       yield* frames.push(chunk);
     }
   } catch (cause) {
-    if (isOver(signal)) return;
+    if (isAborted(signal)) return;
     checkStatus(status, cause);
   } finally {
     release();
     signal?.removeEventListener('abort', end);
     end();
   }
-  if (!isOver(signal)) checkStatus(status);
+  if (!isAborted(signal)) checkStatus(status);
 }
 
 function open(session: ClientHttp2Session, headers: OutgoingHttpHeaders): ClientHttp2Stream {
@@ -61,7 +61,7 @@ function open(session: ClientHttp2Session, headers: OutgoingHttpHeaders): Client
   }
 }
 
-function isOver(signal: AbortSignal | undefined): boolean {
+function isAborted(signal: AbortSignal | undefined): boolean {
   return signal?.aborted === true;
 }
 

@@ -10,22 +10,22 @@ import { clientTiming, KeepAlive, onTooManyPings } from './keep-alive.ts';
 import { ASKS_FOR_CERTIFICATE, MAY_DISTRUST, whyNotTrusted } from './reasons.ts';
 import { decodeGrpcMessage, formatGrpcTimeout, GrpcCode, GrpcError } from './status.ts';
 
-/** Turns of the event loop that it takes to read a short answer. */
-const READING_TURNS = 3;
+/** Event-loop iterations that it takes to read a short response. */
+const READ_TICKS = 3;
 const CLOSED = 'the connection was closed';
-/** With this text servers end a connection that has pinged them too often. */
+/** The GOAWAY debug data with which servers close a connection that has sent too many pings. */
 const TOO_MANY_PINGS = 'too_many_pings';
-/** Its answers may be long. */
+/** The method whose responses may be large. */
 const RANGE = '/etcdserverpb.KV/Range';
-/** Bytes that a server may send before the client confirms that it has read them: per stream, and per connection. */
+/** HTTP/2 flow-control windows, per stream and per connection. */
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 /**
- * Part of an answer that is read in one turn of the event loop. Decoding it takes a few milliseconds if the pairs are
- * small. Node would read up to 2 MB, and the program's other calls would wait.
+ * Bytes of a response that are read per event-loop iteration. Decoding them takes a few milliseconds if the pairs are
+ * small. Node would read up to 2 MB, which would delay the program's other requests.
  */
-const TURN_BYTES = 128 * 1024;
-/** In MB. By default node:http2 refuses answers while 10 MB of others are unread. */
+const BYTES_PER_TICK = 128 * 1024;
+/** In megabytes. By default, node:http2 rejects responses while 10 MB of others are unread. */
 const MAX_SESSION_MEMORY = 2 ** 32 - 1;
 
 /** The server closed the connection during the handshake, and gave no reason. */
@@ -50,7 +50,7 @@ export interface ClientCredentials {
 
 /**
  * Makes gRPC calls over one HTTP/2 connection. It does not reconnect; its owner decides that. While calls wait, it
- * pings the server every 6 s, or less often if the server has asked for that. Without an answer within 3 s, the
+ * pings the server every 6 s, or less often if the server has asked for that. Without a response within 3 s, the
  * connection is closed and the calls fail.
  */
 export class GrpcClient {
@@ -71,7 +71,7 @@ export class GrpcClient {
   }
 
   /**
-   * Connects to a server. Throws a GrpcError (`unavailable`, `neverSent`) if no trusted server answers within
+   * Connects to a server. Throws a GrpcError (`unavailable`, `neverSent`) if no trusted server responds within
    * `timeoutMs`. `tls` undefined: without TLS; `{}` trusts Node's CAs.
    */
   static connect(host: string, port: number, timeoutMs: number, tls?: ClientCredentials): Promise<GrpcClient> {
@@ -83,17 +83,17 @@ export class GrpcClient {
         settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
         maxSessionMemory: MAX_SESSION_MEMORY,
       });
-      const refuse = (cause: Error): void => {
+      const fail = (cause: Error): void => {
         clearTimeout(timer);
         session.destroy();
-        const text = `cannot connect to ${host}:${port}: ${whyRefused(cause, tls)}`;
+        const text = `cannot connect to ${host}:${port}: ${describeConnectFailure(cause, tls)}`;
         const mayBeUntrusted = cause instanceof ClosedByServer && tls?.cert !== undefined;
         reject(new GrpcError(GrpcCode.unavailable, text, { neverSent: true, mayBeUntrusted, cause }));
       };
-      const timer = setTimeout(() => refuse(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
-      session.on('error', refuse);
+      const timer = setTimeout(() => fail(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
+      session.on('error', fail);
       // The session gets no event if the server ends the connection after the client's part of the handshake.
-      socket.on('error', refuse);
+      socket.on('error', fail);
       // Only the server's settings prove that it speaks HTTP/2. Even a paused process accepts connections.
       session.once('remoteSettings', () => {
         clearTimeout(timer);
@@ -101,7 +101,7 @@ export class GrpcClient {
         session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
         resolve(new GrpcClient(session, authority));
       });
-      session.once('close', () => refuse(new ClosedByServer(CLOSED)));
+      session.once('close', () => fail(new ClosedByServer(CLOSED)));
     });
   }
 
@@ -123,7 +123,7 @@ export class GrpcClient {
     return this.closed ? 0 : this.#session.socket.bytesRead;
   }
 
-  /** The connection then no longer keeps the process alive. */
+  /** Stops the connection from keeping the process alive. */
   unref(): void {
     this.#session.unref();
   }
@@ -137,7 +137,7 @@ export class GrpcClient {
     this.#session.once('close', () => listener(reason));
   }
 
-  /** Calls a method, such as `/etcdserverpb.KV/Put`. Throws a GrpcError with the server's code and text. */
+  /** Calls a method, such as `/etcdserverpb.KV/Put`. Throws a GrpcError with the server's code and message. */
   call(method: string, message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     if (this.closed) {
       const text = 'the connection is closed';
@@ -164,7 +164,7 @@ export class GrpcClient {
     return streamCall(this.#session, this.#keepAlive, method, message, options);
   }
 
-  /** Ends calls in flight. Their outcome is unknown. */
+  /** Closes the connection. Calls in flight fail with an unknown outcome. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       if (this.#session.destroyed) {
@@ -202,36 +202,37 @@ export class GrpcClient {
       else resolve(outcome);
     };
     // Settle before closing the stream, because a stopped server may never react to that.
-    const breakOff = (error: GrpcError): void => {
+    const cancel = (error: GrpcError): void => {
       settle(error);
       stream.close(constants.NGHTTP2_CANCEL);
     };
-    const onAbort = (): void => breakOff(new GrpcError(GrpcCode.cancelled, 'cancelled by the caller'));
-    const onLate = (): void =>
-      breakOff(new GrpcError(GrpcCode.deadlineExceeded, `no answer within ${Math.round(timeoutMs)} ms`));
-    const timer = setTimeout(() => afterReading(onLate), timeoutMs);
+    const onAbort = (): void => cancel(new GrpcError(GrpcCode.cancelled, 'cancelled by the caller'));
+    const onTimeout = (): void =>
+      cancel(new GrpcError(GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`));
+    const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
     signal?.addEventListener('abort', onAbort, { once: true });
     stream.on('response', (headers) => {
       if (headers['grpc-status'] !== undefined) status = headers;
       else if (headers[':status'] !== 200) {
-        breakOff(new GrpcError(GrpcCode.unavailable, `not a gRPC server: HTTP status ${headers[':status']}`));
+        cancel(new GrpcError(GrpcCode.unavailable, `not a gRPC server: HTTP status ${headers[':status']}`));
       }
     });
     stream.on('trailers', (headers) => {
       status = headers;
     });
-    let turnBytes = 0;
+    let tickBytes = 0;
     stream.on('data', (chunk: Uint8Array) => {
       this.#keepAlive.onHeard();
       try {
         reader.push(chunk);
       } catch (cause) {
-        // Do not pass on the reader's error code: it would say that the request was refused, but it was executed.
-        breakOff(new GrpcError(GrpcCode.internal, 'the answer is malformed or too large', { cause }));
+        // The reader's status code is replaced, because it would suggest that the request was rejected, although it was
+        // executed.
+        cancel(new GrpcError(GrpcCode.internal, 'the response is malformed or too large', { cause }));
       }
-      turnBytes += chunk.length;
-      if (turnBytes < TURN_BYTES) return;
-      turnBytes = 0;
+      tickBytes += chunk.length;
+      if (tickBytes < BYTES_PER_TICK) return;
+      tickBytes = 0;
       stream.pause();
       setImmediate(() => stream.resume());
     });
@@ -242,22 +243,22 @@ export class GrpcClient {
     stream.once('close', () => {
       // A closing server marks the requests that it has not processed (RFC 9113 §8.7).
       const isRefused = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-      settle(isRefused ? refused() : (lost ?? outcomeOf(status, reader.answer)));
+      settle(isRefused ? refusedStreamError() : (lost ?? outcomeOf(status, reader.answer)));
     });
     stream.end(frameMessage(message));
   }
 }
 
-/** If this process was busy, it first reads what has arrived meanwhile. */
-export function afterReading(act: () => void, turns = READING_TURNS): void {
-  if (turns === 0) act();
-  else setImmediate(() => afterReading(act, turns - 1));
+/** Runs `act` after pending I/O, so that a blocked event loop does not time out a response that has already arrived. */
+export function afterReading(act: () => void, ticks = READ_TICKS): void {
+  if (ticks === 0) act();
+  else setImmediate(() => afterReading(act, ticks - 1));
 }
 
-function whyRefused(cause: Error, tls: ClientCredentials | undefined): string {
+function describeConnectFailure(cause: Error, tls: ClientCredentials | undefined): string {
   const hasCertificate = tls?.cert !== undefined;
   const reason = whyNotTrusted(cause);
-  // Go's servers answer so if they ask for a certificate and get none.
+  // Go servers send this alert if they require a client certificate and get none.
   if (!hasCertificate && /ALERT_BAD_CERTIFICATE/.test(Object(cause).code)) return ASKS_FOR_CERTIFICATE;
   if (reason !== null) return reason;
   if (/ERR_HTTP2/.test(Object(cause).code)) return 'it does not speak gRPC: perhaps it is another server';
@@ -274,17 +275,17 @@ function dial(host: string, port: number, tls: ClientCredentials | undefined): S
   return connectTls({ ...tls, ...name, host, port, ALPNProtocols: ['h2'] });
 }
 
-function refused(): GrpcError {
+function refusedStreamError(): GrpcError {
   return new GrpcError(GrpcCode.unavailable, 'the server is closing, and did nothing', { neverSent: true });
 }
 
 function outcomeOf(status: IncomingHttpHeaders | null, answer: Uint8Array | null): Uint8Array | GrpcError {
-  if (status === null) return new GrpcError(GrpcCode.unavailable, 'the connection was lost before an answer came');
+  if (status === null) return new GrpcError(GrpcCode.unavailable, 'the connection was lost before a response arrived');
   const code = Number(status['grpc-status']);
   const text = decodeGrpcMessage(String(status['grpc-message'] ?? ''));
-  if (!Number.isInteger(code)) return new GrpcError(GrpcCode.unknown, 'the answer carries no gRPC status');
+  if (!Number.isInteger(code)) return new GrpcError(GrpcCode.unknown, 'the response carries no gRPC status');
   if (code !== GrpcCode.ok) {
     return new GrpcError(code, text, { details: decodeDetails(String(status[DETAILS_TRAILER] ?? '')) });
   }
-  return answer ?? new GrpcError(GrpcCode.internal, 'the answer carries no message');
+  return answer ?? new GrpcError(GrpcCode.internal, 'the response carries no message');
 }

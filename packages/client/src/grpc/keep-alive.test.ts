@@ -79,7 +79,7 @@ test('a connection is closed if the other side falls silent, and waiting calls g
   // A paused process reads nothing, but its system keeps the connection.
   (accepted as unknown as { _handle: { readStop(): void } })._handle.readStop();
   await failed;
-  expect(errors).toMatchObject([{ code: 14, message: expect.stringContaining('no sign of life') }]);
+  expect(errors).toMatchObject([{ code: 14, message: expect.stringContaining('has been unresponsive') }]);
 });
 
 test('a client pings a server half as often after each connection that had too many pings', async () => {

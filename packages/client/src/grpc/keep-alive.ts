@@ -13,13 +13,13 @@ export interface KeepAliveTiming {
 
 /** etcd's default: it closes the connection of a client that pings it more often than every 5 s, or without an open call. */
 export const CLIENT_TIMING: KeepAliveTiming = { everyMs: 6_000, withinMs: 3_000 };
-const SLOWEST_MS = 3_600_000;
-/** Time between two pings, by server, for those that have asked for fewer. */
-const slower = new Map<string, number>();
+const MAX_INTERVAL_MS = 3_600_000;
+/** The ping interval for each server that has asked for fewer pings. */
+const slowedIntervals = new Map<string, number>();
 
 /** Returns how a new connection pings a server, which may have asked for fewer pings on an earlier one. */
 export function clientTiming(server: string): KeepAliveTiming {
-  return { ...CLIENT_TIMING, everyMs: slower.get(server) ?? CLIENT_TIMING.everyMs };
+  return { ...CLIENT_TIMING, everyMs: slowedIntervals.get(server) ?? CLIENT_TIMING.everyMs };
 }
 
 /**
@@ -28,13 +28,13 @@ export function clientTiming(server: string): KeepAliveTiming {
  */
 export function onTooManyPings(server: string, { everyMs }: KeepAliveTiming): GrpcError {
   // Several connections may have pinged too often at the same time.
-  const nextMs = Math.max(slower.get(server) ?? 0, Math.min(2 * everyMs, SLOWEST_MS));
-  slower.set(server, nextMs);
+  const nextMs = Math.max(slowedIntervals.get(server) ?? 0, Math.min(2 * everyMs, MAX_INTERVAL_MS));
+  slowedIntervals.set(server, nextMs);
   const text = `the server accepts no pings every ${everyMs / 1_000} s and closed the connection: from now on they come every ${nextMs / 1_000} s`;
   return new GrpcError(GrpcCode.unavailable, text);
 }
 
-/** A client may be busy for a while. etcd also waits 20 s for an answer. */
+/** A client may be busy for a while. etcd also waits 20 s for the ack of a ping. */
 export const SERVER_TIMING: KeepAliveTiming = { everyMs: 10_000, withinMs: 20_000 };
 
 /** An `Http2Session` of node:http2, or a connection that behaves like one. */
@@ -49,7 +49,7 @@ export class KeepAlive {
   readonly #session: Pinged;
   readonly #timing: KeepAliveTiming;
   #timer: NodeJS.Timeout | null = null;
-  #isHeard = false;
+  #hasReceivedData = false;
   #holders = 0;
 
   constructor(session: Pinged, timing: KeepAliveTiming) {
@@ -75,9 +75,9 @@ export class KeepAlive {
     };
   }
 
-  /** Called when other data has arrived, because a long answer may delay the reply to a ping. */
+  /** Must be called when other data arrives, because a large response may delay the ack of a ping. */
   onHeard(): void {
-    this.#isHeard = true;
+    this.#hasReceivedData = true;
   }
 
   #ping(): void {
@@ -85,20 +85,20 @@ export class KeepAlive {
     this.#session.ping((error) => {
       if (error === null && this.#holders > 0) this.#after(this.#timing.everyMs, () => this.#ping());
     });
-    this.#awaitSign();
+    this.#awaitActivity();
   }
 
-  #awaitSign(): void {
+  #awaitActivity(): void {
     const { withinMs } = this.#timing;
-    this.#isHeard = false;
+    this.#hasReceivedData = false;
     this.#after(withinMs, () => {
-      if (this.#isHeard) return this.#awaitSign();
-      const text = `the other side has given no sign of life for ${withinMs / 1_000} s: the connection was closed`;
+      if (this.#hasReceivedData) return this.#awaitActivity();
+      const text = `the other side has been unresponsive for ${withinMs / 1_000} s: the connection was closed`;
       this.#session.destroy(new GrpcError(GrpcCode.unavailable, text));
     });
   }
 
-  /** If this process itself was paused or busy, it first reads what has arrived meanwhile. */
+  /** Sets the timer. If this process was paused or busy, pending I/O is read before `act` runs. */
   #after(ms: number, act: () => void): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     const timer = setTimeout(() => {

@@ -2,7 +2,7 @@ export const ASKS_FOR_CERTIFICATE = 'it asks for a certificate: give one, and it
 export const MAY_DISTRUST =
   'perhaps it does not trust the certificate of this client, which may be revoked, expired or of another CA: see the member’s log';
 
-/** Explains failed TLS handshakes in words that help to fix them. "it" is the other side. */
+/** Actionable explanations of failed TLS handshakes, by Node's error code. "It" is the peer. */
 const REASONS: readonly (readonly [RegExp, string])[] = [
   [/^CERT_HAS_EXPIRED$/, 'its certificate has expired: replace it'],
   [/^CERT_NOT_YET_VALID$/, 'its certificate is not valid yet: compare the clocks of both machines'],

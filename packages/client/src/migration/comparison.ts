@@ -2,11 +2,11 @@
 import { createHash } from 'node:crypto';
 import { NO_LEASE } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';
-import type { CallContext } from './calls.ts';
 import { Cursor } from './cursor.ts';
-import { MARK } from './target.ts';
+import type { CallContext } from './retry.ts';
+import { FENCE_KEY } from './target.ts';
 
-/** What a key must become in the target. `value` null: the key must not exist. */
+/** The write that brings one key of the target in line with the source. A null `value` is a deletion. */
 export interface KeyChange {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
@@ -32,11 +32,14 @@ export class Comparison {
     return this.#source.revision;
   }
 
-  /** Yields what makes the target equal to the source, once. `onPage` is called now and then. */
+  /**
+   * Yields the changes that make the target equal to the source, in a single pass. `onPage` is called before each page
+   * is read.
+   */
   async *changes(onPage: () => void): AsyncGenerator<KeyChange, void, void> {
     const [source, target] = [this.#source, this.#target];
     for (;;) {
-      if (source.isUsedUp || target.isUsedUp) {
+      if (source.needsFill || target.needsFill) {
         onPage();
         await Promise.all([source.fill(), target.fill()]);
       }
@@ -52,16 +55,16 @@ export class Comparison {
     }
   }
 
-  /** Of all keys and values that count, in hexadecimal. */
+  /** Returns the SHA-256 digests of the compared keys and values, in hexadecimal. */
   digests(): { readonly source: string; readonly target: string } {
     return { source: this.#digests.source.copy().digest('hex'), target: this.#digests.target.copy().digest('hex') };
   }
 
   #compare(from: Entry | undefined, to: Entry | undefined): KeyChange | null {
     if (from !== undefined && from.lease !== NO_LEASE) this.leased++;
-    const wanted = from?.lease === NO_LEASE && from.key !== MARK ? from : undefined;
+    const wanted = from?.lease === NO_LEASE && from.key !== FENCE_KEY ? from : undefined;
     // A key with a lease belongs to a program that already uses the target.
-    const found = to?.lease === NO_LEASE && to.key !== MARK ? to : undefined;
+    const found = to?.lease === NO_LEASE && to.key !== FENCE_KEY ? to : undefined;
     if (wanted !== undefined) {
       this.keys++;
       this.#digest('source', wanted);
@@ -73,7 +76,7 @@ export class Comparison {
   }
 
   #digest(side: 'source' | 'target', { keyBytes, bytes }: Entry): void {
-    // With the lengths, no two different stores give the same input.
+    // The length prefixes make the encoding unambiguous.
     const lengths = Buffer.alloc(8);
     lengths.writeUInt32BE(keyBytes.length);
     lengths.writeUInt32BE(bytes.length, 4);

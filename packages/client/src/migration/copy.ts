@@ -9,10 +9,10 @@ import { type Clock, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions, checkStore, is, isSignal } from '../support/options.ts';
-import { type CallContext, retryTransient } from './calls.ts';
 import { Comparison } from './comparison.ts';
 import { PendingChanges } from './pending-changes.ts';
-import { MARK, Target } from './target.ts';
+import { type CallContext, retryTransient } from './retry.ts';
+import { FENCE_KEY, Target } from './target.ts';
 import { Writer } from './writer.ts';
 
 export interface CopyOptions {
@@ -20,7 +20,7 @@ export interface CopyOptions {
   readonly until?: AbortSignal | undefined;
   /** Interrupts the copy. A later call continues it. */
   readonly signal?: AbortSignal | undefined;
-  /** Whether the target may have keys. They are deleted unless the source has them too. Default: false. */
+  /** Whether the target may already have keys. They are deleted unless the source has them too. Default: false. */
   readonly replace?: boolean | undefined;
   /** Whether to raise the target's revision above the source's, so that fencing tokens keep growing. Default: true. */
   readonly raiseRevision?: boolean | undefined;
@@ -34,7 +34,7 @@ export interface CopyProgress {
   readonly keys: number;
   /** Changes written to the target since the beginning. */
   readonly written: number;
-  /** Of the source; while `raising`, of the target. */
+  /** The source's revision, or the target's in the phase `raising`. */
   readonly revision: number;
 }
 
@@ -42,15 +42,17 @@ export interface Copied {
   readonly keys: number;
   /** Keys that were not copied because they have a lease. Their owners create them again. */
   readonly leased: number;
-  /** SHA-256 of all copied keys and values. Both stores have the same. */
+  /** SHA-256 of all copied keys and values, which is the same in both stores. */
   readonly digest: string;
   readonly sourceRevision: number;
   readonly targetRevision: number;
-  /** False if the source changed during the last comparison. Then a program still writes to it, or a lease ended. */
+  /**
+   * False if the source changed during the last comparison, because a program still writes to it or a lease expired.
+   */
   readonly isQuiet: boolean;
 }
 
-/** Comparisons after the end of `until` that may still find differences. */
+/** Maximum comparisons that may still find differences after `until` is aborted. */
 const MAX_COMPARISONS = 10;
 
 export async function copy(
@@ -112,7 +114,7 @@ class Copy {
 
   /** Writes the differences. If there are none, both stores are equal, and no earlier write can change that. */
   async #compare(): Promise<Comparison> {
-    await this.#target.endEarlierWrites();
+    await this.#target.fenceEarlierWrites();
     const comparison = new Comparison(this.#context, this.#source, this.#target.store);
     const report = (): void => this.#report('copying', comparison.keys, comparison.revision);
     for await (const change of comparison.changes(report)) await this.#writer.add(change);
@@ -162,7 +164,7 @@ class Copy {
   }
 
   async #sourceRevision(): Promise<number> {
-    return (await retryTransient(this.#context, () => this.#source.get(MARK, { signal: this.#context.signal })))
+    return (await retryTransient(this.#context, () => this.#source.get(FENCE_KEY, { signal: this.#context.signal })))
       .revision;
   }
 

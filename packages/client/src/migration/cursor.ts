@@ -1,10 +1,10 @@
 import type { BasicStore, Entry, RangeResult } from '../store/types.ts';
-import { type CallContext, retryTransient } from './calls.ts';
+import { type CallContext, retryTransient } from './retry.ts';
 
 /** Desired size of a page. */
 const PAGE_BYTES = 1_000_000;
 const FIRST_PAGE = 10;
-/** After many small entries, large ones may follow. Values have up to 1.5 MB, and an answer may have 512 MB. */
+/** Caps a page, because large entries may follow small ones. A value may have 1.5 MB, and a response 512 MB. */
 const MAX_PAGE = 250;
 
 /** Reads all entries of a store in the order of their keys, at the newest revision of each page. */
@@ -16,7 +16,7 @@ export class Cursor {
   #limit = FIRST_PAGE;
   #page: readonly Entry[] = [];
   #at = 0;
-  /** The next page, which is read ahead. null: there are no more. */
+  /** The prefetched next page, or null after the last. */
   #next: Promise<RangeResult> | null;
 
   constructor(context: CallContext, store: BasicStore) {
@@ -25,13 +25,13 @@ export class Cursor {
     this.#next = this.#read(new Uint8Array(0));
   }
 
-  /** The entry at the cursor; undefined: `fill` must be called, or there are no more. */
+  /** The entry at the cursor. It is undefined if `fill` must be called, or at the end. */
   get entry(): Entry | undefined {
     return this.#page[this.#at];
   }
 
   /** Whether `fill` would read another page. */
-  get isUsedUp(): boolean {
+  get needsFill(): boolean {
     return this.entry === undefined && this.#next !== null;
   }
 
@@ -39,7 +39,7 @@ export class Cursor {
     this.#at++;
   }
 
-  /** Goes to the next page if the last one is used up. Resolves with false after the last entry. */
+  /** Moves to the next page if the current one is exhausted. Resolves with false after the last entry. */
   async fill(): Promise<boolean> {
     if (this.entry !== undefined) return true;
     if (this.#next === null) return false;
@@ -50,7 +50,7 @@ export class Cursor {
     const last = entries.at(-1);
     const bytes = entries.reduce((sum, { keyBytes, bytes: value }) => sum + keyBytes.length + value.length, 1);
     this.#limit = Math.max(1, Math.min(MAX_PAGE, this.#limit * 4, Math.floor((entries.length * PAGE_BYTES) / bytes)));
-    this.#next = more && last !== undefined ? this.#read(after(last.keyBytes)) : null;
+    this.#next = more && last !== undefined ? this.#read(keyAfter(last.keyBytes)) : null;
     return last !== undefined;
   }
 
@@ -64,7 +64,7 @@ export class Cursor {
 }
 
 /** Returns the next possible key. */
-function after(key: Uint8Array): Uint8Array {
+function keyAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;

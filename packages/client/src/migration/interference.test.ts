@@ -6,7 +6,7 @@ import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
 import { type CopyProgress, copy } from './copy.ts';
-import { MARK, Target } from './target.ts';
+import { FENCE_KEY, Target } from './target.ts';
 import { Writer } from './writer.ts';
 
 let clock: VirtualClock;
@@ -37,12 +37,12 @@ function countInTarget(from: string, to: string): number {
 
 test('a second copy fences off all writes of the first', async () => {
   const first = await claimed();
-  await (await claimed()).endEarlierWrites();
-  const { revision } = await target.get(MARK);
+  await (await claimed()).fenceEarlierWrites();
+  const { revision } = await target.get(FENCE_KEY);
   const conflict = { code: 'Conflict' };
   expect(await failureOf(first.write([], [put('a', '')]))).toMatchObject(conflict);
   expect(await failureOf(first.raiseRevision(revision + 5, () => undefined))).toMatchObject(conflict);
-  expect(await failureOf(first.endEarlierWrites())).toMatchObject(conflict);
+  expect(await failureOf(first.fenceEarlierWrites())).toMatchObject(conflict);
   expect(await target.get('a')).toEqual({ entry: null, revision });
 });
 

@@ -3,24 +3,24 @@ import { NO_LEASE } from '../store/operations.ts';
 import type { Change } from '../store/types.ts';
 import type { KeyChange } from './comparison.ts';
 
-/** Keys whose changes may wait. Then the watch is read no further. */
+/** Maximum keys with buffered changes. Beyond that, backpressure pauses the watch. */
 const MAX_KEYS = 5_000;
 
 /** The newest change of each key, collected while earlier ones are being written. */
 export class PendingChanges {
   readonly #changes = new Map<string, KeyChange>();
-  readonly #news = new WakeUpSignal();
-  readonly #room = new WakeUpSignal();
+  readonly #hasChanges = new WakeUpSignal();
+  readonly #hasCapacity = new WakeUpSignal();
   /** The newest revision whose changes have all been read. */
   #revision = 0;
-  #isOver = false;
+  #isEnded = false;
 
   /** Reads until the watch ends. Resolves with its error or null. */
   async read(watch: AsyncIterable<Change>): Promise<Error | null> {
     try {
       for await (const change of watch) {
         this.#add(change);
-        while (this.#changes.size >= MAX_KEYS && !this.#isOver) await this.#room.wait();
+        while (this.#changes.size >= MAX_KEYS && !this.#isEnded) await this.#hasCapacity.wait();
       }
       return null;
     } catch (error) {
@@ -32,18 +32,18 @@ export class PendingChanges {
 
   /** Waits for changes. Resolves with null after the last one. */
   async take(): Promise<{ readonly changes: readonly KeyChange[]; readonly revision: number } | null> {
-    while (this.#changes.size === 0 && !this.#isOver) await this.#news.wait();
+    while (this.#changes.size === 0 && !this.#isEnded) await this.#hasChanges.wait();
     if (this.#changes.size === 0) return null;
     const changes = [...this.#changes.values()];
     this.#changes.clear();
-    this.#room.notify();
+    this.#hasCapacity.notify();
     return { changes, revision: this.#revision };
   }
 
   end(): void {
-    this.#isOver = true;
-    this.#news.notify();
-    this.#room.notify();
+    this.#isEnded = true;
+    this.#hasChanges.notify();
+    this.#hasCapacity.notify();
   }
 
   #add(change: Change): void {
@@ -52,6 +52,6 @@ export class PendingChanges {
     // One character for each byte, so that different keys have different names.
     this.#changes.set(Buffer.from(key).toString('latin1'), { key, value });
     this.#revision = change.isLast ? revision : revision - 1;
-    this.#news.notify();
+    this.#hasChanges.notify();
   }
 }

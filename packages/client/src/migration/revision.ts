@@ -4,14 +4,14 @@
  */
 import { misused } from '../support/error.ts';
 
-const IN_FLIGHT = 256;
-/** Takes some minutes. */
-const MAX_MISSING = 1_000_000;
+const MAX_IN_FLIGHT = 256;
+/** Raising the revision by this much takes a few minutes. */
+const MAX_REVISION_GAP = 1_000_000;
 
 /** Throws if the revision is too far below the wanted one. */
 export function checkRaise(current: number, wanted: number): void {
   const missing = wanted - current;
-  if (missing <= MAX_MISSING) return;
+  if (missing <= MAX_REVISION_GAP) return;
   const text = `The target is at revision ${current}, and the source at ${wanted}. Each revision costs one write, and ${missing} would take too long.`;
   const advice = `Restore a backup of the empty target with --bump-revision ${missing}, and copy into that.`;
   throw misused(
@@ -28,12 +28,12 @@ export async function raiseRevision(
 ): Promise<void> {
   checkRaise(current, wanted);
   let reached = current;
-  const writeOn = async (): Promise<void> => {
+  const writeLoop = async (): Promise<void> => {
     while (reached < wanted) {
       reached = Math.max(reached, await write());
       onProgress(reached);
     }
   };
   // A few writes may be more than needed, which does no harm.
-  await Promise.all(Array.from({ length: Math.min(wanted - current, IN_FLIGHT) }, writeOn));
+  await Promise.all(Array.from({ length: Math.min(wanted - current, MAX_IN_FLIGHT) }, writeLoop));
 }

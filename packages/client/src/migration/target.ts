@@ -1,28 +1,31 @@
 import { type Condition, key, NO_LEASE, type Operation, put } from '../store/operations.ts';
 import type { BasicStore, GetResult, TxnResult } from '../store/types.ts';
 import { ClientError, misused } from '../support/error.ts';
-import { type CallContext, retryTransient } from './calls.ts';
 import { Cursor } from './cursor.ts';
+import { type CallContext, retryTransient } from './retry.ts';
 import { checkRaise, raiseRevision } from './revision.ts';
 
-/** Marks a store as the target of a copy. It is neither copied nor compared, and deleted at the end. */
-export const MARK = 'polder/copy';
+/**
+ * The key that marks a store as the target of a copy and holds its fencing token. It is neither copied nor compared,
+ * and is deleted at the end.
+ */
+export const FENCE_KEY = 'polder/copy';
 
 /**
- * The store that a copy writes to. A write whose answer was lost may still take effect much later, and would then replace newer data. So
- * every write requires the current value of the mark, which changes before each comparison and disappears at the end.
+ * The store that a copy writes to. A write whose response was lost may be applied much later, and would overwrite newer
+ * data. So every write is fenced by a token, which changes before each comparison and is deleted at the end.
  */
 export class Target {
   readonly store: BasicStore;
   readonly #context: CallContext;
-  #mark = '';
+  #token = '';
 
   constructor(context: CallContext, store: BasicStore) {
     this.#context = context;
     this.store = store;
   }
 
-  /** Makes sure that the target has no data of others, and that it is another cluster than the source. */
+  /** Checks that the target has no foreign data, and that it is not the source's cluster. */
   async claim(source: BasicStore, mayReplace: boolean): Promise<void> {
     let { entry } = await this.#get(this.store);
     if (entry === null) {
@@ -30,28 +33,28 @@ export class Target {
         const text = 'The target has keys already. Copy into an empty cluster.';
         throw misused(`${text} If its keys are not needed, allow the copy to replace them (--replace).`);
       }
-      const mark = put(MARK, crypto.randomUUID());
-      await this.#txn([key(MARK).isAbsent()], [mark]);
+      const putToken = put(FENCE_KEY, crypto.randomUUID());
+      await this.#txn([key(FENCE_KEY).isAbsent()], [putToken]);
       ({ entry } = await this.#get(this.store));
     }
-    this.#mark = entry?.text ?? '';
-    if ((await this.#get(source)).entry?.text !== this.#mark) return;
+    this.#token = entry?.text ?? '';
+    if ((await this.#get(source)).entry?.text !== this.#token) return;
     await this.release();
-    throw misused('The source and the target are the same cluster. Give two different ones.');
+    throw misused('The source and the target are the same cluster. Use two different clusters.');
   }
 
-  /** From now on, no earlier write can take effect any more. */
-  async endEarlierWrites(): Promise<void> {
+  /** Changes the token, so that no earlier write can be applied any more. */
+  async fenceEarlierWrites(): Promise<void> {
     const next = crypto.randomUUID();
-    await this.#txn([key(MARK).is(this.#mark)], [put(MARK, next)]);
-    if ((await this.#get(this.store)).entry?.text !== next) throw replaced();
-    this.#mark = next;
+    await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, next)]);
+    if ((await this.#get(this.store)).entry?.text !== next) throw fencedError();
+    this.#token = next;
   }
 
   /** Returns false if one of the conditions does not hold. */
   async write(when: readonly Condition[], operations: readonly Operation[]): Promise<boolean> {
-    const { succeeded } = await this.#txn([key(MARK).is(this.#mark), ...when], operations);
-    if (!succeeded && when.length === 0) throw replaced();
+    const { succeeded } = await this.#txn([key(FENCE_KEY).is(this.#token), ...when], operations);
+    if (!succeeded && when.length === 0) throw fencedError();
     return succeeded;
   }
 
@@ -61,17 +64,17 @@ export class Target {
 
   async raiseRevision(wanted: number, onProgress: (revision: number) => void): Promise<void> {
     const write = async (): Promise<number> => {
-      const { succeeded, revision } = await this.#txn([key(MARK).is(this.#mark)], [put(MARK, this.#mark)]);
-      if (!succeeded) throw replaced();
+      const { succeeded, revision } = await this.#txn([key(FENCE_KEY).is(this.#token)], [put(FENCE_KEY, this.#token)]);
+      if (!succeeded) throw fencedError();
       return revision;
     };
     await raiseRevision((await this.#get(this.store)).revision, wanted, write, onProgress);
   }
 
-  /** Resolves with the revision. */
+  /** Deletes the token, and resolves with the target's revision. */
   async release(): Promise<number> {
     const { signal } = this.#context;
-    return (await retryTransient(this.#context, () => this.store.delete(MARK, { signal }))).revision;
+    return (await retryTransient(this.#context, () => this.store.delete(FENCE_KEY, { signal }))).revision;
   }
 
   /** Keys with a lease belong to programs that already use the target. */
@@ -86,7 +89,7 @@ export class Target {
 
   #get(store: BasicStore): Promise<GetResult> {
     const { signal } = this.#context;
-    return retryTransient(this.#context, () => store.get(MARK, { signal }));
+    return retryTransient(this.#context, () => store.get(FENCE_KEY, { signal }));
   }
 
   #txn(when: readonly Condition[], then: readonly Operation[]): Promise<TxnResult> {
@@ -95,7 +98,7 @@ export class Target {
   }
 }
 
-function replaced(): ClientError {
+function fencedError(): ClientError {
   const text = 'Another copy to the same target has begun, or its key polder/copy was deleted.';
   return new ClientError('Conflict', 'unknown', `${text} Let only one copy run at a time.`);
 }

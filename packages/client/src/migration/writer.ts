@@ -2,14 +2,14 @@ import { type Comparison as Condition, NO_LEASE, type Step } from '../store/oper
 import type { KeyChange } from './comparison.ts';
 import type { Target } from './target.ts';
 
-/** Both servers accept 128 conditions, 128 operations and 1.5 MiB. A larger value travels alone. */
-const BATCH = 100;
+/** Both servers accept 128 conditions, 128 operations and 1.5 MiB. A larger value is sent on its own. */
+const BATCH_KEYS = 100;
 const BATCH_BYTES = 1_000_000;
-const IN_FLIGHT = 8;
+const MAX_IN_FLIGHT = 8;
 
 /** Writes changes of different keys, several transactions at a time. */
 export class Writer {
-  /** Changes that the store has confirmed. */
+  /** Number of changes that the store has acknowledged. */
   written = 0;
   readonly #target: Target;
   readonly #inFlight = new Set<Promise<void>>();
@@ -22,7 +22,7 @@ export class Writer {
 
   async add(change: KeyChange): Promise<void> {
     const bytes = change.key.length + (change.value?.length ?? 0);
-    if (this.#batch.length === BATCH || this.#bytes + bytes > BATCH_BYTES) await this.#send();
+    if (this.#batch.length === BATCH_KEYS || this.#bytes + bytes > BATCH_BYTES) await this.#send();
     this.#batch.push(change);
     this.#bytes += bytes;
   }
@@ -38,7 +38,7 @@ export class Writer {
     if (batch.length === 0) return;
     this.#batch = [];
     this.#bytes = 0;
-    while (this.#inFlight.size >= IN_FLIGHT) await Promise.race(this.#inFlight);
+    while (this.#inFlight.size >= MAX_IN_FLIGHT) await Promise.race(this.#inFlight);
     const sent = this.#write(batch).then(() => void this.#inFlight.delete(sent));
     // `flush` or the next `#send` gets the error.
     sent.catch(() => undefined);

@@ -6,10 +6,10 @@ import { ClientError } from '../support/error.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { homeOf } from './home.ts';
 import { partitioned, repartition } from './index.ts';
-import { merged } from './merged.ts';
+import { mergeStreams } from './merge-streams.ts';
 import { PARTITION_KEY } from './placement.ts';
+import { partitionOf } from './rendezvous-hash.ts';
 
 let clock: VirtualClock;
 
@@ -20,7 +20,7 @@ afterEach(() => clock.stop());
 
 const open = (connection: VirtualProcess): Store => withRecipes(embeddedStore(connection, { clock }), clock);
 const segmentOn = (cluster: number): string =>
-  ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => homeOf(Buffer.from(name), 2) === cluster) ?? '';
+  ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => partitionOf(Buffer.from(name), 2) === cluster) ?? '';
 const [A, B] = [segmentOn(0), segmentOn(1)];
 
 async function twoClusters() {
@@ -147,13 +147,13 @@ describe('merged streams', () => {
 
   test('end when all sources have ended', async () => {
     const seen: number[] = [];
-    for await (const { value } of merged([source([1]), source([]), source([2, 3, 4])])) seen.push(value);
+    for await (const { value } of mergeStreams([source([1]), source([]), source([2, 3, 4])])) seen.push(value);
     expect(seen.sort((a, b) => a - b)).toEqual([1, 2, 3, 4]);
   });
 
   test('fail with the error of a source, after its earlier values', async () => {
     const error = new ClientError('Compacted', 'notApplied', 'The revision was compacted.');
-    const stream = merged([source([]), source([1], error)]);
+    const stream = mergeStreams([source([]), source([1], error)]);
     expect((await stream.next()).value).toEqual({ source: 1, value: 1 });
     await expect(stream.next()).rejects.toBe(error);
   });

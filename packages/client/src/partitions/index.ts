@@ -1,4 +1,4 @@
-/** Several clusters as one store. */
+/** Shards keys across several clusters. */
 
 import { routedRecipes } from '../recipes/index.ts';
 import type { Store } from '../store/types.ts';
@@ -9,15 +9,15 @@ import { readPlacement } from './placement.ts';
 export { repartition } from './repartition.ts';
 
 /**
- * Opens several clusters as one store. The hash of a key's first segment (the part before the first slash) decides where it is. The first
- * call stores the list of clusters in one of them. Later calls may list them in any order, but must list all. Closing the result closes all
- * stores.
+ * Opens several clusters as one store. A key's cluster is chosen by the hash of its first segment (the part before the
+ * first slash). The first call stores the list of clusters in one of them. Later calls may list them in any order, but
+ * must list all. Closing the result closes all stores.
  */
 export async function partitioned(stores: readonly Store[]): Promise<Store> {
   const placement = await readPlacement(stores);
   if (placement.before !== null) {
     throw misused(
-      'Keys are being moved to new clusters. Wait until `repartition` has ended. If it was interrupted, call it again.',
+      'Keys are being moved to new clusters. Wait until `repartition` has finished. If it was interrupted, call it again.',
     );
   }
   if (placement.placed < stores.length) {

@@ -2,9 +2,9 @@ import type { BasicStore, Lease } from '../store/types.ts';
 import { checkedSignal } from '../support/checked-signal.ts';
 import { ClientError } from '../support/error.ts';
 
-/** A lease for keys on any cluster. Each cluster grants its own when it gets the first key. */
+/** A lease for keys on any cluster. Each cluster grants a lease of its own when it gets the first key. */
 export class PartitionedLease implements Lease {
-  /** Only known here. Entries have the number of their cluster's lease. */
+  /** A client-side id. Entries carry the id of their own cluster's lease. */
   readonly id: bigint;
   /** Aborted as soon as one cluster's lease is lost, because some of the keys are then deleted. */
   readonly lost: AbortSignal;
@@ -23,10 +23,10 @@ export class PartitionedLease implements Lease {
     this.lost = checkedSignal(this.#lost, () => this.#check());
   }
 
-  async on(store: BasicStore): Promise<Lease> {
+  async leaseFor(store: BasicStore): Promise<Lease> {
     this.lost.throwIfAborted();
     if (this.#isClosed)
-      throw new ClientError('LeaseLost', 'notApplied', 'The lease was closed, so it takes no more keys.');
+      throw new ClientError('LeaseLost', 'notApplied', 'The lease was closed, so no more keys can be attached to it.');
     const known = this.#leases.get(store);
     if (known !== undefined) return known;
     const granted = store.lease(this.#options);

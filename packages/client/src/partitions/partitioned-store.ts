@@ -16,11 +16,11 @@ import type {
 import { systemClock } from '../support/clock.ts';
 import { ClientError, misused, storeClosed } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
-import { homeOf, homeOfSpan } from './home.ts';
 import { PartitionedLease } from './lease.ts';
-import { merged } from './merged.ts';
+import { mergeStreams } from './merge-streams.ts';
 import { PARTITION_KEY, type Placement } from './placement.ts';
-import { CheckedTransaction, spansIn, Trial } from './transaction.ts';
+import { partitionOf, partitionOfSpan } from './rendezvous-hash.ts';
+import { CheckedTransaction, RoutingProbe, spansIn } from './transaction.ts';
 
 type Options<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' | 'follow' | 'transact'> = Parameters<
   Store[Name]
@@ -29,10 +29,10 @@ type Options<Name extends 'get' | 'range' | 'put' | 'delete' | 'watch' | 'follow
 const REASON = 'Each cluster counts its own revisions, and these keys are on several clusters';
 const ADVICE = 'Keys with the same first segment (the part before the first slash) are on the same cluster.';
 
-/** Before the placement is looked at again after an error. */
-const PAUSE_MS = 1_000;
+/** Delay before the placement is checked again after an error. */
+const RETRY_DELAY_MS = 1_000;
 
-/** Passes each call to the cluster of its keys. */
+/** Routes each call to the cluster that owns its keys. */
 export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   readonly #stores: readonly Store[];
   readonly #leases = new Map<bigint, PartitionedLease>();
@@ -48,13 +48,13 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return this.storeOf(key).get(key, options);
   }
 
-  /** If the span is on several clusters, `revision` is 0: there is none that all entries have in common. */
+  /** If the span covers several clusters, `revision` is 0, because they share no revision. */
   async range(span: Span, options: Options<'range'>[1] = {}): Promise<RangeResult> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.range(span, options);
     const { revision, limit = Infinity } = options;
     if (revision !== undefined) throw misused(`A range cannot be read at a revision here. ${REASON}. ${ADVICE}`);
-    // One more than asked for, because the hidden key may be among them.
+    // Read one extra entry, because the hidden partition key may be among them.
     const perStore = limit === Infinity ? options : { ...options, limit: limit + 1 };
     const found = await Promise.all(this.#stores.map((each) => each.range(span, perStore)));
     const entries = found.flatMap((each) => each.entries).filter(({ key }) => key !== PARTITION_KEY);
@@ -71,7 +71,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     return store.put(
       key,
       value,
-      lease instanceof PartitionedLease ? { ...options, lease: await lease.on(store) } : options,
+      lease instanceof PartitionedLease ? { ...options, lease: await lease.leaseFor(store) } : options,
     );
   }
 
@@ -87,7 +87,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     otherwise: readonly Operation[] = [],
     options?: Parameters<Store['txn']>[3],
   ): Promise<TxnResult> {
-    const store = this.#together(spansIn([...when, ...then, ...otherwise]));
+    const store = this.#singleStoreOf(spansIn([...when, ...then, ...otherwise]));
     const translate = (operation: Operation): Promise<Operation> => this.#withLeaseOf(store, operation);
     return store.txn(
       when,
@@ -98,17 +98,17 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 
   async transact<T>(work: (t: Transaction) => Promise<T>, options?: Options<'transact'>[1]): Promise<T> {
-    const trial = new Trial();
-    // A function that is not async may throw at once.
-    const begin = async (): Promise<T> => work(trial);
+    const probe = new RoutingProbe();
+    // The async wrapper turns a synchronous throw into a rejection.
+    const begin = async (): Promise<T> => work(probe);
     const [outcome] = await Promise.allSettled([begin()]);
-    if (trial.span === null) {
+    if (probe.span === null) {
       if (outcome.status === 'rejected') throw outcome.reason;
       return outcome.value;
     }
-    const store = this.#together([trial.span]);
-    const first = trial.span;
-    const check = (span: KeySpan): void => void this.#together([first, span]);
+    const store = this.#singleStoreOf([probe.span]);
+    const first = probe.span;
+    const check = (span: KeySpan): void => void this.#singleStoreOf([first, span]);
     return store.transact((t) => work(new CheckedTransaction(t, check)), options);
   }
 
@@ -117,22 +117,25 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     if (store !== null) return store.watch(which, options);
     if (options.from !== undefined) throw misused(`A watch cannot begin at a revision here. ${REASON}. ${ADVICE}`);
     const ended = new LinkedController(options.signal);
-    // All begin now, not when the loop does: no change after this call may be missed.
+    // All watches open now, not when iteration starts, so that no change after this call is missed.
     const watches = this.#stores.map((each) => each.watch(which, { ...options, signal: ended.signal }));
-    return changesOf(watches, ended);
+    return mergeChanges(watches, ended);
   }
 
   follow(span: Span, options: Options<'follow'>[1] = {}): AsyncIterable<ReadonlyMap<string, Entry>> {
     const store = this.#storeOfSpan(spanOf(span));
     if (store !== null) return store.follow(span, options);
     const ended = new LinkedController(options.signal);
-    return statesOf(
+    return mergeStates(
       this.#stores.map((each) => each.follow(span, { signal: ended.signal })),
       ended,
     );
   }
 
-  /** For keys on any cluster. Each cluster grants a lease of its own with the first key, and `entry.lease` is that one's number. */
+  /**
+   * Returns a lease for keys on any cluster. Each cluster grants its own on first use, and `entry.lease` is that
+   * lease's id.
+   */
   async lease(options: Parameters<Store['lease']>[0]): Promise<Lease> {
     const lease = new PartitionedLease(options, () => this.#leases.delete(lease.id));
     this.#leases.set(lease.id, lease);
@@ -149,28 +152,28 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
     await this.close();
   }
 
-  /** Returns the one cluster of a transaction's keys. */
-  #together(spans: readonly KeySpan[]): Store {
-    const [store = this.#at(0), ...others] = new Set(spans.map((span) => this.#storeOfSpan(span)));
+  /** Returns the cluster that owns all the spans, and throws if they cover several. */
+  #singleStoreOf(spans: readonly KeySpan[]): Store {
+    const [store = this.#storeAt(0), ...others] = new Set(spans.map((span) => this.#storeOfSpan(span)));
     if (store !== null && others.length === 0) return store;
     throw misused(`The transaction is impossible. ${REASON}. ${ADVICE}`);
   }
 
   storeOf(key: Bytes): Store {
-    return this.#at(homeOf(keyBytes(key), this.#stores.length));
+    return this.#storeAt(partitionOf(keyBytes(key), this.#stores.length));
   }
 
   /** Returns null if the keys may be on several clusters. */
   #storeOfSpan(span: KeySpan): Store | null {
-    const home = homeOfSpan(span, this.#stores.length);
-    return home === null ? this.#check(null) : this.#at(home);
+    const home = partitionOfSpan(span, this.#stores.length);
+    return home === null ? this.#unlessEnded(null) : this.#storeAt(home);
   }
 
-  #at(home: number): Store {
-    return this.#check(this.#stores[home] as Store);
+  #storeAt(home: number): Store {
+    return this.#unlessEnded(this.#stores[home] as Store);
   }
 
-  #check<Value>(value: Value): Value {
+  #unlessEnded<Value>(value: Value): Value {
     this.#ended.signal.throwIfAborted();
     return value;
   }
@@ -178,14 +181,17 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   async #withLeaseOf(store: Store, operation: Operation): Promise<Operation> {
     const step = operation as Step;
     const lease = step.type === 'put' ? this.#leases.get(step.lease) : undefined;
-    return lease === undefined ? step : ({ ...step, lease: (await lease.on(store)).id } as Step);
+    return lease === undefined ? step : ({ ...step, lease: (await lease.leaseFor(store)).id } as Step);
   }
 
-  /** Ends the store when somebody moves keys. They would seem to be missing, and new ones would be written to the wrong cluster. */
+  /**
+   * Fails the store when a repartition starts. Otherwise moved keys would seem to be missing, and writes would go to
+   * the wrong cluster.
+   */
   async #watchPlacement(placedAt: number): Promise<void> {
     const { signal } = this.#ended;
     const first = this.#stores[0] as Store;
-    for (let from = placedAt + 1; !signal.aborted; await systemClock.sleep(PAUSE_MS, signal, true)) {
+    for (let from = placedAt + 1; !signal.aborted; await systemClock.sleep(RETRY_DELAY_MS, signal, true)) {
       try {
         for await (const _ of first.watch(PARTITION_KEY, { from, signal, isBackground: true })) return this.#onMove();
       } catch {
@@ -196,7 +202,7 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
         if (entry?.revision !== placedAt) return this.#onMove();
         from = revision + 1;
       } catch {
-        // No answer yet.
+        // The loop retries.
       }
     }
   }
@@ -208,13 +214,13 @@ export class PartitionedStore implements Omit<Store, RoutedRecipe> {
   }
 }
 
-async function* changesOf(
+async function* mergeChanges(
   watches: readonly AsyncIterable<Change>[],
   ended: LinkedController,
 ): AsyncGenerator<Change, void, void> {
   try {
     // The changes of one revision stay together.
-    for await (const { value } of merged(watches, (change) => !change.isLast)) {
+    for await (const { value } of mergeStreams(watches, (change) => !change.isLast)) {
       if (value.key !== PARTITION_KEY) yield value;
     }
   } finally {
@@ -223,13 +229,13 @@ async function* changesOf(
   }
 }
 
-async function* statesOf(
+async function* mergeStates(
   states: readonly AsyncIterable<ReadonlyMap<string, Entry>>[],
   ended: LinkedController,
 ): AsyncGenerator<ReadonlyMap<string, Entry>, void, void> {
   const newest = new Map<number, ReadonlyMap<string, Entry>>();
   try {
-    for await (const { source, value } of merged(states)) {
+    for await (const { source, value } of mergeStreams(states)) {
       newest.set(source, value);
       if (newest.size < states.length) continue;
       const all = new Map([...newest.values()].flatMap((state) => [...state]));

@@ -6,8 +6,8 @@ import type { Change, Store, Transaction } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { homeOf } from './home.ts';
 import { partitioned, repartition } from './index.ts';
+import { partitionOf } from './rendezvous-hash.ts';
 
 let clock: VirtualClock;
 let clusters: readonly [VirtualServer, VirtualServer, VirtualServer];
@@ -25,7 +25,7 @@ const clients = (...numbers: readonly number[]): Store[] =>
     return withRecipes(embeddedStore(server.connect(), { clock }), clock) as Store;
   });
 
-const home = (name: string, count = 2) => homeOf(new TextEncoder().encode(name), count);
+const home = (name: string, count = 2) => partitionOf(new TextEncoder().encode(name), count);
 /** First segments on cluster 0 and on cluster 1 of two. */
 const [A, B] = [0, 1].map((cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => home(name) === cluster) ?? '');
 

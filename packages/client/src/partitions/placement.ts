@@ -1,7 +1,7 @@
 /**
  * Which clusters belong together, and in which order. Each cluster stores a random id. The one with the lowest id becomes the first and
  * also stores the ids of all; the others store the id of the first. So programs may list the clusters in any order, and a program that
- * does not list all of them is refused.
+ * does not list all of them is rejected.
  */
 
 import { key, put } from '../store/operations.ts';
@@ -31,11 +31,11 @@ interface Located<Store extends BasicStore> {
 export interface Placement<Store extends BasicStore> {
   /** In their order, with those that have no keys yet at the end. */
   readonly stores: readonly Store[];
-  /** How many of them may have keys. */
+  /** Number of clusters that may have keys. */
   readonly placed: number;
   /** While keys are being moved to new clusters: how many there were before. Otherwise null. */
   readonly before: number | null;
-  /** Of the last change of the placement, on the first cluster. */
+  /** The revision of the last change of the placement, on the first cluster. */
   readonly revision: number;
 }
 
@@ -46,11 +46,11 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
   const located = await locate(stores);
   const firsts = located.filter(({ partition }) => partition.clusters !== undefined);
   const [first] = firsts;
-  if (first === undefined || firsts.length > 1) throw several();
+  if (first === undefined || firsts.length > 1) throw mixedPlacementsError();
   const { clusters = [] } = first.partition;
   const byId = new Map(located.map(({ partition, store }) => [partition.id, store]));
   const placed = clusters.flatMap((id) => byId.get(id) ?? []);
-  if (placed.length < clusters.length) throw incomplete();
+  if (placed.length < clusters.length) throw missingClusterError();
   const added = stores.filter((store) => !placed.includes(store));
   return {
     stores: [...placed, ...added],
@@ -60,7 +60,7 @@ export async function readPlacement<Store extends BasicStore>(stores: readonly S
   };
 }
 
-/** Adds the new clusters of the list. Programs are refused until `endMove`. */
+/** Adds the list's new clusters to the placement. `partitioned` fails until `endMove`. */
 export async function beginMove({ stores, placed, before }: Placement<BasicStore>): Promise<void> {
   await join(await locate(stores), { before: before ?? placed });
 }
@@ -69,7 +69,7 @@ export async function endMove({ stores }: Placement<BasicStore>): Promise<void> 
   await join(await locate(stores), {});
 }
 
-/** Changes the first cluster last. If this is interrupted, the next program repeats it. */
+/** Writes the first cluster last. If this is interrupted, the next program completes it. */
 async function join(located: readonly Located<BasicStore>[], move: Pick<Partition, 'before'>): Promise<void> {
   const ids = located.map(({ partition }) => partition.id).toSorted();
   const first =
@@ -77,8 +77,9 @@ async function join(located: readonly Located<BasicStore>[], move: Pick<Partitio
     located.find(({ partition }) => partition.id === ids[0]);
   if (first === undefined) return;
   const others = located.filter((each) => each !== first);
-  if (others.some(({ partition }) => (partition.first ?? first.partition.id) !== first.partition.id)) throw several();
-  if (first.partition.first !== undefined) throw incomplete();
+  if (others.some(({ partition }) => (partition.first ?? first.partition.id) !== first.partition.id))
+    throw mixedPlacementsError();
+  if (first.partition.first !== undefined) throw missingClusterError();
   await Promise.all(others.map((each) => write(each, { first: first.partition.id })));
   await write(first, { clusters: [...new Set([...(first.partition.clusters ?? []), ...ids])], ...move });
 }
@@ -87,10 +88,10 @@ async function locate<Store extends BasicStore>(stores: readonly Store[]): Promi
   const usage = 'partitioned([await connect(first), await connect(second)])';
   if (!Array.isArray(stores as unknown)) throw wrongArgument('The list of stores', stores, 'an array', usage);
   for (const store of stores) checkStore(store, 'Each element of the list', usage);
-  if (stores.length === 0) throw misused('There are no stores. Give one for each cluster.');
+  if (stores.length === 0) throw misused('There are no stores. Pass one for each cluster.');
   const located = await Promise.all(stores.map(identify));
   if (new Set(located.map(({ partition }) => partition.id)).size < located.length) {
-    throw misused('Two of the stores belong to the same cluster. Give one store for each cluster.');
+    throw misused('Two of the stores belong to the same cluster. Pass one store for each cluster.');
   }
   return located;
 }
@@ -103,7 +104,7 @@ async function identify<Store extends BasicStore>(store: Store): Promise<Located
     await store.txn([key(PARTITION_KEY).isAbsent()], [put(PARTITION_KEY, JSON.stringify(partition))]);
     found = await store.get(PARTITION_KEY);
   }
-  if (found.entry === null) throw misused(`Somebody deletes the key ${PARTITION_KEY}. It must stay.`);
+  if (found.entry === null) throw misused(`Another client deleted the key ${PARTITION_KEY}. It must not be deleted.`);
   return { store, found, partition: found.entry.json<Partition>() };
 }
 
@@ -114,13 +115,13 @@ async function write({ store, found, partition }: Located<BasicStore>, change: O
   await store.txn([key(PARTITION_KEY).unchangedSince(found)], [put(PARTITION_KEY, value)]);
 }
 
-function incomplete(): ClientError {
+function missingClusterError(): ClientError {
   return misused(
-    'The list lacks a cluster that has some of the keys. They would seem to be missing. Give all clusters.',
+    'The list lacks a cluster that has some of the keys. They would seem to be missing. List all clusters.',
   );
 }
 
-function several(): ClientError {
+function mixedPlacementsError(): ClientError {
   const text = 'The clusters of the list belong to different placements.';
   const why =
     'They were used separately before, or programs with different lists started for the first time at the same moment.';

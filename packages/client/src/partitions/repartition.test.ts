@@ -5,11 +5,11 @@ import type { Store } from '../store/types.ts';
 import { VirtualClock } from '../testing/virtual-clock.ts';
 import { VirtualServer } from '../testing/virtual-server.ts';
 import { embeddedStore } from '../transport/in-process/in-process.ts';
-import { homeOf } from './home.ts';
 import { partitioned, repartition } from './index.ts';
+import { partitionOf } from './rendezvous-hash.ts';
 
 /** A key that moves to the second cluster when that is added. */
-const KEY = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => homeOf(Buffer.from(name), 2) === 1) ?? '';
+const KEY = ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => partitionOf(Buffer.from(name), 2) === 1) ?? '';
 
 let clock: VirtualClock;
 let source: Store;

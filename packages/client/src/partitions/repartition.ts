@@ -1,5 +1,5 @@
-import { type CallContext, retryTransient } from '../migration/calls.ts';
 import { Cursor } from '../migration/cursor.ts';
+import { type CallContext, retryTransient } from '../migration/retry.ts';
 import { raiseRevision } from '../migration/revision.ts';
 import { type Comparison, type Condition, type KeySpan, key, NO_LEASE, type Step } from '../store/operations.ts';
 import type { BasicStore, Entry } from '../store/types.ts';
@@ -7,16 +7,16 @@ import { type Clock, systemClock } from '../support/clock.ts';
 import { ClientError } from '../support/error.ts';
 import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
-import { homeOf } from './home.ts';
 import { beginMove, endMove, PARTITION_KEY, readPlacement } from './placement.ts';
+import { partitionOf } from './rendezvous-hash.ts';
 
-const BATCH = 100;
+const BATCH_KEYS = 100;
 const BATCH_BYTES = 1_000_000;
 
 /**
- * Moves keys to the clusters that are new in the list, which get their share of the first segments. Stop all programs before: those that
- * still run are refused with `Reset`. Keys with a lease stay behind, because their owners create them again. If this is interrupted, call
- * it again. Resolves with the number of moved keys.
+ * Rebalances keys onto the clusters that are new in the list. Stop all programs first: any that still run fail with
+ * `Reset`. Keys with a lease are not moved, because their owners recreate them. If this is interrupted, call it again.
+ * Resolves with the number of moved keys.
  */
 export async function repartition(
   stores: readonly BasicStore[],
@@ -29,14 +29,14 @@ export async function repartition(
   const context: CallContext = { clock, signal: stop.signal };
   try {
     const old = await readPlacement(stores);
-    // Before anything changes, because this may take long, or be refused.
+    // This comes before any change, because it may take long or fail.
     await raiseNewClusters(context, old.stores, old.before ?? old.placed);
     await beginMove(old);
     const placement = await readPlacement(stores);
-    if (placement.before === null || placement.placed < stores.length) throw changed();
+    if (placement.before === null || placement.placed < stores.length) throw placementChangedError();
     await raiseNewClusters(context, placement.stores, placement.before);
     let moved = 0;
-    // Again until nothing is left, because a program may have written until it was refused.
+    // Repeat until nothing moves, because a program may have kept writing until it noticed the move.
     for (let last = -1; last !== moved; ) {
       last = moved;
       const clusters = await Promise.all(placement.stores.map((store) => beginRound(context, store)));
@@ -65,15 +65,17 @@ async function raiseNewClusters(context: CallContext, stores: readonly BasicStor
 
 interface Cluster {
   readonly store: BasicStore;
-  /** Holds until the next round begins. Without it, a write whose answer was lost could replace newer data much later. */
-  readonly isThisRound: Condition;
+  /**
+   * True until the next round starts. Without it, a delayed write whose response was lost could overwrite newer data.
+   */
+  readonly fence: Condition;
 }
 
 async function beginRound(context: CallContext, store: BasicStore): Promise<Cluster> {
   const { entry } = await retryTransient(context, () => store.get(PARTITION_KEY));
   await retryTransient(context, () => store.put(PARTITION_KEY, entry?.bytes ?? ''));
   const found = await retryTransient(context, () => store.get(PARTITION_KEY));
-  return { store, isThisRound: key(PARTITION_KEY).unchangedSince(found) };
+  return { store, fence: key(PARTITION_KEY).unchangedSince(found) };
 }
 
 /** Moves the keys of one cluster that belong to others. */
@@ -82,7 +84,7 @@ async function moveFrom(context: CallContext, clusters: readonly Cluster[], from
   const cursor = new Cursor(context, from.store);
   for (; await cursor.fill(); cursor.advance()) {
     const entry = cursor.entry as Entry;
-    const home = homeOf(entry.keyBytes, clusters.length);
+    const home = partitionOf(entry.keyBytes, clusters.length);
     if (clusters[home] !== from && entry.lease === NO_LEASE && entry.key !== PARTITION_KEY)
       await batches[home]?.add(entry);
   }
@@ -107,7 +109,7 @@ class Batch {
 
   async add(entry: Entry): Promise<void> {
     const bytes = entry.keyBytes.length + entry.bytes.length;
-    if (this.#entries.length === BATCH || this.#bytes + bytes > BATCH_BYTES) await this.move();
+    if (this.#entries.length === BATCH_KEYS || this.#bytes + bytes > BATCH_BYTES) await this.move();
     this.#entries.push(entry);
     this.#bytes += bytes;
   }
@@ -120,8 +122,8 @@ class Batch {
     const puts = entries.map(({ keyBytes, bytes: value }): Step => {
       return { operation: true, type: 'put', key: keyBytes, value, lease: NO_LEASE };
     });
-    const { succeeded } = await retryTransient(this.#context, () => this.#to.store.txn([this.#to.isThisRound], puts));
-    if (!succeeded) throw changed();
+    const { succeeded } = await retryTransient(this.#context, () => this.#to.store.txn([this.#to.fence], puts));
+    if (!succeeded) throw placementChangedError();
     const spans = entries.map(({ keyBytes }) => ({ from: keyBytes, to: null }));
     const unchanged = entries.map(({ revision }, index): Comparison => {
       return { condition: true, span: spans[index] as KeySpan, result: 'equal', target: 'mod', value: revision };
@@ -133,6 +135,6 @@ class Batch {
   }
 }
 
-function changed(): ClientError {
+function placementChangedError(): ClientError {
   return new ClientError('Conflict', 'unknown', 'Another program changed the placement at the same time. Try again.');
 }

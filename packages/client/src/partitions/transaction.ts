@@ -11,11 +11,11 @@ import {
 import type { Bytes, Entry, Span, Transaction } from '../store/types.ts';
 
 /**
- * Finds out on which cluster a transaction works: it runs the program's function up to its first call. The function must be repeatable
- * anyway, because a conflict repeats it.
+ * Finds a transaction's cluster by running the program's function up to its first operation. The function must be safe
+ * to rerun anyway, because conflicts rerun it.
  */
-export class Trial implements Transaction {
-  /** Of the first call; null: there was none yet. */
+export class RoutingProbe implements Transaction {
+  /** The keys of the first operation, or null if there was none yet. */
   span: KeySpan | null = null;
 
   async get(key: Bytes): Promise<Entry | null> {
@@ -80,7 +80,7 @@ export class CheckedTransaction implements Transaction {
   }
 }
 
-/** The keys of the parts of a transaction. */
+/** Returns the keys that conditions and operations touch. */
 export function spansIn(parts: readonly (Condition | Operation)[]): readonly KeySpan[] {
   return parts
     .flatMap((part): readonly (Condition | Operation)[] => ('condition' in part ? comparisonsOf(part) : [part]))

@@ -29,7 +29,7 @@ type Gap = readonly [from: string, to: string];
 
 export class Catalogue {
   readonly #store: BasicStore;
-  readonly #numbers = new SortKeyGenerator(systemClock);
+  readonly #sortKeys = new SortKeyGenerator(systemClock);
   /** The queues that the program has named, or null for all. */
   readonly #chosen: ReadonlySet<string> | null;
   /** The queues that were in use at the last count. */
@@ -38,9 +38,10 @@ export class Catalogue {
 
   /** `call` names the public function in errors. */
   constructor(call: string, store: BasicStore, chosen: readonly string[] | undefined) {
-    if (typeof store?.range !== 'function') throw misused(`${call} needs a store. Give what \`connect\` resolves to.`);
+    if (typeof store?.range !== 'function')
+      throw misused(`${call} needs a store. Pass the result of \`await connect(…)\`.`);
     if (chosen !== undefined && !Array.isArray(chosen)) {
-      throw misused(`The option queues of ${call} is not an array. Give the names of queues, or omit it for all.`);
+      throw misused(`The option queues of ${call} is not an array. Pass the names of queues, or omit it for all.`);
     }
     for (const name of chosen ?? []) checkName(name, 'A queue');
     this.#store = store;
@@ -61,7 +62,7 @@ export class Catalogue {
   }
 
   #control(name: string): QueueControl<unknown> {
-    return new QueueControl({ store: this.#store, clock: systemClock }, new QueueKeys(name), this.#numbers);
+    return new QueueControl({ store: this.#store, clock: systemClock }, new QueueKeys(name), this.#sortKeys);
   }
 
   async #count(): Promise<readonly CountedQueue[]> {
@@ -84,7 +85,7 @@ export class Catalogue {
       const name = parseQueueName(key);
       if (name === null) foreign++;
       else names.add(name);
-      if (names.size + foreign > MAX_DISCOVERED) throw tooManyQueues();
+      if (names.size + foreign > MAX_DISCOVERED) throw tooManyQueuesError();
       if (count === 1) return [];
       const rest: Gap = [`${key}\0`, to];
       const folders = name === null ? foreignFolders(key) : new QueueKeys(name).folders;
@@ -102,7 +103,7 @@ export class Catalogue {
   }
 }
 
-function tooManyQueues(): ClientError {
+function tooManyQueuesError(): ClientError {
   const text = `The store has more than ${MAX_DISCOVERED} queues or other keys below "${ROOT}", too many to list.`;
   return new ClientError('TooLarge', 'notApplied', `${text} Name the queues that you want to see.`);
 }

@@ -1,7 +1,7 @@
-/** What surrounds each view: safe HTML, the style, the script that keeps counts up to date, and the headers that allow nothing else. */
+/** The page's shell: escaped HTML, the stylesheet, the script that refreshes the counts, and the security headers. */
 import { createHash } from 'node:crypto';
 
-/** Only `html` makes it, so text from jobs cannot become markup. */
+/** Escaped markup. Only `html` creates it, so strings from jobs cannot inject markup. */
 class Html {
   readonly markup: string;
 

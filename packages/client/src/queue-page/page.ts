@@ -1,6 +1,6 @@
 /**
- * Answers the page's requests. All that a request wants stands in its query, and all links are only a query. So the page works below
- * any path, and never reads a body that the program's server may have read already.
+ * Handles the page's requests. All parameters are in the query string, and all links are query-only. So the page can be
+ * mounted at any path, and never reads a body that the host application may already have consumed.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { QueueControl } from '../queue/control.ts';
@@ -28,18 +28,18 @@ export type Access = 'look' | 'change';
 
 export interface QueuePageOptions<Request extends IncomingMessage = IncomingMessage> extends QueueMetricsOptions {
   /**
-   * Decides for each request; only `true` lets it in. The page asks for `look` first, and then for `change`, also to know whether to
-   * show buttons.
+   * Authorizes a request. Only `true` grants access. The page asks for `look` first and then for `change`, which also
+   * decides whether it shows buttons.
    */
   readonly allow: (request: Request, access: Access) => boolean | Promise<boolean>;
   /** Names under which people reach the page without TLS, or through a proxy. Addresses and `localhost` need no entry. */
   readonly hosts?: readonly string[] | undefined;
-  /** Gets what `allow` throws, and other errors that people must not see. Default: a warning of the process. */
+  /** Receives the errors of `allow`, and other errors that visitors must not see. Default: a process warning. */
   readonly onError?: ((error: unknown) => void) | undefined;
 }
 
-/** Jobs in a list. Each may have a megabyte. */
-const LISTED = 50;
+/** Jobs per list. Each may be a megabyte in size. */
+const PAGE_SIZE = 50;
 
 /** Resolves with false if there is no such job, or with the number of jobs of a bulk action. */
 type Action = (queue: QueueControl<unknown>, argument: (name: string) => string) => Promise<boolean | number>;
@@ -56,7 +56,7 @@ const BUTTONS: Readonly<Record<Button, Action>> = {
   resume: (queue) => queue.resume().then(() => true),
 };
 
-interface Answer {
+interface PageResponse {
   readonly status: number;
   readonly title?: string;
   readonly main?: Html;
@@ -76,28 +76,29 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   checkFunction(allow, 'The option allow of queuePage, which decides who gets in,');
   const guard = new Guard(options.hosts);
   const catalogue = new Catalogue('queuePage', store, options.queues);
-  const may = async (request: Request, access: Access): Promise<boolean> => (await allow(request, access)) === true;
+  const isAllowed = async (request: Request, access: Access): Promise<boolean> =>
+    (await allow(request, access)) === true;
 
-  const answer = async (request: Request): Promise<Answer> => {
+  const respond = async (request: Request): Promise<PageResponse> => {
     const isChange = request.method === 'POST';
-    const refusal = guard.refusal(request, isChange);
-    if (refusal !== null) return refused(403, refusal);
-    if (!(await may(request, 'look'))) return refused(403, 'You may not see this page.');
+    const rejection = guard.check(request, isChange);
+    if (rejection !== null) return errorPage(403, rejection);
+    if (!(await isAllowed(request, 'look'))) return errorPage(403, 'You may not see this page.');
     if (!isChange && request.method !== 'GET' && request.method !== 'HEAD') {
-      return { ...refused(405, 'The page has no such method.'), headers: { allow: 'GET, HEAD, POST' } };
+      return { ...errorPage(405, 'The page has no such method.'), headers: { allow: 'GET, HEAD, POST' } };
     }
-    const mayChange = await may(request, 'change');
-    if (isChange && !mayChange) return refused(403, 'You may look at the queues, but not change them.');
+    const mayChange = await isAllowed(request, 'change');
+    if (isChange && !mayChange) return errorPage(403, 'You may look at the queues, but not change them.');
     const query = new URLSearchParams(/\?(.*)/s.exec(request.url ?? '')?.[1]);
-    return (isChange ? change(catalogue, query) : look(catalogue, query, mayChange)).catch(storeProblem);
+    return (isChange ? handleAction(catalogue, query) : handleView(catalogue, query, mayChange)).catch(storeErrorPage);
   };
 
   return (request, response) => {
-    const failed = (error: unknown): Answer => {
+    const failed = (error: unknown): PageResponse => {
       onError(error);
-      return refused(500, "The page has failed. The program's log says why.");
+      return errorPage(500, "The page has failed. The program's log says why.");
     };
-    void answer(request)
+    void respond(request)
       .catch(failed)
       .then(({ status, title = 'Queues', main, headers }) => {
         // The program may have answered meanwhile, in `allow` for example.
@@ -109,12 +110,12 @@ export function queuePage<Request extends IncomingMessage = IncomingMessage>(
   };
 }
 
-async function look(catalogue: Catalogue, query: URLSearchParams, mayChange: boolean): Promise<Answer> {
+async function handleView(catalogue: Catalogue, query: URLSearchParams, mayChange: boolean): Promise<PageResponse> {
   if (!query.has('queue')) return { status: 200, main: overview(await catalogue.all()) };
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
-  if (queue === null) return refused(404, 'The page has no such queue.');
-  // An open page asks again for what it keeps up to date. Lists with buttons stay still, so that nobody presses the wrong one.
+  if (queue === null) return errorPage(404, 'The page has no such queue.');
+  // An open page polls for its live parts. Lists with buttons are not refreshed, so that nobody presses the wrong one.
   const hasList = !query.has('again') || (route.list === 'running' && route.job === '');
   const [counts, jobs] = await Promise.all([queue.counts(), hasList ? jobsAt(queue, route) : null]);
   const outcome = { name: query.get('outcome') ?? '', count: Number(query.get('count')) };
@@ -126,14 +127,14 @@ async function jobsAt(queue: QueueControl<unknown>, { list, from, job }: Route):
   if (job !== '') return { list: 'found', job: await findJob(queue, job) };
   switch (list) {
     case 'waiting':
-      return { list, jobs: await queue.waiting({ limit: LISTED }) };
+      return { list, jobs: await queue.waiting({ limit: PAGE_SIZE }) };
     case 'running':
-      return { list, jobs: (await queue.running()).slice(0, LISTED) };
+      return { list, jobs: (await queue.running()).slice(0, PAGE_SIZE) };
     case 'failed': {
-      const jobs = await queue.failed({ fromId: from, limit: LISTED + 1 });
-      const nextId = jobs[LISTED]?.id ?? null;
+      const jobs = await queue.failed({ fromId: from, limit: PAGE_SIZE + 1 });
+      const nextId = jobs[PAGE_SIZE]?.id ?? null;
       // If the failures of one id fill the page, the next one begins after them.
-      return { list, jobs: jobs.slice(0, LISTED), nextId: nextId === jobs[0]?.id ? `${nextId}\0` : nextId };
+      return { list, jobs: jobs.slice(0, PAGE_SIZE), nextId: nextId === jobs[0]?.id ? `${nextId}\0` : nextId };
     }
   }
 }
@@ -142,20 +143,20 @@ async function findJob(queue: QueueControl<unknown>, id: string): Promise<FoundJ
   const job = await queue.get(id);
   if (job?.state !== 'failed') return job;
   // Only the list has the stack.
-  const listed = await queue.failed({ fromId: id, limit: LISTED });
+  const listed = await queue.failed({ fromId: id, limit: PAGE_SIZE });
   return { ...job, details: listed.find((each) => each.id === id && each.failedMs === job.failedMs)?.details };
 }
 
-async function change(catalogue: Catalogue, query: URLSearchParams): Promise<Answer> {
+async function handleAction(catalogue: Catalogue, query: URLSearchParams): Promise<PageResponse> {
   const route = parseRoute(query);
   const queue = catalogue.queue(route.queue);
-  if (queue === null) return refused(404, 'The page has no such queue.');
+  if (queue === null) return errorPage(404, 'The page has no such queue.');
   const button = query.get('do') ?? '';
-  if (!Object.hasOwn(BUTTONS, button)) return refused(400, 'The page has no such button.');
+  if (!Object.hasOwn(BUTTONS, button)) return errorPage(400, 'The page has no such button.');
   const result = await BUTTONS[button as Button](queue, (name) => query.get(name) ?? '');
   const outcome = result === false || result === 0 ? `no-${button}` : button;
   const count = typeof result === 'number' ? { count: String(result) } : {};
-  // After the redirect, a reload presses no button.
+  // Post/Redirect/Get: a reload does not repeat the action.
   return { status: 303, headers: { location: addressOf(route, { outcome, ...count }) } };
 }
 
@@ -164,14 +165,14 @@ function parseRoute(query: URLSearchParams): Route {
   return { queue: query.get('queue') ?? '', list, from: query.get('from') ?? '', job: query.get('job') ?? '' };
 }
 
-function refused(status: number, text: string): Answer {
+function errorPage(status: number, text: string): PageResponse {
   return { status, main: problem(text) };
 }
 
-/** People who may see the jobs may also know why the store does not give them. */
-function storeProblem(error: unknown): Answer {
+/** Shows a store's error, which anyone who may see the jobs may also see. */
+function storeErrorPage(error: unknown): PageResponse {
   if (!(error instanceof ClientError)) throw error;
   const advice =
     error.outcome === 'unknown' ? ' The change may have happened, or a part of it. Look before you press again.' : '';
-  return refused(error.code === 'Misused' ? 400 : 503, `${error.message}${advice}`);
+  return errorPage(error.code === 'Misused' ? 400 : 503, `${error.message}${advice}`);
 }

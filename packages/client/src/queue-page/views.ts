@@ -1,4 +1,4 @@
-/** What people see: all queues, one queue with a list of its jobs, or a problem. */
+/** The page's views: all queues, one queue with a list of its jobs, or an error. */
 import type { QueueCounts } from '../queue/control.ts';
 import type { Queue } from '../store/types.ts';
 import type { CountedQueue } from './catalogue.ts';
@@ -12,7 +12,7 @@ export type FoundJob = NonNullable<Awaited<ReturnType<Queue<unknown>['get']>>> &
   readonly details?: string | undefined;
 };
 
-/** What an address shows of one queue. */
+/** The part of a queue that a URL selects. */
 export interface Route {
   readonly queue: string;
   readonly list: List;
@@ -34,7 +34,7 @@ interface QueueState {
   /** null: only the counts are wanted. */
   readonly jobs: Jobs | null;
   readonly mayChange: boolean;
-  /** What the last button did. It comes from the address, so it only chooses among the page's own sentences. */
+  /** The result of the last action. It comes from the URL, so it only selects one of the page's own messages. */
   readonly outcome: { readonly name: string; readonly count: number };
 }
 
@@ -55,7 +55,7 @@ const OUTCOMES = new Map<string, (jobs: string) => string>([
 ]);
 /** The choices for expiring failed jobs. */
 const AGES = { '1h': '1 hour', '1d': '1 day', '7d': '7 days', '30d': '30 days' } as const;
-/** Characters of a value or a progress. Errors are shown whole. */
+/** Maximum characters shown of a value or a progress report. Errors are shown in full. */
 const MAX_SHOWN = 10_000;
 const MAX_LINE = 200;
 

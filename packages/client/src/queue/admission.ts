@@ -1,4 +1,7 @@
-/** Hands the free slots of groups to the first jobs of their backlogs. Any worker may do this; comparisons keep them apart. */
+/**
+ * Assigns the free slots of groups to the first jobs of their backlogs. Any worker may do this, because
+ * compare-and-swap resolves races.
+ */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import { del, get, type Operation } from '../store/operations.ts';
@@ -10,12 +13,12 @@ import type { QueueKeys } from './keys.ts';
 import { type SortKeyGenerator, timeOf } from './sort-keys.ts';
 import { chunk, isEmpty, isUnchanged, pack, when } from './transactions.ts';
 
-/** Jobs that one transaction admits, per group and in all. A wake-up asks for the rest. */
+/** Maximum jobs that one transaction admits, per group and in total. A wake-up schedules the rest. */
 const MAX_ADMITTED_PER_GROUP = 32;
 const MAX_ADMITTED = 128;
-/** Each needs three of the 128 reads of a transaction. */
+/** Each group needs three of a transaction's 128 reads. */
 const GROUPS_PER_READ = 42;
-/** How often a group is looked at while legacy jobs have its slots. */
+/** How often a group is polled while legacy jobs occupy its slots. */
 const LEGACY_POLL_MS = 500;
 const MAX_CURSORS = 1_000;
 
@@ -29,7 +32,7 @@ export class Admission {
   readonly #context: RecipeContext;
   readonly #keys: QueueKeys;
   readonly #sortKeys: SortKeyGenerator;
-  /** Only for groups with a deep backlog. */
+  /** Cursors are kept only for groups with a deep backlog. */
   readonly #cursors = new Map<string, FolderCursor>();
 
   constructor(context: RecipeContext, keys: QueueKeys, sortKeys: SortKeyGenerator) {
@@ -39,8 +42,9 @@ export class Admission {
   }
 
   /**
-   * Reads the groups, and returns one operation for each. If its group has changed by then, it leaves a wake-up instead. The
-   * caller must commit them at most once. `expected`: how many jobs each group will probably admit.
+   * Reads the groups, and returns one operation for each. If a group changes before the commit, its operation leaves a
+   * wake-up instead. The caller must commit the operations at most once. `expected` estimates how many jobs each group
+   * will admit.
    */
   async prepare(wakeUps: readonly WakeUp[], signal: AbortSignal, expected?: number): Promise<Operation[]> {
     const merged = [...Map.groupBy(wakeUps, ({ group }) => group)].map(([group, same]) => ({
@@ -62,7 +66,7 @@ export class Admission {
     signal: AbortSignal,
   ): Promise<GroupState[]> {
     const keys = this.#keys;
-    // One more entry shows whether there is room for it, too.
+    // One extra entry shows whether a further job could be admitted.
     const pages = wakeUps.map(({ group, released }) => ({
       cursor: this.#cursors.get(group) ?? new FolderCursor(`${keys.backlog}${group}/`),
       limit: countOf(released) + 1,
@@ -97,7 +101,7 @@ export class Admission {
         isDrained = false;
         break;
       }
-      // At the back of the index, so that groups are served round-robin (Q9).
+      // The job goes to the back of the index, so that groups are served round-robin (Q9).
       const admitted = {
         ...entry,
         sortKey: this.#sortKeys.create(0),

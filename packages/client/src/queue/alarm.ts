@@ -1,18 +1,18 @@
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 import type { Clock } from '../support/clock.ts';
 
-/** Wakes one waiting loop, now or at the earliest time that was asked for. A ring is kept while nobody waits. */
+/** Wakes one waiting loop, immediately or at the earliest requested time. A ring while nobody waits is kept. */
 export class Alarm {
   readonly #clock: Clock;
-  readonly #notice = new WakeUpSignal();
-  readonly ring = this.#notice.notify;
+  readonly #wakeUp = new WakeUpSignal();
+  readonly ring = this.#wakeUp.notify;
   #timer: { readonly atMs: number; readonly cancel: AbortController } | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Does not keep the process alive. Infinity means never. */
+  /** Rings after `ms`, or never if that is infinite. The timer does not keep the process alive. */
   ringIn(ms: number): void {
     if (ms <= 0) return this.ring();
     const atMs = this.#clock.monotonicMs() + ms;
@@ -33,8 +33,8 @@ export class Alarm {
     this.#timer = null;
   }
 
-  /** Only the earliest time is kept, so the loop must ask for later ones again. */
+  /** Waits for the next ring. Only the earliest time is kept, so the loop must schedule later ones again. */
   wait(): Promise<void> {
-    return this.#notice.wait();
+    return this.#wakeUp.wait();
   }
 }

@@ -1,4 +1,4 @@
-/** Runs one attempt of a job, and decides what becomes of the job. */
+/** Runs the attempts of jobs, and decides whether each job is then removed, retried or dead-lettered. */
 
 import { toJson } from '../recipes/shared/arguments.ts';
 import { type RecipeContext, retryUntilAnswered } from '../recipes/shared/context.ts';
@@ -81,7 +81,8 @@ export class Attempts<T> {
     const begun = new Moment(this.#context.clock);
     if (attempt >= this.#maxAttempts) {
       const error =
-        job.error ?? `Its worker ended ${crashes} times before the job did. Perhaps the job ends the process.`;
+        job.error ??
+        `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process.`;
       this.#report(job, begun, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
@@ -97,7 +98,7 @@ export class Attempts<T> {
       this.#report(job, begun, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
-      // None of these is the fault of the job.
+      // None of these counts as a failure of the job.
       if (held.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
         this.#report(job, begun, 'interrupted', error);
         return this.#release(job, null);
@@ -162,7 +163,7 @@ export class Attempts<T> {
     const ended = new AbortController();
     const late = this.#context.clock.sleep(timeoutMs, ended.signal).then(() => {
       if (ended.signal.aborted) return;
-      const text = `The job did not end within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
+      const text = `The job did not finish within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
       const error = new ClientError('Timeout', 'unknown', text);
       controller.abort(error);
       throw error;
@@ -171,12 +172,12 @@ export class Attempts<T> {
       await Promise.race([working, late]);
     } finally {
       ended.abort(null);
-      // A rejection after the time limit is of no use any more.
+      // A rejection after the timeout is ignored.
       working.catch(() => undefined);
     }
   }
 
-  /** Requeues a job without charging it. With null, it keeps its place. */
+  /** Requeues a job without charging an attempt. If `afterMs` is null, the job keeps its sort key. */
   #release({ entry }: ClaimedJob, afterMs: number | null): Outcome {
     return { type: 'requeue', next: afterMs === null ? entry : moveEntry(entry, this.#sortKeys.create(afterMs)) };
   }
@@ -192,7 +193,7 @@ export class Attempts<T> {
   #retryDelayMs(error: unknown, attempt: number): number | null {
     try {
       const own = this.#retry?.(error, attempt);
-      // An async function has no duration to return, and its rejection would end the process.
+      // An async callback is invalid, but its rejection must not crash the process.
       Promise.resolve(own).catch(() => undefined);
       if (own !== undefined) return own === null ? null : milliseconds(own, 'What the option retry of work returns');
     } catch (callbackError) {
@@ -223,7 +224,7 @@ export class Attempts<T> {
     try {
       recordJobEnd(this.#keys.name, end);
     } catch {
-      // The error's getters are the program's, and so is the metrics SDK.
+      // Getters of the error and the metrics SDK are user code, which must not stop the worker.
     }
     const onEnd = this.#onEnd;
     if (onEnd !== undefined) notify('onEnd of work', () => onEnd(end));

@@ -3,9 +3,9 @@
  *
  * - `POSITION`: the worker does not hold that job. Another worker was faster, or the job has left the list.
  * - `started/POSITION`: a job that the claim did not announce has started.
- * - `progress/POSITION`: its last report.
+ * - `progress/POSITION`: the job's last progress report.
  *
- * A job without a payload is over. One that has no group needs no marker then.
+ * A job without a payload is finished. Unless it has a group, it then needs no marker.
  */
 import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
@@ -26,7 +26,7 @@ interface StoredList {
   readonly jobs: readonly (readonly [sortKey: string, fields: Partial<JobEntry>, isAnnounced: 0 | 1])[];
 }
 
-/** A listed job without a marker. It is over if its payload is missing. */
+/** A listed job without a marker. It is finished if its payload is missing. */
 export interface OpenClaim {
   readonly list: Entry;
   readonly position: number;
@@ -66,7 +66,7 @@ export function formatList(jobs: readonly ListedJob[], ms: number): string {
   return JSON.stringify(list);
 }
 
-/** `stored`: whole lists with the keys below them. */
+/** `stored` must have complete claim lists, with the keys below them. */
 export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored
@@ -83,8 +83,8 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
 }
 
 /**
- * Lets a claimed job wait again as `next`, with the slot that it has. If the job is over, because the program committed `job.done`
- * or cancelled it, this removes what is left of it instead (Q2).
+ * Requeues a claimed job as `next`. It keeps its group slot. If the job is finished, because the program committed
+ * `job.done` or cancelled it, this cleans up its remaining keys instead (Q2).
  */
 export function requeue(
   keys: QueueKeys,

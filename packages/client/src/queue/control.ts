@@ -146,7 +146,10 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     return this.#failed.changeAll('discard', options);
   }
 
-  /** Returns the jobs of an id, newest first. Of legacy jobs it finds one that waits; running ones cannot be changed. */
+  /**
+   * Returns the jobs with an id, newest first. It finds at most one legacy job, which must be waiting, because running
+   * ones cannot be changed.
+   */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
     // Workers convert legacy jobs meanwhile, so only this order of the reads misses none.
@@ -155,7 +158,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     return { waiting: legacy === null ? waiting : [...waiting, legacy], running };
   }
 
-  /** As `find`, but skips the scan of legacy jobs if a newer job waits. */
+  /** Like `find`, but skips the scan of legacy jobs if a newer job is waiting. */
   async #findNewest(id: string, withClaims: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
     const found = await this.#lookup.find(id, withClaims);

@@ -49,7 +49,7 @@ export async function countJobs(
   const firstKeys = new Set(first.map(({ key }) => key));
   const oldest = firstLayoutPrefixes(legacy.first, first);
   const oldestRunning = oldest.filter((prefix) => firstKeys.has(`${prefix}claim`)).length;
-  // A wake-up that no worker has answered stands for the jobs that its group could admit.
+  // An unhandled wake-up stands for the jobs that its group could admit.
   const unadmitted = [
     ...(front(keys.backlog).count > 0 ? [keys.wakeups] : []),
     ...(front(legacy.wakeups).count > 0 ? [legacy.backlog] : []),

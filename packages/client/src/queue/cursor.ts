@@ -1,4 +1,4 @@
-/** Reads the first entries of folders that are sorted by place. */
+/** Reads the first entries of folders that are ordered by sort key. */
 
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
@@ -17,7 +17,7 @@ const MAX_SHORT_READS = 3;
 export interface PageRequest {
   readonly cursor: FolderCursor;
   readonly limit: number;
-  /** Bounds on the times of the places. */
+  /** Bounds on the timestamps of the sort keys. */
   readonly fromMs?: number | undefined;
   readonly toMs?: number | undefined;
   readonly keysOnly?: boolean;
@@ -65,7 +65,10 @@ export class FolderCursor {
   }
 }
 
-/** Reads the pages and `others` at one revision, and returns the results in that order. At most 128 together. */
+/**
+ * Reads the pages and `others` at one revision, and returns the results in that order. There may be at most 128 reads
+ * in total.
+ */
 export async function readPages(
   context: RecipeContext,
   signal: AbortSignal,

@@ -1,4 +1,6 @@
-/** The loop of one incarnation of a worker: it claims jobs for the free slots, and writes what became of them. */
+/**
+ * The main loop of one incarnation of a worker. It claims jobs for the free slots, and acks the jobs that have ended.
+ */
 import { ClientError } from '../support/error.ts';
 import { Alarm } from './alarm.ts';
 import type { Attempts } from './attempts.ts';
@@ -16,9 +18,9 @@ import { takeBatch } from './transactions.ts';
 const ACK_DELAY_MS = 50;
 /** How often a worker with free slots reads the index while it can claim nothing from it. */
 const POLL_MS = 250;
-/** The budget for the endings of one round. The rest of a request is for claims and admissions. */
+/** The byte budget for the acks of one round. The rest of a request is for claims and admissions. */
 const ACKS_BYTES = 400_000;
-/** What an ending counts beside its error and its record. This limits a round to 125 of them. */
+/** The budgeted size of an ack, excluding its error and its record. This limits a round to 125 acks. */
 const ACK_BYTES = 3_200;
 /** Limits a round to 25 dead letters, whose conditions count toward the limit on nesting. */
 const DEAD_LETTER_BYTES = 16_000;
@@ -53,14 +55,17 @@ export class Dispatcher<T> {
   }
 
   onEnded(ack: Ack): void {
-    // The jobs of an earlier incarnation are for the rescuer.
+    // The jobs of an earlier incarnation are left to the rescuer.
     if (ack.claim.list.registration === this.#scope.registration) {
       if (this.#acks.push(ack) === 1) this.#ackAtMs = this.#scope.context.clock.monotonicMs() + ACK_DELAY_MS;
     }
     this.alarm.ring();
   }
 
-  /** Call it when a pause may have ended. Entries whose claim it rejected are missing from the view. */
+  /**
+   * Must be called when a pause may have ended, because the view has dropped the entries whose claims the pause
+   * rejected.
+   */
   onResumed(): void {
     this.#index.reset();
   }
@@ -152,7 +157,7 @@ export class Dispatcher<T> {
     const { context, registration, signal } = this.#scope;
     const acks = takeBatch(this.#acks, bytesOf, ACKS_BYTES * this.#batchScale);
     const ended = new Set(acks.map(({ claim }) => claim.entry.job));
-    // Backpressure: endings must not pile up behind new claims.
+    // Backpressure: acks must not pile up behind new claims.
     const isFull = this.#acks.length > 0 || acks.some((ack) => bytesOf(ack) > ACKS_BYTES * this.#batchScale);
     // A stale view can list a job that this round requeues, and a transaction must not put a key that it deletes.
     const candidates = isFull ? [] : chosen.filter(({ entry }) => !ended.has(entry.job));

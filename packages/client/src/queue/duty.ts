@@ -1,4 +1,7 @@
-/** Work that a queue needs once, not once per worker. No worker is elected: each does it after a delay that grows with its rank. */
+/**
+ * A *duty* is maintenance that a queue needs once, not once per worker, such as rescuing stalled jobs. No worker is
+ * elected for it: each one acts after a delay that grows with its rank.
+ */
 import { type RecipeContext } from '../recipes/shared/context.ts';
 import type { Change, Span } from '../store/types.ts';
 import { Backoff } from '../support/backoff.ts';

@@ -8,9 +8,12 @@ import { dueMsOf, sortKeyOf, timeOf } from './sort-keys.ts';
 
 /** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
 const MAX_NAME_LENGTH = 512;
-/** Entries state the size of payloads from this length on. */
+/** Entries record the size of payloads that have at least this length. */
 export const SMALL_PAYLOAD_BYTES = 10_000;
-/** Payloads from this length on are padded, so that `add` rejects a job that could not be dead-lettered with its error. */
+/**
+ * Payloads of at least this length are padded, so that `add` rejects a job that would be too large to dead-letter with
+ * its error.
+ */
 const LARGE_PAYLOAD_BYTES = 200_000;
 const PADDING_BYTES = 14 * MAX_ERROR_LENGTH;
 
@@ -19,7 +22,7 @@ export const OUTCOME_UNKNOWN_ADVICE = 'The job may have been added. With an id, 
 /** The options of `add` that stay with a job, also while it is dead-lettered. */
 export interface JobRules {
   readonly key?: string | undefined;
-  /** How many jobs of the key may run concurrently. Default: 1. */
+  /** The option `concurrency`, under the name with which it is stored. Default: 1. */
   readonly atOnce?: number | undefined;
   readonly priority?: Exclude<Priority, 'normal'> | undefined;
 }
@@ -36,24 +39,24 @@ export interface NewJob extends Omit<Payload, 'value'> {
   readonly sortKey: string;
   /** The value as JSON. */
   readonly json: string;
-  /** The slot of a converted job. The rescuer of legacy claims looks for it. */
+  /** The group slot of a converted legacy job, under its stored name. The rescuer of legacy claims looks for it. */
   readonly turn?: string | undefined;
 }
 
 /** All that workers need to schedule a job without its payload. */
 export interface JobEntry {
   readonly sortKey: string;
-  /** JOB: the encoded id and the first place, which no other job has. */
+  /** JOB in `keys.ts`: the encoded id and the original sort key, which together are unique. */
   readonly job: string;
   readonly priority?: JobRules['priority'];
-  /** GROUP: the encoded key. */
+  /** GROUP in `keys.ts`: the encoded key. */
   readonly group?: string | undefined;
   readonly limit?: number | undefined;
   /** Whether the job has a slot of its group. */
   readonly isAdmitted?: true | undefined;
-  /** The time of its place in the backlog, while it has the place that its admission gave it. */
+  /** When the job joined its group's backlog. It is kept while the job has the sort key from its admission. */
   readonly joinedMs?: number | undefined;
-  /** Names the job's slot if the second layout admitted it. */
+  /** The name of the job's group slot, if the second layout admitted it. `turn` is the stored field name. */
   readonly turn?: string | undefined;
   /** Attempts that were charged, and how many of them ended with the loss of their worker. */
   readonly attempt?: number | undefined;
@@ -89,7 +92,7 @@ export function createJob(
   const text = formatJob(head, json, isPadded);
   const entry: JobEntry = {
     sortKey,
-    // A generated id is the place.
+    // A generated id equals the sort key, so it is stored only once.
     job: `${name}/${name === sortKey ? '' : sortKey}`,
     priority,
     group: job.key === undefined ? undefined : encodeName(job.key),
@@ -111,7 +114,10 @@ export function parsePayload(job: string, stored: Entry): Payload {
   return { ...payload, id: payload.id ?? decodeURIComponent(job.slice(0, job.indexOf('/'))), value: payload.value };
 }
 
-/** Returns null for anything else, which only a program that writes the queue's keys itself can have stored. */
+/**
+ * Parses a JSON object. Returns null for any other value, which only a program that writes the queue's keys itself can
+ * have stored.
+ */
 export function parseObject<T>(stored: Entry): Partial<T> | null {
   try {
     const value = stored.json<Partial<T> | null>();
@@ -134,7 +140,7 @@ export function originalSortKeyOf(job: string): string {
   return sortKeyOf(job) || job.slice(0, -1);
 }
 
-/** Returns what is stored of an entry beside its place. That is nothing for a plain job. */
+/** Returns the fields that are stored in an entry's value. A plain job has none, because its key has the sort key. */
 export function fieldsOf({ sortKey, job, ...fields }: JobEntry): Partial<JobEntry> {
   return job === `${sortKey}/` ? fields : { ...fields, job };
 }
@@ -152,12 +158,12 @@ export function putEntry(folder: string, entry: JobEntry): Operation {
   return put(`${folder}${entry.sortKey}`, text === '{}' ? '' : text);
 }
 
-/** Lets a job wait for its due time, or for a worker. A job with a group must be delayed or admitted. */
+/** Stores an entry among the delayed jobs or in the ready index. A job with a group must be delayed or admitted. */
 export function putWaiting(keys: QueueKeys, entry: JobEntry): Operation {
   return putEntry(dueMsOf(entry.sortKey) > 0 ? keys.delayed : keys.lane(entry.priority), entry);
 }
 
-/** Records a new place, so that the entry can be found by the job's id. */
+/** Records a job's new sort key, so that its entry can be found by the job's id. */
 export function putMoved(keys: QueueKeys, { job, sortKey }: JobEntry): Operation {
   return put(`${keys.moved}${job}`, sortKey);
 }

@@ -11,7 +11,7 @@ import { type QueuedJob, readLegacyUse, storeJobs } from './new-jobs.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { chunk, compare, getSome, isUnchanged, pack, takeBatch, when } from './transactions.ts';
 
-/** Jobs that are read and changed together. */
+/** Maximum jobs that one transaction reads or changes. */
 const BATCH_JOBS = 32;
 
 export interface FailedJob extends JobRules {
@@ -55,7 +55,7 @@ export class FailedJobs {
     return changed > 0;
   }
 
-  /** Goes through the jobs that had failed before the call, in the order of their failures. Resolves with their number. */
+  /** Applies the action to the jobs that had failed before the call, oldest first. Resolves with their number. */
   async changeAll(action: Action, options: BulkOptions): Promise<number> {
     const call = `${action}All`;
     checkOptions(call, options, ['signal'], { olderThan: (value, name) => void milliseconds(value as number, name) });
@@ -87,7 +87,7 @@ export class FailedJobs {
     return changed;
   }
 
-  /** Returns the failures of an id in their order. */
+  /** Returns the dead letters with an id, oldest first. */
   async #readAll(id: string): Promise<Entry[]> {
     const name = this.#keyOf(id);
     const { read } = await this.#context.store.txn([], [get(name), get({ prefix: `${name}#` })]);
@@ -136,7 +136,7 @@ export class FailedJobs {
     };
   }
 
-  /** An id that was added after the failure belongs to another job. */
+  /** Deletes the job's dedup key, unless it was written after the failure and so belongs to another job. */
   #freeId(stored: Entry): Operation {
     const idKey = `${this.#keys.ids}${this.#encodedIdOf(stored)}`;
     return when([compare(idKey, 'mod', 'less', stored.revision)], [del(idKey)]);
@@ -150,7 +150,7 @@ export class FailedJobs {
     return `${this.#keys.failed}${encodeURIComponent(id)}`;
   }
 
-  /** Other queues may have a name that begins with this folder. */
+  /** Excludes the keys of other queues whose name starts with this folder. */
   #isOwn({ key }: Entry): boolean {
     return !key.includes('/', this.#keys.failed.length);
   }

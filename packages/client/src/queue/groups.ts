@@ -1,7 +1,7 @@
 /**
- * How jobs join a group and give its slots back. `admission.ts` hands free slots to the group's backlog.
+ * How jobs join a group and release its slots. `admission.ts` hands free slots to the group's backlog.
  *
- * Whenever a group has both a backlog and room, a wake-up exists or an admitted job is not over yet. So somebody will run the
+ * Whenever a group has both a backlog and a free slot, a wake-up exists or an admitted job is unfinished. So some worker will run the
  * admission (Q8).
  */
 import { type Comparison, key, type Operation, put } from '../store/operations.ts';
@@ -17,7 +17,7 @@ const SLOTS_PREFIX = 'n';
 
 export interface WakeUp {
   readonly group: string;
-  /** Slots of jobs that are over, which the group's count still includes. */
+  /** Number of slots that finished jobs have released, and that the group's count still includes. */
   readonly released: number;
 }
 
@@ -49,7 +49,7 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   const touch = put(`${keys.backlogged}${group}`, '');
   const wakeUp = putWakeUp(keys, sortKeys.create(0), { group, released: 0 });
   const isLegacy: Comparison = { ...(slots.is(SLOTS_PREFIX) as Comparison), result: 'less' };
-  // Behind other waiting jobs there is no room, or somebody has to admit those anyway.
+  // If other jobs are waiting, either no slot is free or an admission is already pending.
   const mayHaveRoom = (first.limit ?? 1) > 1 ? [hasNoBacklog] : [hasNoBacklog, isLegacy];
   const admit = [putSlotsInUse(keys, group, 1), putEntry(keys.lane(first.priority), { ...first, isAdmitted: true })];
   if (others.length > 0) admit.push(touch);
@@ -58,7 +58,7 @@ export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: 
   return [when([slots.isAbsent(), hasNoBacklog], admit, append), ...others.map((entry) => putEntry(backlog, entry))];
 }
 
-/** Gives a job's slot back without reading its group. The scheduler does the rest. */
+/** Releases a job's group slot without reading the group. It leaves a wake-up for the scheduler. */
 export function releaseSlot(
   keys: QueueKeys,
   sortKeys: SortKeyGenerator,

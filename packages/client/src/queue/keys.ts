@@ -1,13 +1,13 @@
 /**
- * The keys of a queue. PLACE is a sort key (`sort-keys.ts`); JOB and GROUP are built in `entries.ts`.
+ * The keys of a queue. SORT_KEY is built in `sort-keys.ts`, and JOB and GROUP in `entries.ts`.
  *
  * Below `queues/NAME/.v3/`:
  * - `data/JOB`: the payload, written once. A job exists as long as this key does.
- * - `index/LANE/PLACE`: the entry of a ready job. There is one lane for each priority.
- * - `later/delayed/PLACE`: the entry of a job that waits for its due time.
- * - `later/wakeups/PLACE`: asks the scheduler to admit more jobs of a group.
- * - `backlog/GROUP/PLACE`: the entry of a job that waits for a slot of its group.
- * - `backlogged/GROUP`: exists while that backlog may have entries. Each add rewrites it, which replaces a comparison over a range.
+ * - `index/LANE/SORT_KEY`: the entry of a ready job. There is one lane for each priority.
+ * - `later/delayed/SORT_KEY`: the entry of a job that waits for its due time.
+ * - `later/wakeups/SORT_KEY`: asks the scheduler to admit more jobs of a group.
+ * - `backlog/GROUP/SORT_KEY`: the entry of a job that waits for a slot of its group.
+ * - `backlogged/GROUP`: exists while that backlog may have entries. Each add rewrites it, so transactions compare this key, not the range.
  * - `moved/JOB`: the job's sort key, if it is no longer the one in JOB. `errors/JOB`: its last error.
  * - `claims/WORKER/LIST/`: entries that a worker has claimed (`claims.ts`). They must outlive its lease.
  * - `rounds/WORKER`: the sequence number of the worker's last transaction, on its lease.
@@ -23,10 +23,10 @@
 import type { Priority } from '../store/types.ts';
 import { LegacyKeys } from './legacy/format.ts';
 
-/** From the highest to the lowest. */
+/** The priorities, from highest to lowest. */
 export const PRIORITIES: readonly Priority[] = ['high', 'normal', 'low'];
 
-/** Folders end with a slash. */
+/** The key prefixes of one queue. Each prefix, called a folder here, ends with a slash. */
 export class QueueKeys {
   readonly name: string;
   readonly root: string;
@@ -51,7 +51,7 @@ export class QueueKeys {
 
   constructor(name: string) {
     this.name = name;
-    // Another queue may have a name that begins with this one and a slash.
+    // The name is encoded, because another queue's name may start with this one and a slash.
     const shared = `queues/${encodeURIComponent(name)}/`;
     const root = `${shared}.v3/`;
     this.root = root;
@@ -91,7 +91,7 @@ export class QueueKeys {
   }
 }
 
-/** Returns the first key after all that begin with `folder`, which ends with a slash. */
+/** Returns the exclusive end of the keys in `folder`, which must end with a slash. */
 export function endOf(folder: string): string {
   return `${folder.slice(0, -1)}0`;
 }

@@ -1,4 +1,4 @@
-/** Finds and lists the jobs of today's layout. */
+/** Finds and lists the jobs of the current layout. */
 import { type Condition, createdAt, del, get, key, type Operation, put } from '../store/operations.ts';
 import type { BasicStore, Entry, Lease, RangeResult } from '../store/types.ts';
 import { cancellationKey, markerKey, type OpenClaim, parseOpenClaims, workerOf } from './claims.ts';
@@ -22,10 +22,13 @@ import { enqueue } from './new-jobs.ts';
 import { isNoLater, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome, isUnchanged, takeBatch, when } from './transactions.ts';
 
-/** Bytes that each job counts at least in a read, so that its two reads per job fit into a transaction. */
+/**
+ * The minimum size that a job counts for in a batch, so that two reads per job stay within a transaction's 128
+ * operations.
+ */
 const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 
-/** Each needs up to five of a transaction's 128 operations. */
+/** Maximum jobs per removal. Each needs up to five of a transaction's 128 operations. */
 export const MAX_REMOVED = 20;
 
 /** A job of any layout. */
@@ -34,7 +37,7 @@ export interface JobView extends Pick<JobRules, 'key' | 'priority'> {
   readonly value: unknown;
   readonly sortKey: string;
   readonly joinedMs?: number | undefined;
-  /** Sorts the job in a list, if its place does not. */
+  /** Overrides the sort key in listings. */
   readonly order?: string | undefined;
   /** Attempts that were charged. */
   readonly attempt: number;
@@ -43,7 +46,7 @@ export interface JobView extends Pick<JobRules, 'key' | 'priority'> {
   readonly progress?: unknown;
 }
 
-/** A transaction that takes a job from where it was found. */
+/** A transaction that removes a job from where it was found. */
 export interface Removal {
   readonly conditions: readonly Condition[];
   readonly operations: readonly Operation[];
@@ -57,7 +60,7 @@ export interface WaitingJob {
 
 export interface RunningJob {
   readonly view: JobView;
-  /** Also tells the job's worker. */
+  /** Also notifies the job's worker. */
   readonly removal: Removal;
 }
 
@@ -156,7 +159,7 @@ export class JobLookup {
     });
   }
 
-  /** Reads the payloads. Jobs that are over are missing from the result. With `keysOnly`, only that is meaningful. */
+  /** Reads the payloads. Jobs that are finished are missing from the result. With `keysOnly`, only that is meaningful. */
   async load(entries: readonly JobEntry[], keysOnly = false): Promise<ReadonlyMap<JobEntry, JobView>> {
     const { data, errors } = this.#keys;
     const views = new Map<JobEntry, JobView>();
@@ -201,7 +204,7 @@ export class JobLookup {
     return { view, removal: { conditions, operations: [...leave, ...deleteJob(keys, entry)] }, reschedule };
   }
 
-  /** The worker, or its rescuer, removes the rest of the job and gives its slot back. */
+  /** Cancels a running job. Its worker, or the rescuer, cleans up the remaining keys and releases the group slot. */
   #cancellation({ list, position, entry }: OpenClaim, workers: readonly Entry[]): Removal {
     const keys = this.#keys;
     const name = `${keys.workers}${workerOf(keys.claims, list.key)}`;

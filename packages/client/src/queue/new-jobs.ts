@@ -16,7 +16,7 @@ export type LegacyUse = ReadonlySet<string>;
 
 type Probe = readonly [name: string, which: string | Span];
 
-/** Returns what decides a job's layout: legacy workers, and the backlogs of its group in the second layout and in today's. */
+/** Returns what decides a job's layout: legacy workers, and the backlogs of its group in the second layout and in the current one. */
 export function layoutProbesOf({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
   if (key === undefined) return [workers];
@@ -34,7 +34,7 @@ function isLegacy(job: QueuedJob, use: LegacyUse): boolean {
   return hasLegacyBacklog || (hasWorkers && !hasBacklog);
 }
 
-/** Holds while no job that `storeJobs` would store in today's layout belongs in the second. */
+/** Holds while no job that `storeJobs` would store in the current layout belongs in the second. */
 export function layoutConditions(jobs: readonly QueuedJob[], use: LegacyUse): Condition[] {
   const probes = new Map(jobs.filter((job) => !isLegacy(job, use)).flatMap((job) => layoutProbesOf(job).slice(0, 2)));
   return [...probes].filter(([name]) => !use.has(name)).map(([, which]) => isEmpty(which));
@@ -51,7 +51,7 @@ export async function readLegacyUse(
   return new Set(probes.filter((_, at) => read[at]?.count !== 0).map(([name]) => name));
 }
 
-/** The jobs of a group must be in the order of their places. */
+/** The jobs of a group must be in the order of their sort keys. */
 export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[], use: LegacyUse): Operation[] {
   const operations: Operation[] = [];
   const entries: { readonly keys: QueueKeys; readonly entry: JobEntry }[] = [];

@@ -8,7 +8,10 @@ import type { WorkerScope } from './duty.ts';
 /** How long after its request a permit may be used. */
 const USABLE_MS = 5_000;
 
-/** A worker merges the permits that it uses within this fraction of `per`, so that a high limit does not mean as many keys to read. */
+/**
+ * A worker merges the permits that it uses within one slice of `per` under one key, so that a high limit does not mean
+ * as many keys.
+ */
 const SLICES = 20;
 
 /** Used permits under one key. They count until `per` after the last use. */
@@ -61,7 +64,10 @@ export class JobPermits {
     return 0;
   }
 
-  /** Call it after the jobs of a claim have started. Their permits count for `per` from now, and the others are returned. */
+  /**
+   * Must be called after the jobs of a claim have started. Their permits count for `per` from now, and unused ones are
+   * returned.
+   */
   settle(used: number): void {
     const reservation = this.#reservation;
     if (reservation === null) return;

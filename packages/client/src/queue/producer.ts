@@ -20,7 +20,7 @@ import { MAX_BATCH_BYTES, pack } from './transactions.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
-/** One job with such an error makes the server reject its whole batch. */
+/** Errors with which a single job makes the server reject its whole batch. */
 const SINGLE_JOB_ERRORS: readonly ErrorCode[] = ['TooLarge', 'PermissionDenied', 'Misused'];
 const MAX_BATCHES_IN_FLIGHT = 2;
 const MAX_BATCH_JOBS = 250;
@@ -29,11 +29,11 @@ const MAX_SCANNED_ADDS = 1_000;
 const MAX_BATCH_CONDITIONS = 64;
 
 export interface AddRequest extends QueuedJob {
-  /** The dedup key, if the program gave an id. Its value is the place, which shows whose add stored it. */
+  /** The dedup key, if the program gave an id. Its value is the job's sort key, which shows which add stored it. */
   readonly idKey: string | null;
 }
 
-/** Takes the place of the check that an id is new. */
+/** Conditions and operations that replace the dedup check. */
 export interface Replacement {
   readonly conditions: readonly Condition[];
   readonly operations: readonly Operation[];
@@ -41,7 +41,7 @@ export interface Replacement {
 
 interface PendingAdd {
   readonly job: AddRequest;
-  /** Tells the batch that this caller has given up. null: the job was not sent. */
+  /** Tells the batch that this caller has stopped waiting. It is null until the job is sent. */
   onAbandoned: (() => void) | null;
   isAbandoned: boolean;
   readonly resolve: (isNew: boolean) => void;
@@ -58,7 +58,7 @@ interface TransactionAdds {
 export class Producer {
   readonly #context: RecipeContext;
   readonly #sortKeys: SortKeyGenerator;
-  /** For the ids of the program, which are remembered for a day. */
+  /** The lease of the dedup keys for the program's ids, which are kept for a day. */
   readonly #idLease: SharedLease;
   readonly #addLease: SharedLease;
   #pending: PendingAdd[] = [];
@@ -72,7 +72,7 @@ export class Producer {
     this.#addLease = new SharedLease(context, 10 * MINUTE_MS, MINUTE_MS);
   }
 
-  /** Resolves with false if the id is known already. Gives up when `signal` is aborted. */
+  /** Resolves with false if the id is a duplicate. Rejects when `signal` is aborted. */
   async add(job: AddRequest, signal: AbortSignal): Promise<boolean> {
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const pending: PendingAdd = { job, onAbandoned: null, isAbandoned: false, resolve, reject };
@@ -90,7 +90,7 @@ export class Producer {
     }
   }
 
-  /** As `add`, as a part of a transaction. */
+  /** Like `add`, as part of a transaction. */
   async addInTransaction(t: Transaction, { idKey, ...job }: AddRequest, signal: AbortSignal): Promise<boolean> {
     const adds = this.#transactions.get(t) ?? { jobs: [], probed: new Set(), legacyUse: new Set() };
     this.#transactions.set(t, adds);
@@ -188,7 +188,8 @@ export class Producer {
   async #send(adds: readonly PendingAdd[]): Promise<void> {
     const batch = adds.filter(({ isAbandoned }) => !isAbandoned);
     if (batch.length === 0) return;
-    // Retries end with the last caller. Otherwise an outage would end with jobs that the program has added again meanwhile.
+    // Retries stop when the last caller stops waiting. Otherwise, after an outage, they would store jobs that the
+    // program has added again meanwhile.
     const limit = new LinkedController(this.#context.closing);
     let callers = batch.length;
     const onAbandoned = (): void => {
@@ -205,7 +206,7 @@ export class Producer {
       if (knownIds !== null) await this.#send(batch.filter((pending) => !isKnown(pending)));
     } catch (error) {
       if (error instanceof ClientError && SINGLE_JOB_ERRORS.includes(error.code) && batch.length > 1) {
-        // In sequence, to keep the order of groups.
+        // The halves are sent in sequence, to keep the order within groups.
         await this.#send(batch.slice(0, batch.length >> 1));
         await this.#send(batch.slice(batch.length >> 1));
       } else for (const { reject } of batch) reject(error);

@@ -1,11 +1,12 @@
 /**
- * A job that has lost a worker may be the one that crashed it. If its last attempt crashes again, the jobs beside it lose an attempt
- * too. So that attempt never shares a worker with another job that has lost one, and it runs alone if that delays others only briefly (Q8).
+ * Quarantines poison jobs. A job whose worker was lost may have crashed it. If its last attempt crashes again, the jobs
+ * beside it lose an attempt too. So that attempt never shares a worker with another such job, and it runs alone if that
+ * delays others only briefly (Q8).
  */
 import type { JobEntry } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
 
-/** How long a worker lets its jobs run out before such an attempt, and how long it then claims nothing beside it. */
+/** How long a worker drains its jobs before such an attempt, and how long it then claims nothing else. */
 export const QUARANTINE_MS = 700;
 
 export type Lanes = readonly (readonly Candidate[])[];
@@ -37,7 +38,7 @@ export function applyQuarantine(
   const others = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
   const first = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
   if (first === undefined || held.some(hasCrashed)) return { lanes: others, retryInMs: Number.POSITIVE_INFINITY };
-  // One worker drains. The others step in later, in case that one cannot take the job.
+  // One worker drains. The others step in later, in case that one cannot claim the job.
   const waitMs = held.length === 0 ? 0 : first.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : others, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { alone: first } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };

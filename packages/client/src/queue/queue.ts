@@ -19,7 +19,10 @@ const ADD_TIMEOUT_MS = 5_000;
 /** Maximum adds of one `addAll` in flight: enough to fill some transactions. */
 const MAX_ADDS_IN_FLIGHT = 500;
 const MAX_REPLACEMENTS_IN_FLIGHT = 16;
-/** Maximum length of their values. Each job's time limit runs while it waits behind the others. */
+/**
+ * Maximum total length of the values in flight. This is backpressure: each job's timeout runs while it waits behind the
+ * others.
+ */
 const MAX_LENGTH_IN_FLIGHT = 2_000_000;
 
 /** What all queues of a store share. Producer, worker and control are loaded on demand, because few processes need all. */
@@ -93,12 +96,12 @@ class StoredQueue<T> implements Queue<T> {
     if (replace && (idKey === null || transaction !== undefined)) {
       throw misused('The option replace of add needs an id, and does not work in a transaction.');
     }
-    // A store also has `get`, which would answer something else.
+    // Check for `include`, because a store passed by mistake also has `get`.
     if (transaction !== undefined && typeof (transaction as Partial<Transaction> | null)?.include !== 'function') {
-      throw misused('The option transaction of add is none. Give what `transact` passes to its function.');
+      throw misused('The option transaction of add must be the transaction that `transact` passes to its function.');
     }
     const timeoutError = (): ClientError => {
-      const text = 'No member answered in time.';
+      const text = 'No member responded in time.';
       if (transaction !== undefined) return new ClientError('Timeout', 'notApplied', `${text} Nothing was added.`);
       return new ClientError('Timeout', 'unknown', `${text} ${OUTCOME_UNKNOWN_ADVICE}`);
     };
@@ -152,7 +155,7 @@ class StoredQueue<T> implements Queue<T> {
         const one = this.#add(json, own).finally(() => {
           lengthInFlight -= json.length;
         });
-        // Its error is thrown when its turn comes.
+        // Its error is thrown later, when it is awaited in order.
         one.catch(() => undefined);
         adding.push(one);
         span?.setJobCount(++sent);
@@ -253,7 +256,8 @@ function parseRateLimit(options: NonNullable<QueueOptions['rateLimit']>): QueueR
   if (limit === undefined)
     throw misused("The option rateLimit of queue needs a limit, as in { limit: 10, per: '1s' }.");
   const perMs = milliseconds(per, 'The option per of rateLimit');
-  if (perMs === 0) throw misused("The option per of rateLimit is 0, which limits nothing. Give a time such as '1s'.");
+  if (perMs === 0)
+    throw misused("The option per of rateLimit is 0, which limits nothing. Use a duration such as '1s'.");
   return { limit, perMs };
 }
 
@@ -261,11 +265,11 @@ function parseJobRules({ key, concurrency, priority }: AddOptions): JobRules {
   if (key !== undefined) checkName(key, 'The key of a job');
   if (concurrency !== undefined && (key === undefined || concurrency > MAX_GROUP_LIMIT)) {
     throw misused(
-      `The option concurrency of add limits the jobs of one key. Give a key, and at most ${MAX_GROUP_LIMIT}.`,
+      `The option concurrency of add limits the jobs of one key. It needs the option key, and must be at most ${MAX_GROUP_LIMIT}.`,
     );
   }
   if (![undefined, 'high', 'normal', 'low'].includes(priority)) {
-    throw misused(`The option priority of add is ${String(priority)}. Give 'high', 'normal' or 'low'.`);
+    throw misused(`The option priority of add is ${String(priority)}. Use 'high', 'normal' or 'low'.`);
   }
   return { key, atOnce: concurrency, priority: priority === 'normal' ? undefined : priority };
 }

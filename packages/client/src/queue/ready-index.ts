@@ -17,8 +17,9 @@ const MAX_LIVE_ENTRIES = 600;
 /** How long a page is used while this worker claims nothing from it. */
 const PAGE_TTL_MS = 50;
 /**
- * Pages begin at the previous front, and at least this long ago, because stores are slow to skip deleted keys. Requeued jobs and those of slow
- * clocks can be further back, so a read from the very start follows at intervals, and always before the worker waits (Q8).
+ * A page starts at the previous front of its lane, and at least this far in the past, because stores are slow to skip
+ * tombstones. Requeued jobs and those from slow clocks can sort earlier, so a full read follows at intervals, and
+ * always before the worker waits (Q8).
  */
 const FLOOR_MARGIN_MS = 1_000;
 const MIN_FULL_READ_INTERVAL_MS = 500;
@@ -91,7 +92,7 @@ export class ReadyIndex {
     if (isShort()) void this.#follow(revision);
   }
 
-  /** Adds an entry that this worker has probably just written. A claim finds out. */
+  /** Adds an entry that this worker has probably just written. If it has not, the claim misses. */
   insert(key: string, revision: number, entry: JobEntry): void {
     const seenMs = this.#scope.context.clock.monotonicMs();
     const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
@@ -99,7 +100,7 @@ export class ReadyIndex {
     if (!this.#candidates.has(key)) this.#candidates.set(key, { key, revision, entry, seenMs });
   }
 
-  /** Call it after a claim, whether it got the entries or not. */
+  /** Must be called after a claim, whether it succeeded or not. */
   remove(candidates: readonly Candidate[]): void {
     for (const { key, revision } of candidates) {
       if (this.#candidates.get(key)?.revision === revision) this.#candidates.delete(key);
@@ -164,7 +165,7 @@ export class ReadyIndex {
         this.#onChange();
       }
     } catch {
-      // The next read shows whether the problem lasts.
+      // The next read shows whether the error persists.
       await context.clock.sleep(WATCH_RETRY_MS, watch.signal, true);
     }
     watch.release();

@@ -9,9 +9,12 @@ import type { Lease } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
 import { endOf, type QueueKeys } from './keys.ts';
 
-/** The value of the registration of a worker that only finishes its jobs. It has no share and no duties. */
+/**
+ * The value of a stopping worker's registration. Such a worker only finishes its jobs: it claims none and has no
+ * duties.
+ */
 export const STOPPING = 'stopping';
-/** Delay before a worker does what the one of rank 0 should have done, so that workers rarely collide. */
+/** Delay before a worker performs a duty that the worker of rank 0 should have done, so that workers rarely collide. */
 const STANDBY_MS = 150;
 const STANDBY_PER_RANK_MS = 25;
 const MAX_STANDBY_MS = 500;
@@ -22,7 +25,7 @@ export interface RegistryListener {
   onResumed(): void;
   /** Called when a worker may have left claims behind. */
   onDeparture(): void;
-  /** Called when the registry cannot be watched for a reason that does not pass. */
+  /** Called when watching the registry fails with an error that is not retryable. */
   onFailed(error: unknown): void;
 }
 
@@ -83,7 +86,7 @@ export class Registration {
     return this.#state.size > 0;
   }
 
-  /** As far as this worker knows. */
+  /** Whether the queue is paused, as far as this worker knows. */
   get isPaused(): boolean {
     return this.#state.has(this.#keys.paused);
   }
@@ -113,14 +116,14 @@ export class Registration {
       if (changed?.includes(paused) ?? true) listener.onResumed();
       listener.onChange();
     };
-    // The folder of legacy workers, which has the pause, follows that of today's.
+    // One span covers both registries. The legacy folder, which has the pause key, sorts right after the current one.
     const span = { from: workers, to: endOf(legacy.workers) };
     listAndWatch(this.#context, span, { signal: this.#left.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),
     );
   }
 
-  /** Call it when the worker has written what became of its jobs. Others rescue the rest. */
+  /** Deregisters the worker. Call it after the last acks. Other workers rescue any jobs that remain claimed. */
   async leave(): Promise<void> {
     this.#left.abort();
     this.held.beginRelease();

@@ -1,4 +1,4 @@
-/** `add` with `replace`. Each call needs several requests. */
+/** Implements `add` with `replace`. Each call needs several requests. */
 import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { QueueControl } from './control.ts';
 import { MAX_REMOVED, removalOf } from './lookup.ts';
@@ -8,7 +8,7 @@ import { isUnchanged } from './transactions.ts';
 
 interface PendingReplacement {
   job: AddRequest;
-  /** Whether a later call may still exchange the job. */
+  /** Whether a later call may still be coalesced into this one. */
   isOpen: boolean;
   readonly isNew: Promise<boolean>;
 }
@@ -27,8 +27,9 @@ export class Replacements {
   }
 
   /**
-   * Resolves with true if no job of the id was waiting. It follows the earlier calls for the job's id and group. Of a burst for one
-   * id, only the last job is stored. Coalesced calls share one signal, so a call with limits of its own must not be among them.
+   * Resolves with true if no job with the id was waiting. Calls for one id or group run in order. Of a burst for one
+   * id, only the last job is stored. Coalesced calls share one signal, so a call with its own signal or timeout must
+   * not be coalesced.
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
     const names = [job.idKey, groupOf(job)].filter((name) => name !== null);

@@ -11,11 +11,11 @@ import { chunk, getSome, pack, readAtomically } from './transactions.ts';
 
 const LISTS_IN_FLIGHT = 16;
 
-/** What differs between today's claim lists and those of the second layout. */
+/** What differs between the current claim lists and those of the second layout. */
 interface ClaimLayout {
   readonly lists: string;
   readonly workers: string;
-  /** `found`: a list and the keys below it. */
+  /** `found` is a claim list and the keys below it. */
   readonly requeueAll: (found: RangeResult) => Promise<readonly Operation[]>;
 }
 

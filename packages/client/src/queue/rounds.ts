@@ -21,7 +21,7 @@ export interface ClaimList {
   readonly key: string;
   readonly createRevision: number;
   readonly registration: Registration;
-  /** Jobs of the list that the worker holds, as far as the store knows. */
+  /** Number of the list's jobs that are not acked yet. */
   open: number;
 }
 
@@ -37,7 +37,7 @@ export interface ClaimedJob extends Claim {
   readonly error: string | undefined;
 }
 
-/** What becomes of a claimed job. */
+/** What happens to a claimed job when it is acked. */
 export type Outcome =
   | { readonly type: 'remove' }
   | { readonly type: 'requeue'; readonly next: JobEntry; readonly error?: string }
@@ -49,7 +49,7 @@ export interface Ack {
 }
 
 export interface Round {
-  /** Each dead letter among them needs one of the transaction's conditions. */
+  /** Each dead letter among the acks needs one of the transaction's conditions. */
   readonly acks: readonly Ack[];
   /** Running jobs whose start is not recorded yet. */
   readonly started: readonly Claim[];
@@ -105,7 +105,7 @@ export class Rounds {
     return this.#emptyLists.length > 0;
   }
 
-  /** Resolves with null for a job that was removed since its claim. */
+  /** Reads the payloads of claimed jobs. The result has null for a job that was removed after its claim. */
   async load(claims: readonly Claim[]): Promise<readonly (ClaimedJob | null)[]> {
     const { context, keys, registration } = this.#scope;
     const signal = registration.held.leaseLost;
@@ -146,7 +146,7 @@ export class Rounds {
     return when([isNotPaused], pack([...list, ...claims]));
   }
 
-  /** An earlier failure of the same id is not overwritten (Q1). */
+  /** Builds the writes that dead-letter jobs. An earlier dead letter with the same id is not overwritten (Q1). */
   async #deadLetter(acks: readonly Ack[]): Promise<{ conditions: Condition[]; operations: Operation[] }> {
     const { context, keys, sortKeys, registration } = this.#scope;
     const failed = acks.flatMap(({ claim, outcome }) => (outcome.type === 'deadLetter' ? [{ claim, ...outcome }] : []));
@@ -188,7 +188,10 @@ export class Rounds {
     return operations;
   }
 
-  /** Resolves with the round's claim list and its markers, if it has created one. null: one of `extra` does not hold. */
+  /**
+   * Resolves with the round's claim list and its markers, if it created one, or with null if a condition in `extra` is
+   * false.
+   */
   async #send(
     extra: readonly Condition[],
     operations: readonly Operation[],

@@ -1,4 +1,4 @@
-/** Moves delayed jobs on when they are due, and answers the wake-ups of groups. */
+/** Promotes delayed jobs when they are due, and handles the wake-ups of groups. */
 
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import { del, type Operation } from '../store/operations.ts';
@@ -12,7 +12,7 @@ import { findExpedited, groupToJoin } from './overdue.ts';
 import { dueMsOf, sortKeyOf } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
-/** Each is a condition, and the rest of a transaction's 128 operations is needed for nesting. */
+/** Maximum delayed jobs per transaction. Each is a condition, and nesting needs the rest of the 128 operations. */
 const MAX_DELAYED = 64;
 const MAX_WAKE_UPS = 40;
 /** How far a read looks ahead, and so how often an idle scheduler reads. */
@@ -35,7 +35,7 @@ class Scheduler {
   readonly #admission: Admission;
   readonly #delayed: FolderCursor;
   readonly #wakeUps: FolderCursor;
-  /** By the monotonic clock. */
+  /** When the next scan for overdue jobs may start, by the monotonic clock. */
   #nextScanMs = 0;
 
   constructor(scope: WorkerScope) {

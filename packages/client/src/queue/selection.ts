@@ -14,7 +14,7 @@ const MAX_STEAL_DELAY_MS = 300;
 export interface Demand {
   /** Slots in which a job can start immediately. */
   readonly free: number;
-  /** These and the jobs to prefetch. */
+  /** The free slots plus the jobs to prefetch. */
   readonly total: number;
 }
 
@@ -47,7 +47,8 @@ export function select(
     const distance = distanceOf(candidate);
     if (distance === 0) return 0;
     const liveMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
-    // Without a cap, or all workers would go for the same jobs whenever the store is slow. A free slot steals without waiting.
+    // This has no cap, or all workers would compete for the same jobs whenever the store is slow. A free slot steals
+    // without waiting.
     const pagedMs = STEAL_AFTER_MS + 2 * claimMs * distance;
     return candidate.seenMs + (isLive ? liveMs : pagedMs) - nowMs;
   };

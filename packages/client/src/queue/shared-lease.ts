@@ -3,10 +3,10 @@ import { grantLease } from '../recipes/shared/leases.ts';
 import type { Lease } from '../store/types.ts';
 import { Moment } from '../support/clock.ts';
 
-/** Uses of one lease. Its end deletes all its keys in one step. */
+/** Maximum uses of one lease, because its expiry deletes all its keys in one step. */
 const MAX_USES = 1_000;
 
-/** A lease for many keys that end at about the same time. */
+/** Shares one lease between many keys that should expire at about the same time. */
 export class SharedLease {
   readonly #context: RecipeContext;
   readonly #ttlMs: number;

@@ -9,7 +9,10 @@ import type { Demand } from './selection.ts';
 
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
 const PREFETCH_MS = 100;
-/** With a slow store it prefetches more, because half of the jobs must last for the three requests that get the next ones. */
+/**
+ * With a slow store it prefetches more, because half of the prefetched jobs must last for the three requests that claim
+ * the next ones.
+ */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
 const MAX_PREFETCH = 64;
@@ -18,7 +21,7 @@ const PREFETCH_PER_SAMPLE = 4;
 const RELEASE_MS = 500;
 /** The start of a job that its claim did not announce is recorded after this time. */
 const RECORD_START_MS = 100;
-/** Jobs per claim. Their payloads are read in one transaction, which may have 128 operations. */
+/** Maximum jobs per claim. Their payloads are read in one transaction, which may have 128 operations. */
 const MAX_CLAIM = 100;
 /** Weight of the newest duration in the moving average. */
 const SMOOTHING = 0.2;
@@ -94,7 +97,7 @@ export class Slots<T> {
     return this.#samples === 0 ? 0 : Math.min(this.#running.size + this.#prefetched.length, this.#throughput(ms));
   }
 
-  /** `roundMs`: the time of a transaction. null: no prefetching. */
+  /** Returns how many jobs to claim. `roundMs` is the duration of a round, or null to disable prefetching. */
   demand(roundMs: number | null): Demand {
     if (this.exclusiveForMs > 0) return { free: 0, total: 0 };
     const free = Math.min(MAX_CLAIM, this.#concurrency - this.#running.size);

@@ -1,7 +1,7 @@
 /**
- * A job's *place* is the sort key that orders it among waiting jobs: a time, a separator and a number that no other job has.
- * With `_` as the separator the job must wait for that time. Otherwise the time only gives the order, so that a producer with a
- * fast clock does not delay its jobs.
+ * A *sort key* orders a job among the waiting jobs. It consists of a timestamp, a separator and a unique suffix. With
+ * the separator `_`, the job is delayed until that time. Otherwise the timestamp only determines the order, so that a
+ * producer with a fast clock does not delay its jobs.
  */
 import type { Clock } from '../support/clock.ts';
 
@@ -13,10 +13,10 @@ const PROCESS_DIGITS = 8;
 const MAX_CLOCK_REWIND_MS = 60_000;
 const GOLDEN_RATIO_32 = 0x9e3779b9;
 
-/** Generates the unique, ascending numbers and places of one store. */
+/** Generates the unique, ascending sort keys of one store. */
 export class SortKeyGenerator {
   readonly #clock: Clock;
-  /** Random, because processes do not know each other. */
+  /** Identifies this process. It is random, because producers do not coordinate. */
   #process = '';
   #counter = 0;
   #lastMs = 0;
@@ -25,7 +25,7 @@ export class SortKeyGenerator {
     this.#clock = clock;
   }
 
-  /** Returns the place of a job that is due after this time. */
+  /** Returns the sort key of a job that is due in `afterMs`. */
   create(afterMs: number): string {
     const nowMs = this.#clock.wallMs();
     if (afterMs > 0) return `${formatTime(nowMs + afterMs)}_${this.nextSuffix()}`;
@@ -45,12 +45,12 @@ export class SortKeyGenerator {
   }
 }
 
-/** The result sorts before all places of that time. */
+/** Formats a timestamp. The result sorts before all sort keys with that timestamp. */
 export function formatTime(ms: number): string {
   return String(Math.max(0, Math.min(Math.ceil(ms), 10 ** TIME_DIGITS - 1))).padStart(TIME_DIGITS, '0');
 }
 
-/** Returns the place at the end of a key. */
+/** Returns the sort key at the end of a stored key. */
 export function sortKeyOf(key: string): string {
   return key.slice(key.lastIndexOf('/') + 1);
 }

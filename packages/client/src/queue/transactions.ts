@@ -63,7 +63,7 @@ export async function readAtomically(
   return (await retryUntilAnswered(context, signal, () => context.store.txn([], reads, [], { signal }))).read;
 }
 
-/** Holds while the key is as it was read. With null: while it is absent. */
+/** True while the key is unchanged since `entry` was read. Without an entry, true while the key is absent. */
 export function isUnchanged(name: string, entry: Entry | null | undefined): Condition {
   return key(name).unchangedSince({ entry: entry ?? null, revision: 0 });
 }

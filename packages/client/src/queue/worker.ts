@@ -1,4 +1,7 @@
-/** One call of `work`. It registers, runs its dispatcher and its duties, and registers again if it loses its lease. */
+/**
+ * The worker behind one call of `work`. It registers, runs its dispatcher and its duties, and registers again if it
+ * loses its lease.
+ */
 
 import { type RecipeContext, track } from '../recipes/shared/context.ts';
 import { DEFAULT_TTL_MS } from '../recipes/shared/leases.ts';

@@ -4,7 +4,7 @@ import { LinkedController } from '../support/linked-controller.ts';
 import { checkOptions } from '../support/options.ts';
 import type { RecipeContext } from './shared/context.ts';
 import type { HealthProbe } from './shared/health-probe.ts';
-import { LatestValue } from './shared/latest.ts';
+import { LatestValue } from './shared/latest-value.ts';
 import { listAndWatch, type State } from './shared/list-and-watch.ts';
 
 /** The keys of all registered services begin with this. */

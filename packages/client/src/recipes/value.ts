@@ -5,7 +5,7 @@ import { checkFunction, checkOptions } from '../support/options.ts';
 import { toJson } from './shared/arguments.ts';
 import type { RecipeContext } from './shared/context.ts';
 import type { HealthProbe } from './shared/health-probe.ts';
-import { LatestValue } from './shared/latest.ts';
+import { LatestValue } from './shared/latest-value.ts';
 import { listAndWatch, singleKeySpan } from './shared/list-and-watch.ts';
 
 interface Options<T> {

@@ -30,10 +30,10 @@ export function openTelemetry(): OpenTelemetry {
   return (globalThis as { readonly [API]?: OpenTelemetry })[API] ?? {};
 }
 
-/** Under which a context has its span. All copies of the package use this symbol. */
+/** The key under which a context stores its span. All copies of the package use this symbol. */
 export const activeSpanKey = Symbol.for('OpenTelemetry Context Key SPAN');
 
-/** Returns the span that is active now, as W3C Trace Context writes it. Without one: undefined. */
+/** Returns the active span as a W3C `traceparent`, or undefined if there is none. */
 export function activeTrace(): string | undefined {
   const span = openTelemetry().context?.active().getValue(activeSpanKey) as Span | undefined;
   return span === undefined ? undefined : metadataOf(span.spanContext())['traceparent'];

@@ -131,7 +131,7 @@ export function jobContract(start: StartWorld): void {
     const options = { timeout: '50ms', attempts: 2, retry: () => 0 };
     await work(scene, store, hang, async () => (await queue.failed()).length === 1, options);
     expect(jobs.map(({ signal }) => signal.reason)).toMatchObject([{ code: 'Timeout' }, { code: 'Timeout' }]);
-    expect(await queue.failed()).toMatchObject([{ error: expect.stringContaining('did not end within 50 ms') }]);
+    expect(await queue.failed()).toMatchObject([{ error: expect.stringContaining('did not finish within 50 ms') }]);
     for (const { held, done } of jobs) expect((await store.txn([held], [done])).succeeded).toBe(false);
   });
 

@@ -1,6 +1,6 @@
 /**
- * Converts legacy jobs to today's layout, only as many as the worker is about to claim. So legacy workers still find the others.
- * A job keeps its place, and with it its order among newer jobs.
+ * Converts legacy jobs to the current layout, only as many as the worker is about to claim. So legacy workers still find the others.
+ * A job keeps its sort key, and with it its order among newer jobs.
  */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
@@ -106,7 +106,7 @@ export class LegacyConverter {
   async #readSecondLayout(count: number): Promise<Convertible[]> {
     const { context, registration, signal } = this.#scope;
     const toMs = context.clock.wallMs() + LOOKAHEAD_MS;
-    // Before the read, so that a put during it counts.
+    // This is set before the read, so that a concurrent put is not missed.
     this.#readyMs = toMs;
     const limit = Math.min(MAX_PAGE, count * registration.size);
     const pages = await readPages(

@@ -5,7 +5,7 @@
  * - `progress`: attempts so far, and how long the job must still wait.
  * - `claim`: on the lease of the worker that runs the job.
  * - `delay`: on a lease that ends when the job may start.
- * - `tick`: on a lease that ends when another part of a long delay is over.
+ * - `tick`: on a lease that ends when another part of a long delay is finished.
  */
 
 import { listAndWatch, type State } from '../../recipes/shared/list-and-watch.ts';
@@ -90,7 +90,7 @@ export class FirstLayout {
     return this.#state.size > 0;
   }
 
-  /** Returns the oldest jobs that nobody runs, with places that sort before all others from `frontMs` on. */
+  /** Returns the oldest jobs that nobody runs, with sort keys that sort before all others from `frontMs` on. */
   take(count: number, frontMs: number): Convertible[] {
     const { context, keys, sortKeys } = this.#scope;
     const batch: Convertible[] = [];
@@ -104,7 +104,7 @@ export class FirstLayout {
       const found = parseFirstLayoutJob(keys.legacy.first, prefix, this.#state);
       if (found === null || found.isClaimed || found.waitMs === null) continue;
       const { job, value, waitMs, conditions } = found;
-      // `+` sorts before the separators of all other places.
+      // `+` sorts before the separators of all other sort keys.
       const readySortKey = `${formatTime(frontMs)}+${formatTime(value.createRevision)}${sortKeys.nextSuffix()}`;
       const sortKey =
         waitMs > 0 ? `${formatTime(context.clock.wallMs() + waitMs)}_${sortKeys.nextSuffix()}` : readySortKey;

@@ -1,14 +1,14 @@
 /**
- * The second layout, in which each job is one key that moves. Its producers and workers may run beside today's during a
+ * The second layout, in which each job is one key that moves. Its producers and workers may run beside current ones during a
  * deployment. Below `queues/NAME/`:
  *
- * - `due/PLACE`: a job that is ready or delayed. `next/PLACE`: the same, for a job that has a slot of its group.
- * - `high/PLACE` and `low/PLACE`: both kinds, with that priority.
- * - `lines/GROUP/PLACE`: a job in the backlog of its group.
- * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the place that its job had in the backlog.
- * - `calls/GROUP/PLACE`: a wake-up, because the job at this place has joined the backlog or is over. `calls/GROUP/more`: any other.
+ * - `due/SORT_KEY`: a job that is ready or delayed. `next/SORT_KEY`: the same, for a job that has a slot of its group.
+ * - `high/SORT_KEY` and `low/SORT_KEY`: both kinds, with that priority.
+ * - `lines/GROUP/SORT_KEY`: a job in the backlog of its group.
+ * - `turns/GROUP`: the slots in use, separated by commas. A slot is named after the sort key that its job had in the backlog.
+ * - `calls/GROUP/SORT_KEY`: a wake-up, because the job with this sort key has joined the backlog or is finished. `calls/GROUP/more`: any other.
  * - `workers/WORKER`: a registration. WORKER is hexadecimal.
- * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` says that one has ended, and `progress/POSITION` how far it is.
+ * - `taken/WORKER/NUMBER/`: a list of claimed jobs. Below it, `POSITION` says that one has ended, and `progress/POSITION` has its progress.
  */
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';
@@ -16,7 +16,7 @@ import type { Payload } from '../entries.ts';
 import { dueMsOf, sortKeyOf } from '../sort-keys.ts';
 
 export interface LegacyJob extends Payload {
-  /** The job's slot of its group. */
+  /** The name of the job's group slot. `turn` is the stored field name. */
   readonly turn?: string | undefined;
   readonly attempt?: number | undefined;
   readonly crashes?: number | undefined;
@@ -80,7 +80,7 @@ export class LegacyKeys {
     return [put(`${this.backlog}${group}/${sortKey}`, text), this.putWakeUp(group, sortKey)];
   }
 
-  /** Idempotent. */
+  /** Releases the job's group slot. It is idempotent. */
   releaseSlot({ key, turn }: LegacyJob): Operation[] {
     return key === undefined || turn === undefined ? [] : [this.putWakeUp(encodeURIComponent(key), turn)];
   }

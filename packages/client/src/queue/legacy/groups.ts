@@ -1,4 +1,4 @@
-/** Admits the jobs of groups in the second layout. A wake-up stays stored until it is answered. */
+/** Admits the jobs of groups in the second layout. A wake-up stays stored until it is handled. */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
 import { type Condition, del, key, type Operation, put, unchangedSince } from '../../store/operations.ts';
@@ -33,7 +33,7 @@ export function startLegacyAdmission(scope: WorkerScope): Alarm {
   return alarm;
 }
 
-/** Frees the slots of jobs that are over, and admits one job. Resolves with false if the group has changed meanwhile. */
+/** Frees the slots of jobs that are finished, and admits one job. Resolves with false if the group has changed meanwhile. */
 async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const { keys } = scope;
   const { legacy } = keys;
@@ -49,7 +49,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     read(scope, { prefix: backlog }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
-  // Today's layout has the group, and leaves a wake-up when it is done.
+  // The current layout has the group, and leaves a wake-up when it is done.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const before = slots?.text.split(',') ?? [];
@@ -60,24 +60,24 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
   const operations: Operation[] = [];
   const [first] = waiting.entries;
   const isBacklogUnchanged = unchangedSince({ prefix: backlog }, waiting.revision);
-  let hasRoom = false;
+  let hasFreeSlot = false;
   if (first === undefined) conditions.push(isBacklogUnchanged);
-  // Jobs in today's backlog were added before these.
+  // Jobs in the current layout's backlog were added before these.
   else if (marker === null) {
     const sortKey = sortKeyOf(first.key);
     const job = { ...parseLegacyJob(first), turn: sortKey };
     const { atOnce = 1 } = job;
     if (inUse.length < atOnce) {
-      hasRoom = inUse.push(sortKey) < atOnce && waiting.more;
+      hasFreeSlot = inUse.push(sortKey) < atOnce && waiting.more;
       conditions.push(isUnchanged(first.key, first));
       operations.push(del(first.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
       // The wake-up that announced the job would be mistaken for its end.
-      if (hasRoom) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
+      if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Otherwise the wake-up of a job that arrives meanwhile would be deleted, although there is room for it.
       else if (inUse.length < atOnce) conditions.push(isBacklogUnchanged);
     }
   }
-  if (!hasRoom) operations.push(del({ prefix: wakeups }));
+  if (!hasFreeSlot) operations.push(del({ prefix: wakeups }));
   const text = inUse.join();
   if (text !== (slots?.text ?? '')) operations.push(text === '' ? del(slotsKey) : put(slotsKey, text));
   return commit(scope, conditions, operations);

@@ -86,7 +86,7 @@ export class LegacyLookup {
     const { legacy } = this.#keys;
     const reschedule = (afterMs: number): Removal => {
       const sortKey = this.#sortKeys.create(afterMs);
-      // As in today's layout, a job whose backoff is cut short keeps its slot.
+      // As in the current layout, a job whose backoff is cut short keeps its slot.
       const operations =
         found.turn !== undefined && isNoLater(sortKey, view.sortKey)
           ? [del(legacy.waiting(found, view.sortKey)), put(legacy.waiting(found, sortKey), JSON.stringify(found))]

@@ -30,7 +30,7 @@ export async function requeueLegacyClaims(
 }
 
 /**
- * Whether the program completed a job, and its worker was lost before it gave the slot back. A job that was requeued for a retry has
+ * Whether the program completed a job, and its worker was lost before it released the slot. A job that was requeued for a retry has
  * the same marker but keeps its slot (Q5), so only a search for it tells the two apart.
  */
 async function hasLeakedSlot(scope: WorkerScope, job: LegacyJob, revision: number): Promise<boolean> {

@@ -126,13 +126,13 @@ test('a process whose clock was years ahead does not stop the schedule', async (
 });
 
 test.each([
-  [{ cron: '61 * * * *' }, /Invalid value for minute: 61\. Give a pattern/],
-  [{ cron: '0 0 31 2 *' }, /names no time/],
-  [{ cron: '2031-01-01T10:00:00' }, /names no time/],
+  [{ cron: '61 * * * *' }, /Invalid value for minute: 61\. Use a pattern/],
+  [{ cron: '0 0 31 2 *' }, /has no recurring time/],
+  [{ cron: '2031-01-01T10:00:00' }, /has no recurring time/],
   [{ cron: '* * * * *', timeZone: 'Amsterdam' }, /such as Europe\/Amsterdam/],
-  [{ cron: '* * * * *', every: '1h' }, /either every, or cron/],
-  [{ every: '1h', timeZone: 'UTC' }, /either every, or cron/],
-  [{}, /either every, or cron/],
+  [{ cron: '* * * * *', every: '1h' }, /either the option every, or the option cron/],
+  [{ every: '1h', timeZone: 'UTC' }, /either the option every, or the option cron/],
+  [{}, /either the option every, or the option cron/],
 ])('a schedule with the times %j is refused', async (times, message) => {
   const { running } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
   await expect(running).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });

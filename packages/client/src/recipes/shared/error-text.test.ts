@@ -14,7 +14,7 @@ test.each([
     new AggregateError([new Error('::1 refused'), new Error('127.0.0.1 refused')]),
     'Error: ::1 refused; Error: 127.0.0.1 refused',
   ],
-  [circular, 'an error without a text'],
+  [circular, 'an error without a message'],
 ])('the thrown value %# is stored as a message that people can read', (thrown, message) => {
   expect(errorText(thrown)).toBe(message);
 });

@@ -155,7 +155,7 @@ function grpcErrorOf(error: unknown, isSilent: boolean): unknown {
       return new GrpcError(GrpcCode.unavailable, 'the connection was closed');
     case 'Timeout':
       return isSilent
-        ? new GrpcError(GrpcCode.unavailable, 'the member gives no sign of life')
+        ? new GrpcError(GrpcCode.unavailable, 'the member is unresponsive')
         : new GrpcError(GrpcCode.deadlineExceeded, 'the time is up');
     case 'Aborted':
       return new GrpcError(GrpcCode.cancelled, 'the caller wants no answer');

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { PutRequest, TxnRequest, TxnResponse } from '../../generated/etcdserverpb/rpc.ts';
 import type { Calls } from '../remote/calls.ts';
-import { Batcher } from './batches.ts';
+import { Batcher } from './batcher.ts';
 
 const EMPTY = new Uint8Array(0);
 const HEADER = { clusterId: 1n, memberId: 1n, revision: 1n, raftTerm: 1n };

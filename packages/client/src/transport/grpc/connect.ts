@@ -34,7 +34,7 @@ export async function openCalls(
   const random = (): number => clock.random();
   const shared = { endpoints: new Endpoints(endpoints, tls !== undefined, random), clock, tls, user };
   checkSchemes(shared.endpoints, tls !== undefined);
-  const batches = batch ? (await import('./batches.ts')).Batcher : null;
+  const batches = batch ? (await import('./batcher.ts')).Batcher : null;
   // The callback runs in a microtask, so that its exceptions cannot disturb the connection.
   const members = new Failover({ ...shared, onConnection: (event) => queueMicrotask(() => onConnection?.(event)) });
   const streams = new Failover(shared);

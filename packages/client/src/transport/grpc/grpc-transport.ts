@@ -5,7 +5,7 @@ import type { Clock } from '../../support/clock.ts';
 import { Calls } from '../remote/calls.ts';
 import { RemoteTransport } from '../remote/remote-transport.ts';
 import { protobufMessages, requestToWire, responseFromWire } from '../remote/wire.ts';
-import type { Batcher } from './batches.ts';
+import type { Batcher } from './batcher.ts';
 import type { Failover } from './failover.ts';
 import { grantLease } from './leases.ts';
 

@@ -7,7 +7,7 @@ import { GrpcCode, GrpcError } from '../../grpc/status.ts';
 import { type Clock, systemClock } from '../../support/clock.ts';
 import { Calls, MAX_LOGINS } from '../remote/calls.ts';
 import type { Connection, Connections } from '../remote/connections.ts';
-import { Batcher } from './batches.ts';
+import { Batcher } from './batcher.ts';
 
 const NONE = new Uint8Array(0);
 const PATIENT = { timeout: '60s' };

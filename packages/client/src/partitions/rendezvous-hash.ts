@@ -1,4 +1,4 @@
-/** On which cluster a key is. Stored data depends on this, so it must never change. */
+/** Maps keys to clusters. Stored data depends on this mapping, so it must never change. */
 import { afterPrefix, type KeySpan } from '../store/operations.ts';
 
 const SLASH = 0x2f;
@@ -10,30 +10,30 @@ export function firstSegment(key: Uint8Array): Uint8Array {
 }
 
 /**
- * Returns the number of the cluster among `clusters`: the one with the highest hash together with the segment. So another
- * cluster takes over only its own share of the segments. (Thaler and Ravishankar, Using Name-Based Mappings to Increase Hit
- * Rates, 1998.)
+ * Returns the index of a key's cluster by rendezvous hashing: the cluster with the highest hash of segment and index
+ * wins. A new cluster therefore takes over only its own share of the segments. (Thaler and Ravishankar, Using
+ * Name-Based Mappings to Increase Hit Rates, 1998.)
  */
-export function homeOf(key: Uint8Array, clusters: number): number {
+export function partitionOf(key: Uint8Array, clusters: number): number {
   const hash = fnv1a(firstSegment(key));
-  let home = 0;
+  let partition = 0;
   let best = -1;
   for (let cluster = 0; cluster < clusters; cluster++) {
     const score = mix(hash ^ Math.imul(cluster + 1, 0x9e3779b9));
     if (score <= best) continue;
-    home = cluster;
+    partition = cluster;
     best = score;
   }
-  return home;
+  return partition;
 }
 
 /** Returns null if the keys of the span have more than one first segment, and so may be on several clusters. */
-export function homeOfSpan({ from, to }: KeySpan, clusters: number): number | null {
-  if (clusters === 1 || to === null || isOneKey(from, to)) return homeOf(from, clusters);
+export function partitionOfSpan({ from, to }: KeySpan, clusters: number): number | null {
+  if (clusters === 1 || to === null || isOneKey(from, to)) return partitionOf(from, clusters);
   const slash = from.indexOf(SLASH);
   if (slash < 0 || to.length === 0) return null;
   const end = afterPrefix(from.subarray(0, slash + 1));
-  return Buffer.compare(to, end) <= 0 ? homeOf(from, clusters) : null;
+  return Buffer.compare(to, end) <= 0 ? partitionOf(from, clusters) : null;
 }
 
 /** Whether `to` is the first key after `from`. */
@@ -41,14 +41,14 @@ function isOneKey(from: Uint8Array, to: Uint8Array): boolean {
   return to.length === from.length + 1 && to.at(-1) === 0 && Buffer.compare(to.subarray(0, -1), from) === 0;
 }
 
-/** Fowler, Noll and Vo's hash, with 32 bits. */
+/** The 32-bit FNV-1a hash. */
 function fnv1a(bytes: Uint8Array): number {
   let hash = 0x811c9dc5;
   for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);
   return hash;
 }
 
-/** Spreads small differences over all bits (the last steps of MurmurHash3). */
+/** MurmurHash3's finalizer, which spreads small differences over all bits. */
 function mix(value: number): number {
   let mixed = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
   mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);

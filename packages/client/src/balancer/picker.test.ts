@@ -1,6 +1,6 @@
 import { VirtualPlatform } from '@polder/resilience/testing';
 import { afterEach, expect, test } from 'vitest';
-import { Choice, type Picked } from './choice.ts';
+import { type Picked, Picker } from './picker.ts';
 
 const seed = Number(process.env['SEED'] ?? 1);
 afterEach(({ task }) => {
@@ -9,9 +9,9 @@ afterEach(({ task }) => {
 
 const addresses = (count: number) => Array.from({ length: count }, (_, index) => `b${index}`);
 
-function fleet(count: number): { platform: VirtualPlatform; choice: Choice } {
+function fleet(count: number): { platform: VirtualPlatform; choice: Picker } {
   const platform = new VirtualPlatform(seed);
-  const choice = new Choice(platform);
+  const choice = new Picker(platform);
   choice.set(addresses(count));
   return { platform, choice };
 }
@@ -40,11 +40,11 @@ function serve(
 }
 
 /** Makes `times` calls to one backend fail. */
-function fail(choice: Choice, address: string, times = 5): void {
+function fail(choice: Picker, address: string, times = 5): void {
   for (let time = 0; time < times; time++) choice.pick((each) => each === address)?.end('failed');
 }
 
-const ejected = (choice: Choice) => choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
+const ejected = (choice: Picker) => choice.status().flatMap(({ address, isEjected }) => (isEjected ? [address] : []));
 
 test('calls spread evenly over equal backends', () => {
   const counts = serve(fleet(10), 10_000, 1, () => ({ tookMs: 20 }));

@@ -1,26 +1,26 @@
-/** Several streams as one. */
+/** Merges several async iterables into one. */
 import { WakeUpSignal } from '../recipes/shared/wake-up-signal.ts';
 
-interface Arrived<T> {
+interface Pending<T> {
   readonly source: number;
   readonly next: () => IteratorResult<T, void>;
 }
 
 /**
- * Yields what arrives, with the number of its source. Reads no further in a source before the program has taken its last value, so
- * nothing piles up. `isPart`: more values that belong to this one follow, and must not be separated from it.
+ * Yields values as they arrive, each with the index of its source. It applies backpressure: a source is not read again
+ * until its last value is consumed. `isContinued` says that the source's next value must follow this one directly.
  */
-export async function* merged<T>(
+export async function* mergeStreams<T>(
   sources: readonly AsyncIterable<T>[],
-  isPart: (value: T) => boolean = () => false,
+  isContinued: (value: T) => boolean = () => false,
 ): AsyncGenerator<{ readonly source: number; readonly value: T }, void, void> {
   const iterators = sources.map((source) => source[Symbol.asyncIterator]() as AsyncIterator<T, void>);
-  const arrived: Arrived<T>[] = [];
-  const news = new WakeUpSignal();
+  const pending: Pending<T>[] = [];
+  const wakeUp = new WakeUpSignal();
   const read = (source: number): void => {
-    const add = (next: Arrived<T>['next']): void => {
-      arrived.push({ source, next });
-      news.notify();
+    const add = (next: Pending<T>['next']): void => {
+      pending.push({ source, next });
+      wakeUp.notify();
     };
     iterators[source]?.next().then(
       (result) => add(() => result),
@@ -32,12 +32,12 @@ export async function* merged<T>(
   };
   for (const source of iterators.keys()) read(source);
   for (let open = iterators.length; open > 0; ) {
-    await news.wait();
-    for (const { source, next } of arrived.splice(0)) {
+    await wakeUp.wait();
+    for (const { source, next } of pending.splice(0)) {
       let result: IteratorResult<T, void> | undefined = next();
       while (result !== undefined && result.done !== true) {
         yield { source, value: result.value };
-        if (!isPart(result.value)) break;
+        if (!isContinued(result.value)) break;
         result = await iterators[source]?.next();
       }
       if (result?.done === true) open--;

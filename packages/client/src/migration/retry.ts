@@ -10,7 +10,7 @@ export interface CallContext {
   readonly signal: AbortSignal;
 }
 
-/** Repeats a call for up to a minute while no member can serve it. The call must be safe to repeat. */
+/** Retries a request with backoff for up to a minute while no member can serve it. The request must be idempotent. */
 export async function retryTransient<T>({ clock, signal }: CallContext, call: () => Promise<T>): Promise<T> {
   const begun = new Moment(clock);
   for (const backoff = new Backoff(clock); ; await backoff.wait(signal)) {
