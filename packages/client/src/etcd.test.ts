@@ -8,7 +8,7 @@ import { ScriptedServer } from './testing/scripted-server.ts';
 const PATIENT = { timeout: '60s' };
 const KEY = { key: Buffer.from('a') };
 
-it('uses only the given addresses, and fails at once when no member can be reached', async () => {
+it('uses only the given addresses, and fails immediately when no member is reachable', async () => {
   const [given, listed] = [await ScriptedServer.start(), await ScriptedServer.start()];
   given.addresses = [`http://${listed.address}`];
   const client = new EtcdClient([given.address], { waitForReady: false });
@@ -21,7 +21,7 @@ it('uses only the given addresses, and fails at once when no member can be reach
   await listed.close();
 });
 
-it('reads what may be old also from a member without a leader', async () => {
+it('serves stale reads from a member without a leader', async () => {
   const members = await loopbackMembers(3);
   const start = ({ name }: { name: string }) => startMember({ name, members, logLevel: 'silent' });
   const [member, ...others] = await Promise.all(members.map(start));

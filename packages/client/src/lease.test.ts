@@ -43,7 +43,7 @@ test('is renewed every third of its time', async () => {
   expect(lease.lost.aborted).toBe(false);
 });
 
-test('a keep-alive without an answer is repeated after a tenth; the lease is lost after nine tenths', async () => {
+test('an unanswered keep-alive is retried after a tenth of the TTL, and the lease is lost after nine tenths', async () => {
   const { lease, sent } = kept(never);
   const { atMs, reason } = await lossOf(lease);
   expect(sent).toEqual([3_000, 3_900, 4_800, 5_700, 6_600, 7_500]);
@@ -51,14 +51,14 @@ test('a keep-alive without an answer is repeated after a tenth; the lease is los
   expect(reason).toMatchObject({ code: 'LeaseLost' });
 });
 
-test('a keep-alive that fails is repeated too', async () => {
+test('a keep-alive that fails is retried too', async () => {
   const { lease, sent } = kept(async () => (sent.length === 1 ? Promise.reject(new Error('no route')) : TTL_MS));
   await clock.sleep(7_000);
   expect(sent).toEqual([3_000, 3_900, 6_900]);
   expect(lease.lost.aborted).toBe(false);
 });
 
-test('counts from when the answered keep-alive was sent, not from its answer', async () => {
+test('counts the TTL from when a keep-alive was sent, not from its response', async () => {
   const { lease } = kept(async () => {
     if (clock.monotonicMs() > 3_000) return never();
     await clock.sleep(2_000);
@@ -73,13 +73,13 @@ test('uses the time that the server granted', async () => {
   expect(sent).toEqual([3_000, 13_000]);
 });
 
-test('without renewal, it ends when its time is over', async () => {
+test('without renewal, it expires after its TTL', async () => {
   const { lease, sent } = kept(async () => TTL_MS, { isRenewed: false });
   expect(await lossOf(lease)).toMatchObject({ atMs: 8_100 });
   expect(sent).toEqual([]);
 });
 
-test('a lease that the server does not know is lost at once', async () => {
+test('a lease that the server does not know is lost immediately', async () => {
   const { lease } = kept(async () => 0);
   expect(await lossOf(lease)).toMatchObject({ atMs: 3_000, reason: { code: 'LeaseLost' } });
 });
@@ -98,7 +98,7 @@ test.each([
       }
     },
   ],
-])('after a pause, the first look at `%s` shows the loss', async (_, isLost) => {
+])('after a process pause, the first read of `%s` shows the loss', async (_, isLost) => {
   for (const pause of ['jump', 'jumpWall'] as const) {
     const { lease, sent } = kept(async () => TTL_MS);
     await clock.sleep(3_500);
@@ -118,7 +118,7 @@ test('a closed lease is revoked once, is no longer renewed, and never counts as 
   expect([revocations(), sent, lease.lost.aborted]).toEqual([1, [], false]);
 });
 
-test('closing takes at most 2 s, rejects without an answer, and can be repeated; the end of a block never throws', async () => {
+test('closing takes at most 2 s, rejects without a response, and can be retried; disposing never throws', async () => {
   clock = new VirtualClock();
   let isReachable = false;
   const revoke = async (): Promise<void> => (isReachable ? undefined : new Promise(() => undefined));

@@ -23,7 +23,7 @@ it('writes and reads a register', async () => {
   expect(read).toMatchObject({ type: 'answered', answer: { value: '1' } });
 });
 
-it('changes the membership, and says why a change was refused', async () => {
+it('changes the membership, and reports why a change was rejected', async () => {
   const transferred = await asked.changeMembership({ type: 'transfer', to: 1 }, TIMEOUT_MS);
   expect(transferred).toEqual({ type: 'answered', answer: 1 });
   const remove = { type: 'change', changes: [{ type: 'remove', member: 9 }], waits: false } as const;
@@ -31,7 +31,7 @@ it('changes the membership, and says why a change was refused', async () => {
   expect(refused).toMatchObject({ type: 'refused', refusal: { outcome: 'notApplied' } });
 });
 
-it('says whether a request without an answer may have had an effect', async () => {
+it('reports whether a request without a response may have had an effect', async () => {
   const server = createServer((request) => request.socket.destroy());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const silent = new PolderMember(`http://127.0.0.1:${(server.address() as AddressInfo).port}`);

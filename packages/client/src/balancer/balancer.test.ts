@@ -50,7 +50,7 @@ const breakOff = (request: IncomingMessage) => void request.socket.destroy();
 const all = (backends: readonly Backend[]) => backends.flatMap(({ requests }) => requests);
 
 describe('fetch', () => {
-  test('takes a path, a URL or a request, and sends method, headers, query and body', async () => {
+  test('accepts a path, a URL or a request, and sends method, headers, query and body', async () => {
     const { address, requests } = await backend((request, response, body) => {
       response.setHeader('x-seen', String(request.headers['x-mine']));
       response.end(body);
@@ -65,7 +65,7 @@ describe('fetch', () => {
     expect(requests).toEqual(new Array(4).fill('POST /a?b=1'));
   });
 
-  test('reads its arguments when it is called, also from a request in second place', async () => {
+  test('copies its arguments when it is called, even if the second one is a Request', async () => {
     const { address, requests } = await backend((request, response, body) =>
       response.end(`${request.headers['x-mine']} ${body}`),
     );
@@ -103,14 +103,14 @@ describe('fetch', () => {
     expect(requests).toEqual([]);
   });
 
-  test('repeats a failed GET at other backends, each once', async () => {
+  test('retries a failed GET once on each other backend', async () => {
     const backends = await Promise.all([backend(status(503)), backend(breakOff), backend(status(500))]);
     const api = balancer(backends.map(({ address }) => address));
     await api.fetch('/').catch(() => {});
     expect(backends.map(({ requests }) => requests.length)).toEqual([1, 1, 1]);
   });
 
-  test('returns the last answer unread when no other backend is left', async () => {
+  test('returns the last response unread when no other backend is left', async () => {
     const { address, requests } = await backend((_, response) => void response.writeHead(503).end('busy'));
     const response = await balancer([address]).fetch('/');
     expect([response.status, await response.text(), requests.length]).toEqual([503, 'busy', 1]);
@@ -119,7 +119,7 @@ describe('fetch', () => {
   test.each([
     ['an answer that does not prove it had no effect', status(503)],
     ['a lost connection', breakOff],
-  ])('does not repeat a POST after %s, unless the caller allows it', async (_, answer) => {
+  ])('does not retry a POST after %s, unless the caller allows it', async (_, answer) => {
     const backends = await Promise.all([backend(answer), backend(answer), backend(answer)]);
     const api = balancer(backends.map(({ address }) => address));
     await api.fetch('/', { method: 'POST', body: 'x' }).catch(() => {});
@@ -131,7 +131,7 @@ describe('fetch', () => {
   test.each([
     ['was refused', async () => (await backend(status(429))).address],
     ['was never sent', closedAddress],
-  ])('repeats a POST that %s', async (_, bad) => {
+  ])('retries a POST that %s', async (_, bad) => {
     const good = await backend();
     const api = balancer([await bad(), await bad(), good.address]);
     for (let call = 0; call < 10; call++) {
@@ -140,7 +140,7 @@ describe('fetch', () => {
     expect(good.requests).toHaveLength(10);
   });
 
-  test('never repeats a call whose body is a stream', async () => {
+  test('never retries a request whose body is a stream', async () => {
     const backends = await Promise.all([backend(status(429)), backend(status(429))]);
     const api = balancer(backends.map(({ address }) => address));
     const init = { method: 'POST', body: new Blob(['x']).stream(), duplex: 'half', idempotent: true } as const;
@@ -148,7 +148,7 @@ describe('fetch', () => {
     expect(all(backends)).toHaveLength(1);
   });
 
-  test("ends with the caller's signal, before and after the headers, and blames no backend for it", async () => {
+  test("aborts with the caller's signal, before and after the headers, and does not count that against a backend", async () => {
     const { address } = await backend((request, response) => {
       if (request.url === '/body') response.write('begin');
     });
@@ -164,7 +164,7 @@ describe('fetch', () => {
     expect(api.status()).toMatchObject([{ calls: 0, isEjected: false }]);
   });
 
-  test('leaves a backend that sends no headers in time, but lets a body take longer', async () => {
+  test('abandons a backend that sends no headers in time, but lets a body take longer', async () => {
     const platform = new VirtualPlatform();
     const send: typeof fetch = async (input, init) => {
       const signal = init?.signal as AbortSignal;

@@ -83,7 +83,7 @@ test('calls go to all backends, and to new ones as they are registered', async (
   expect(api.status()).toMatchObject([{ calls: 0 }]);
 });
 
-test('an idempotent call is repeated at each other backend once, and no other call is repeated', async () => {
+test('an idempotent call is retried once on each other backend, and no other call is retried', async () => {
   const backends = await Promise.all([1, 2, 3].map(() => backend(status.UNAVAILABLE)));
   const api = balancer(backends.map(({ address }) => address));
   expect(await say(connect(api))).toBe(status.UNAVAILABLE);

@@ -68,7 +68,7 @@ test('a slow and a failing backend among a hundred get almost no calls', () => {
   expect(counts.get('b7') ?? 0).toBeLessThan(50);
 });
 
-test('a backend that does not answer gets no more calls than others have in progress', () => {
+test('an unresponsive backend gets no more requests than others have in flight', () => {
   const counts = serve(fleet(10), 5_000, 1, (address) => ({ tookMs: address === 'b0' ? 1e9 : 10 }));
   expect(counts.get('b0') ?? 0).toBeLessThan(10);
 });
@@ -133,7 +133,7 @@ test('if all backends fail, none is an outlier', () => {
   expect(ejected(service.choice)).toEqual([]);
 });
 
-test('a call that the caller ended says nothing about the backend', () => {
+test('a request that the caller aborted does not affect the statistics of its backend', () => {
   const { choice } = fleet(9);
   for (let call = 0; call < 20; call++) choice.pick((each) => each === 'b1')?.end('ignored');
   expect(ejected(choice)).toEqual([]);

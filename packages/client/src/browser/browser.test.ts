@@ -24,7 +24,7 @@ afterAll(async () => {
   await server.close();
 });
 
-it('reads, writes and deletes texts and bytes', async () => {
+it('reads, writes and deletes strings and bytes', async () => {
   const bytes = Uint8Array.from({ length: 300 }, (_, at) => at % 256);
   const { revision } = await store.put('a/bytes', bytes);
   await store.put('a/text', 'größer');
@@ -65,13 +65,15 @@ it('keeps values and lists at hand', async () => {
   }
 });
 
-it('uses another member if one does not answer, and says why none does', async () => {
+it('fails over if a member does not respond, and reports why if none does', async () => {
   const dead = `http://127.0.0.1:${await freePort()}`;
   await using other = await connect([dead, url]);
   expect((await other.get('page/limit')).entry?.text).toBe('7');
   const failure = await failureOf(connect([dead], { timeout: '1s' }));
   expect(failure).toMatchObject({ code: 'NoAnswer', outcome: 'notApplied' });
-  expect(failure.message).toContain(`${dead}: no response from ${dead}: perhaps it is down, or does not allow this page`);
+  expect(failure.message).toContain(
+    `${dead}: no response from ${dead}: perhaps it is down, or does not allow this page`,
+  );
 });
 
 it('moves on when its member is gone: a write may be lost with it, and watches miss nothing', async () => {
@@ -92,10 +94,10 @@ it('moves on when its member is gone: a write may be lost with it, and watches m
   await Promise.all([moving.close(), first.close(), second.close()]);
 });
 
-it('refuses by name what a page cannot do', async () => {
+it('rejects, by name, the recipes that a page cannot use', async () => {
   const refusal = { code: 'Misused', outcome: 'notApplied' };
   expect(await failureOf(store.lease({ ttl: '5s' }))).toMatchObject(refusal);
-  expect(() => (store as unknown as { lock(name: string): void }).lock('a')).toThrow('has no "lock"');
+  expect(() => (store as unknown as { lock(name: string): void }).lock('a')).toThrow('"lock" is not available');
   expect(await failureOf(connect([url], { tls: {} } as never))).toMatchObject(refusal);
   expect(await failureOf(connect(['10.0.0.1:2379']))).toMatchObject(refusal);
   const ended = new AbortController();
@@ -116,7 +118,7 @@ it('is at most 16 kB, minified and compressed, and needs nothing of Node', async
 });
 
 // Last, because the other tests have no user.
-it('logs in, and again when its login has ended', async () => {
+it('logs in, and logs in again when its token has expired', async () => {
   await server.guard();
   expect(await failureOf(connect([url]))).toMatchObject({ code: 'Unauthenticated' });
   expect(await failureOf(connect([url], { user: { name: 'ann', password: 'x' } }))).toMatchObject({

@@ -17,7 +17,7 @@ export class AnswerReader {
   #message: Uint8Array | null = null;
   #arrived = 0;
   #decode: ((arrived: number) => void) | null = null;
-  /** null: no message has arrived yet. */
+  /** The complete message, or null until it has arrived. */
   answer: Uint8Array | null = null;
 
   /** `hasPairs` says that the response is a `RangeResponse`. */

@@ -36,7 +36,7 @@ const PAIRS = Array.from({ length: 100 }, (_, at) => ({
   lease: 0n,
 }));
 
-/** Sends a message in pieces that end at these places. */
+/** Sends a message in pieces that end at these offsets. */
 function received(message: Uint8Array, places: readonly number[], hasPairs = true): Uint8Array | null {
   const reader = new AnswerReader(hasPairs);
   const framed = frameMessage(message);
@@ -56,7 +56,7 @@ function outcomeOf(decode: () => RangeResponse): unknown {
   }
 }
 
-it('an answer in pieces is the message that was sent, and contains the same pairs', () => {
+it('a response that arrives in chunks equals the message that was sent, and has the same pairs', () => {
   fc.assert(
     fc.property(answers, cuts, (answer, places) => {
       const message = RangeResponse.encode(answer).finish();
@@ -70,7 +70,7 @@ it('an answer in pieces is the message that was sent, and contains the same pair
   );
 });
 
-it('a pair with a wrong length has the same outcome as in an answer that arrives at once', () => {
+it('a pair with a wrong length has the same outcome as in a response that arrives in one chunk', () => {
   const message = new Uint8Array(
     RangeResponse.encode({ header: undefined, kvs: PAIRS, more: true, count: 9n }).finish(),
   );

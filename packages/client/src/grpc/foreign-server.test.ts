@@ -51,7 +51,7 @@ test.each([
   await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.internal, neverSent: false });
 });
 
-test('a response whose trailers have no status is no success', async () => {
+test('a response whose trailers have no status is not a success', async () => {
   respondWith(frameMessage(NONE), { other: 'trailer' });
   await expect(client.call('/a/b', NONE, LIMITS)).rejects.toMatchObject({ code: GrpcCode.unknown });
 });

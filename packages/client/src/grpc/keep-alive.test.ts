@@ -52,7 +52,7 @@ function pinged(count: number): Promise<void> {
   });
 }
 
-test('a connection stays open while the other side answers, and is pinged only while calls wait', async () => {
+test('a connection stays open while the peer responds, and is pinged only while calls are in flight', async () => {
   const keepAlive = new KeepAlive(client, TIMING);
   const [first, second] = [keepAlive.hold(), keepAlive.hold()];
   first();
@@ -68,7 +68,7 @@ test('a connection stays open while the other side answers, and is pinged only w
   expect(pings).toBe(before + 1);
 });
 
-test('a connection is closed if the other side falls silent, and waiting calls get the reason', async () => {
+test('a connection is closed if the peer stops responding, and calls in flight fail with the reason', async () => {
   const call = client.request({ ':path': '/' });
   const failed = new Promise((resolve) => call.once('close', resolve));
   const errors: unknown[] = [];

@@ -7,10 +7,10 @@ import { GrpcClient } from './client.ts';
 import { frameMessage } from './frame.ts';
 
 const ANSWER_BYTES = 8 * 1024 * 1024;
-/** The client reads 128 KiB at a time, and may do so twice in one turn. */
+/** The client reads 128 KiB at a time, and may do so twice in one event-loop iteration. */
 const MAX_TURN_BYTES = 300 * 1024;
 
-test('a long answer is read in parts, between which the program does other work', async () => {
+test('a large response is read in parts, between which the event loop runs other tasks', async () => {
   const server = createServer();
   server.on('stream', (stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });
@@ -19,7 +19,7 @@ test('a long answer is read in parts, between which the program does other work'
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const client = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 10_000);
-  /** Bytes that were read in each turn of the event loop. */
+  /** Bytes that were read in each iteration of the event loop. */
   const turns = [0];
   const read = AnswerReader.prototype.push;
   const push = vi.spyOn(AnswerReader.prototype, 'push').mockImplementation(function (this: AnswerReader, chunk) {

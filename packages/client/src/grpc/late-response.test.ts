@@ -7,12 +7,12 @@ import { frameMessage } from './frame.ts';
 
 const TIMEOUT_MS = 5_000;
 
-test('an answer counts that arrived while the process was too busy to read it in time', async () => {
+test('a response that arrived in time does not time out, even if the event loop was blocked', async () => {
   const server = createServer();
   server.on('stream', (stream) => {
     stream.respond({ ':status': 200 }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
-    // The whole answer is sent, but the client has not read it yet.
+    // The whole response is sent, but the client has not read it yet.
     stream.on('close', () => vi.advanceTimersByTime(TIMEOUT_MS));
     stream.end(frameMessage(Buffer.from('done')));
   });

@@ -17,7 +17,7 @@ const pair: fc.Arbitrary<KeyValue> = fc.record({
   lease: fc.oneof(fc.constant(0n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n)),
 });
 
-it('an answer contains the pairs that were encoded', () => {
+it('a response contains the pairs that were encoded', () => {
   fc.assert(
     fc.property(fc.array(pair), (kvs) => {
       const answer: RangeResponse = { header: undefined, kvs, more: true, count: 9n };

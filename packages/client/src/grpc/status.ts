@@ -18,7 +18,7 @@ export const GrpcCode = {
   unauthenticated: 16,
 } as const;
 
-/** A message with more information about an error than its code and text. */
+/** A message with more information about an error than its code and message. */
 export interface GrpcDetail {
   /** Message type, such as `polder.registers.v1.Failure`. */
   readonly type: string;
@@ -61,7 +61,10 @@ export function encodeGrpcMessage(message: string): string {
   return encoded;
 }
 
-/** Returns text with invalid encoding unchanged, so that the original error is not replaced by another one. */
+/**
+ * Decodes `grpc-message`. An invalid encoding is returned unchanged, so that a decoding error does not mask the
+ * original one.
+ */
 export function decodeGrpcMessage(encoded: string): string {
   try {
     return decodeURIComponent(encoded);

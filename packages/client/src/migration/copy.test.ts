@@ -78,7 +78,7 @@ test('leaves out keys with a lease, and does not touch those that programs have 
   expect((await target.get('plain')).entry?.text).toBe('x');
 });
 
-test('refuses a target with data, unless it may be replaced', async () => {
+test('rejects a target with data, unless it may be replaced', async () => {
   await source.put('a', '1');
   await target.put('b', '2');
   expect(await failureOf(run())).toMatchObject({ code: 'Misused' });
@@ -87,14 +87,14 @@ test('refuses a target with data, unless it may be replaced', async () => {
   expect(await contents(target)).toEqual(await contents(source));
 });
 
-test('refuses to copy a cluster into itself', async () => {
+test('rejects a copy of a cluster into itself', async () => {
   expect(await failureOf(copy(source, clientOf(from), {}, clock))).toMatchObject({
     message: expect.stringContaining('same cluster'),
   });
   expect(await contents(source)).toEqual([]);
 });
 
-test('refuses a difference of revisions that would take too many writes', async () => {
+test('rejects a revision gap that would take too many writes to close', async () => {
   const far: BasicStore = { ...source, get: async () => ({ entry: null, revision: 5_000_000 }) };
   const failure = await failureOf(copy(far, target, {}, clock));
   expect(failure).toMatchObject({ code: 'Misused', message: expect.stringContaining('--bump-revision') });
@@ -115,7 +115,7 @@ test('an interrupted copy continues where it was', async () => {
   expect(await contents(target)).toEqual(await contents(source));
 });
 
-test('follows writes, deletions and leases until the switch, through compactions and lost answers', async () => {
+test('follows writes, deletions and leases until the cutover, despite compactions and lost responses', async () => {
   const faults = (client: ReturnType<VirtualServer['connect']>): void => {
     client.maxLatencyMs = 20;
     client.faultOf = () => (['refused', 'lostAnswer', 'lateEffect'] as const)[below(60)] ?? 'none';
@@ -145,7 +145,7 @@ test('follows writes, deletions and leases until the switch, through compactions
   }
   until.abort();
   const { targetRevision, sourceRevision, isQuiet } = await copying;
-  // An answer that was lost may still take effect.
+  // A write whose response was lost may still be applied.
   await clock.sleep(10_000);
   expect(await contents(clientOf(to))).toEqual(await contents(clientOf(from)));
   expect(targetRevision).toBeGreaterThan(sourceRevision);

@@ -29,7 +29,7 @@ const home = (name: string, count = 2) => partitionOf(new TextEncoder().encode(n
 /** First segments on cluster 0 and on cluster 1 of two. */
 const [A, B] = [0, 1].map((cluster) => ['a', 'b', 'c', 'd', 'e', 'f'].find((name) => home(name) === cluster) ?? '');
 
-test('the place of a key never changes', () => {
+test('the cluster of a key never changes', () => {
   // Stored data depends on these figures.
   expect(['', 'a', 'a/b', 'services/api/1', 'queues/x', 'müller/1'].map((name) => home(name, 5))).toEqual([
     1, 4, 4, 1, 2, 2,
@@ -72,7 +72,7 @@ describe('calls', () => {
     expect(read).toEqual(keys);
   });
 
-  test('what needs one revision is refused across clusters, with the reason and without effect', async () => {
+  test('a call that needs a single revision is rejected across clusters, with the reason and without effect', async () => {
     const store = await partitioned(clients(0, 1));
     await store.put(`${A}/1`, 'x');
     const calls = [
@@ -199,7 +199,7 @@ describe('the list of clusters', () => {
     ['has a new cluster', [0, 1, 2], 'repartition'],
     ['has a cluster twice', [0, 0], 'same cluster'],
     ['is empty', [], 'no stores'],
-  ])('is refused if it %s', async (_, numbers, reason) => {
+  ])('is rejected if it %s', async (_, numbers, reason) => {
     await partitioned(clients(0, 1));
     expect(await failureOf(partitioned(clients(...numbers)))).toMatchObject({
       code: 'Misused',

@@ -14,11 +14,11 @@ export const PARTITION_KEY = 'polder/partition';
 
 interface Partition {
   readonly id: string;
-  /** The id of the first cluster, on all others. */
+  /** The id of the first cluster. It is stored on all other clusters. */
   readonly first?: string;
-  /** The ids of all clusters in their order, on the first. */
+  /** The ids of all clusters, in order. It is stored on the first cluster. */
   readonly clusters?: readonly string[];
-  /** While keys are being moved to new clusters, on the first: how many clusters there were before. */
+  /** During a repartition, the previous number of clusters. It is stored on the first cluster. */
   readonly before?: number;
 }
 
@@ -29,11 +29,11 @@ interface Located<Store extends BasicStore> {
 }
 
 export interface Placement<Store extends BasicStore> {
-  /** In their order, with those that have no keys yet at the end. */
+  /** The clusters in placement order, followed by those that have no keys yet. */
   readonly stores: readonly Store[];
   /** Number of clusters that may have keys. */
   readonly placed: number;
-  /** While keys are being moved to new clusters: how many there were before. Otherwise null. */
+  /** During a repartition, the previous number of clusters. Otherwise null. */
   readonly before: number | null;
   /** The revision of the last change of the placement, on the first cluster. */
   readonly revision: number;

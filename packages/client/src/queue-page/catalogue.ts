@@ -115,7 +115,7 @@ function isInUse({ waiting, running, failed, workers, isPaused }: QueueCounts): 
 /** Returns the queue that has `key` in one of its folders, or null. */
 function parseQueueName(key: string): string | null {
   const parts = key.slice(ROOT.length).split('/');
-  // A folder has the name either percent-encoded, or verbatim with its slashes, as released versions store it.
+  // A folder has the name either percent-encoded, or verbatim with its slashes, as the first layout stores it.
   const candidates = [decode(parts[0] ?? ''), ...parts.map((_, length) => parts.slice(0, length).join('/'))];
   const ownsKey = (name: string): boolean => new QueueKeys(name).folders.some((folder) => key.startsWith(folder));
   return candidates.find((name) => name !== '' && ownsKey(name)) ?? null;

@@ -31,7 +31,7 @@ test('retries the failed jobs of all pages, and returns to the first page', asyn
   const ask = await serve(queuePage(store, everybody));
   const second = await ask(addressIn(await ask('?queue=mail&list=failed'), 'Next page'));
   const retried = textOf(await press(ask, second, 'Retry all failed jobs'));
-  expect(retried).toMatch(/120 RequestOptions 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
+  expect(retried).toMatch(/120 Waiting 0 Running 0 Failed Requeued 120 failed jobs\. .* No job has failed/);
   expect(retried).not.toContain('Retry all');
   expect(textOf(await press(ask, second, 'Retry all failed jobs'))).toContain('Nothing changed');
 });
@@ -52,7 +52,7 @@ test('shows when jobs failed, expires the old ones, and discards the rest', asyn
   expect(textOf(await press(ask, page, 'Discard all failed jobs'))).toContain('0 Failed Discarded 3 failed jobs.');
 });
 
-test('discards nothing without a valid age, or for somebody who may only look', async (scene) => {
+test('discards nothing without a valid age, or for a read-only visitor', async (scene) => {
   const store = await fail(scene, ['a'], HOUR);
   const ask = await serve(queuePage(store, everybody));
   for (const age of ['', '&age=', '&age=7', '&age=-1d', '&age=soon']) {

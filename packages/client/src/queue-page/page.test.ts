@@ -31,7 +31,7 @@ async function pause(options: QueuePageOptions, headers: Record<string, string>,
 }
 
 describe('who gets in', () => {
-  test('the page needs a function that decides, and refuses wrong options', () => {
+  test('the page requires the option allow, and rejects invalid options', () => {
     for (const options of [
       {},
       { allow: true },
@@ -44,14 +44,17 @@ describe('who gets in', () => {
     }
   });
 
-  test.each([false, undefined, 'admin', Promise.resolve(false)])('the answer %s lets nobody in', async (answer) => {
-    const options = { allow: () => answer as boolean };
-    const page = await (await serve(queuePage(store, options)))('?queue=mail');
-    expect([page.status, page.body.includes('letter')]).toEqual([403, false]);
-    expect(await pause(options, FROM_PAGE)).toEqual([403, false]);
-  });
+  test.each([false, undefined, 'admin', Promise.resolve(false)])(
+    'denies access if allow returns %s',
+    async (answer) => {
+      const options = { allow: () => answer as boolean };
+      const page = await (await serve(queuePage(store, options)))('?queue=mail');
+      expect([page.status, page.body.includes('letter')]).toEqual([403, false]);
+      expect(await pause(options, FROM_PAGE)).toEqual([403, false]);
+    },
+  );
 
-  test('somebody who may only look sees no buttons, and changes nothing', async () => {
+  test('a read-only visitor sees no buttons, and can change nothing', async () => {
     const options: QueuePageOptions = { allow: async (_, access) => access === 'look' };
     const { body } = await (await serve(queuePage(store, options)))('?queue=mail');
     expect([body.includes('a private letter'), body.includes('method="post"')]).toEqual([true, false]);
@@ -98,7 +101,7 @@ describe('other sites', () => {
     { origin: 'http://other.example' },
     { host: 'admin.example:8080', origin: 'http://admin.example:9090' },
     { host: 'other.example', origin: 'http://other.example', ...FROM_PAGE },
-  ])('nobody presses a button with %j', async (headers) => {
+  ])('rejects an action with %j', async (headers) => {
     expect(await pause(options, headers)).toEqual([403, false]);
   });
 
@@ -115,7 +118,7 @@ describe('other sites', () => {
   });
 });
 
-test('text from jobs and from the address stays text', async () => {
+test('escapes strings from jobs and from the URL', async () => {
   const text = `"'><mark>&amp;`;
   const queue = store.queue(text);
   await queue.add({ [text]: text }, { id: text, key: text });
@@ -161,7 +164,7 @@ test('works in an ordinary route of Fastify, which parses the body of each butto
   }
 });
 
-test('says why the store gives no answer, and that a change may have happened', async () => {
+test('reports why the store does not respond, and that a change may have been applied', async () => {
   const lost = () => Promise.reject(new ClientError('Timeout', 'unknown', 'No member answered.'));
   const ask = await serve(queuePage({ ...store, put: lost }, { allow }));
   const page = await ask('?queue=mail&do=pause', 'POST');

@@ -38,7 +38,7 @@ interface QueueState {
   readonly outcome: { readonly name: string; readonly count: number };
 }
 
-const LABELS = { waiting: 'RequestOptions', running: 'Running', failed: 'Failed' } as const;
+const LABELS = { waiting: 'Waiting', running: 'Running', failed: 'Failed' } as const;
 const OUTCOMES = new Map<string, (jobs: string) => string>([
   ['retry', () => 'The job waits again, and begins with its first attempt.'],
   ['discard', () => 'The job is discarded.'],

@@ -33,7 +33,7 @@ test.each([
 });
 
 test.each([false, true])(
-  'an add that gets no response ends with its signal or timeout (replace: %s)',
+  'an add that gets no response rejects on its signal or timeout (replace: %s)',
   async (replace) => {
     const clock = new VirtualClock();
     onTestFinished(() => clock.stop());

@@ -71,7 +71,7 @@ const STEP = fc.record({
   key: fc.constantFrom(undefined, 'ann', 'ann', 'bob'),
   priority: fc.constantFrom(...([undefined, 'high', 'low'] as const)),
   after: fc.constantFrom(...([0, 0, '1h'] as const)),
-  acks: fc.array(fc.constantFrom(...(['done', 'fail', 'postpone', 'cancel'] as const)), {
+  outcomes: fc.array(fc.constantFrom(...(['done', 'fail', 'postpone', 'cancel'] as const)), {
     minLength: 5,
     maxLength: 5,
   }),
@@ -95,11 +95,11 @@ class Model {
     this.#queue = queue;
   }
 
-  async apply({ call, id, key, priority, after, acks }: Step, value: number): Promise<void> {
+  async apply({ call, id, key, priority, after, outcomes }: Step, value: number): Promise<void> {
     const [queue, job] = [this.#queue, this.jobs.get(id)];
     const isWaiting = job !== undefined && job.state !== 'failed';
     const state = after === 0 ? 'waiting' : 'delayed';
-    if (call === 'work') return this.work(acks);
+    if (call === 'work') return this.work(outcomes);
     if (call === 'replace') {
       expect(await queue.discard(id)).toBe(job?.state === 'failed');
       expect((await queue.add(value, { id, key, priority, after, replace: true })).isNew).toBe(!isWaiting);
@@ -121,16 +121,16 @@ class Model {
   }
 
   /** Runs two workers for five seconds. `endings` says how the job of each id ends. */
-  async work(acks: Step['acks']): Promise<void> {
+  async work(outcomes: Step['outcomes']): Promise<void> {
     const wrongStarts: string[] = [];
     const handler = async ({ id, value, postpone }: Job<number>): Promise<void> => {
-      const [job, ack] = [this.jobs.get(id), acks[IDS.indexOf(id)]];
+      const [job, outcome] = [this.jobs.get(id), outcomes[IDS.indexOf(id)]];
       if (job?.state !== 'waiting' || job.value !== value || this.#isBlocked(job)) return void wrongStarts.push(id);
-      if (ack === 'fail' || ack === 'postpone') job.state = ack === 'fail' ? 'failed' : 'postponed';
+      if (outcome === 'fail' || outcome === 'postpone') job.state = outcome === 'fail' ? 'failed' : 'postponed';
       else this.jobs.delete(id);
-      if (ack === 'fail') throw new Error('no');
-      if (ack === 'postpone') postpone('1h');
-      if (ack === 'cancel') await this.#queue.cancel(id, { running: true });
+      if (outcome === 'fail') throw new Error('no');
+      if (outcome === 'postpone') postpone('1h');
+      if (outcome === 'cancel') await this.#queue.cancel(id, { running: true });
     };
     const stop = new AbortController();
     const working = [1, 3].map((concurrency) =>

@@ -6,7 +6,7 @@ import { embeddedStore } from '../transport/in-process/in-process.ts';
 
 const QUEUES = 100;
 
-test('the workers of many queues register a few at a time, and one that waits for its turn can be stopped', async () => {
+test('the workers of many queues register a few at a time, and one that is still waiting can be stopped', async () => {
   const clock = new VirtualClock();
   onTestFinished(() => clock.stop());
   const calls = embeddedStore(new VirtualServer(clock).connect(), { clock });

@@ -1,5 +1,5 @@
 /**
- * Processes that are slow, paused, cut off and lose answers share one store, in virtual time. Afterwards the history of what
+ * Processes that are slow, paused, cut off and lose responses share one store, in virtual time. Afterwards the history of what
  * they saw is judged.
  */
 
@@ -80,7 +80,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     };
     await Promise.all(clients.map(use));
     calm();
-    // Answers may arrive late, so the store's order counts.
+    // Responses may arrive late, so the store's order counts.
     const tokens = written.toSorted((left, right) => left.revision - right.revision).map(({ token }) => token);
     expect(tokens).toEqual(tokens.toSorted((left, right) => left - right));
     expect(tokens.length, 'most holders could write').toBeGreaterThan(16);
@@ -172,7 +172,7 @@ describe.each(SEEDS)('with seed %i', (seed) => {
     clock.stop();
   });
 
-  test('shared places and permits are never given out too often', async () => {
+  test('semaphores and rate limits never exceed their limits', async () => {
     const { clock, clients, calm } = turmoil(seed, 4);
     const using = new Set<Held>();
     const taken: number[] = [];

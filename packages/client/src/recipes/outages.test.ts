@@ -13,7 +13,7 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Answers of etcd 3.4 to 3.6 and of Polder that pass: by themselves, or when somebody has made room. */
+/** Errors of etcd 3.4 to 3.6 and of Polder that clear, by themselves or after an operator has freed space. */
 const PASSING: readonly (readonly [code: number, text: string])[] = [
   [GrpcCode.unavailable, 'etcdserver: no leader'],
   [GrpcCode.unavailable, 'etcdserver: leader changed'],
@@ -39,60 +39,63 @@ function open() {
   return { connection, store: withRecipes(connection.store(), clock) };
 }
 
-test.each(PASSING)('%i "%s" ends no leader, candidate, schedule, worker or registration', async (code, text) => {
-  const { connection, store } = open();
-  const ended: string[] = [];
-  const count = { terms: 0, runs: 0, jobs: 0 };
-  const lasts = (name: string, work: Promise<unknown>): void => {
-    work.then(
-      () => ended.push(name),
-      (error: unknown) => ended.push(`${name}: ${String(error)}`),
+test.each(PASSING)(
+  '%i "%s" does not stop a leader, candidate, schedule, worker or registration',
+  async (code, text) => {
+    const { connection, store } = open();
+    const ended: string[] = [];
+    const count = { terms: 0, runs: 0, jobs: 0 };
+    const lasts = (name: string, work: Promise<unknown>): void => {
+      work.then(
+        () => ended.push(name),
+        (error: unknown) => ended.push(`${name}: ${String(error)}`),
+      );
+    };
+    const leads = ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
+      count.terms++;
+      return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+    };
+    lasts('leader', store.lead('cron', leads));
+    lasts('candidate', store.lead('cron', leads));
+    lasts(
+      'schedule',
+      store.schedule('report', () => void count.runs++, { every: '10s' }),
     );
-  };
-  const leads = ({ signal }: { readonly signal: AbortSignal }): Promise<void> => {
-    count.terms++;
-    return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
-  };
-  lasts('leader', store.lead('cron', leads));
-  lasts('candidate', store.lead('cron', leads));
-  lasts(
-    'schedule',
-    store.schedule('report', () => void count.runs++, { every: '10s' }),
-  );
-  lasts(
-    'worker',
-    store.queue('mail').work(() => void count.jobs++),
-  );
-  const registration = await store.register('api', '1', '');
-  for (let job = 0; job < 3; job++) await store.queue('mail').add(job, { after: job * MINUTE });
-  await clock.sleep(MINUTE / 2);
-  // Reads go on, so that it is known that everything else is lost.
-  connection.refusalOf = (method) => (method === 'Range' ? null : new GrpcError(code, text));
-  await clock.sleep(MINUTE);
-  const before = { ...count };
-  connection.refusalOf = () => null;
-  await clock.sleep(2 * MINUTE);
-  expect([ended, registration.lost.aborted]).toEqual([[], false]);
-  expect((await store.range({ prefix: 'services/api/' })).entries).toHaveLength(1);
-  expect(count.terms).toBeGreaterThan(before.terms);
-  expect(count.runs).toBeGreaterThan(before.runs + 5);
-  expect(count.jobs).toBe(3);
-});
+    lasts(
+      'worker',
+      store.queue('mail').work(() => void count.jobs++),
+    );
+    const registration = await store.register('api', '1', '');
+    for (let job = 0; job < 3; job++) await store.queue('mail').add(job, { after: job * MINUTE });
+    await clock.sleep(MINUTE / 2);
+    // Reads go on, so that it is known that everything else is lost.
+    connection.rejectionOf = (method) => (method === 'Range' ? null : new GrpcError(code, text));
+    await clock.sleep(MINUTE);
+    const before = { ...count };
+    connection.rejectionOf = () => null;
+    await clock.sleep(2 * MINUTE);
+    expect([ended, registration.lost.aborted]).toEqual([[], false]);
+    expect((await store.range({ prefix: 'services/api/' })).entries).toHaveLength(1);
+    expect(count.terms).toBeGreaterThan(before.terms);
+    expect(count.runs).toBeGreaterThan(before.runs + 5);
+    expect(count.jobs).toBe(3);
+  },
+);
 
 test.each([
   [GrpcCode.permissionDenied, 'etcdserver: permission denied', 'PermissionDenied'],
   [GrpcCode.invalidArgument, 'etcdserver: authentication failed, invalid user ID or password', 'Unauthenticated'],
   [GrpcCode.invalidArgument, 'etcdserver: request is too large', 'TooLarge'],
-])('%i "%s" reaches the program, because waiting would hide its mistake', async (code, text, expected) => {
+])('%i "%s" reaches the program, because retrying would hide a misconfiguration', async (code, text, expected) => {
   const { connection, store } = open();
-  connection.refusalOf = (method) => (method === 'Txn' ? new GrpcError(code, text) : null);
+  connection.rejectionOf = (method) => (method === 'Txn' ? new GrpcError(code, text) : null);
   await expect(store.lead('cron', () => undefined)).rejects.toMatchObject({ code: expected });
 });
 
 test('a single call reports that the store is full, and does not wait', async () => {
   const { connection, store } = open();
   const full = new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: mvcc: database space exceeded');
-  connection.refusalOf = (method) => (method === 'Range' ? null : full);
+  connection.rejectionOf = (method) => (method === 'Range' ? null : full);
   await expect(store.queue('mail').add('x')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
   await expect(store.lock('index')).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
 });

@@ -161,7 +161,7 @@ describe('a rate limit', () => {
 describe('a value', () => {
   const options = { parse: Number, initial: 0 };
 
-  test('ends its readers with the error of a denied watch, also those that begin later', async () => {
+  test('fails its readers with the error of a denied watch, including those that start later', async () => {
     failWatches(DENIED);
     const value = await store.value('a', options);
     for (const _ of ['early', 'late']) await expect(value[Symbol.asyncIterator]().next()).rejects.toBe(DENIED);

@@ -54,7 +54,7 @@ test('a lock is lost before its successor has it, if no keep-alive is answered',
   expect(clock.monotonicMs()).toBeGreaterThanOrEqual(30 * SECOND);
 });
 
-test('`release()` takes 2 s without an answer, and can be repeated; the end of a block never throws', async () => {
+test('`release()` times out after 2 s without a response, and can be retried; disposing never throws', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   const held = await one.store.lock('index', { ttl: '1h' });
   one.process.cut();
@@ -69,7 +69,7 @@ test('`release()` takes 2 s without an answer, and can be repeated; the end of a
 test.each([
   ['a lock', (store: Store): Promise<AsyncDisposable> => store.lock('a', { ttl: '1h' })],
   ['an id', (store: Store): Promise<AsyncDisposable> => store.register('api', 'a', '', { ttl: '1h' })],
-])('%s is soon free for the next one if a silent member got its release', async (_, take) => {
+])('%s is soon free for the next waiter if its release went to an unresponsive member', async (_, take) => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   const taken = await take(one.store);
   let silent = 2;
@@ -80,7 +80,7 @@ test.each([
   expect(clock.monotonicMs()).toBeLessThan(10 * SECOND);
 });
 
-test('what still runs when the store closes keeps its place, so that its successor does not begin beside it', async () => {
+test('work that still runs when the store closes keeps its lease, so that its successor does not overlap with it', async () => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   let endedAtMs = 0;
   const leading = one.store.lead('cron', async () => {
@@ -127,7 +127,7 @@ test('a release wakes only the next waiter', async () => {
   expect(reads).toEqual([0, 1, 0, 0, 0, 0]);
 });
 
-test('a job that ends its worker each time is given up', async () => {
+test('a job that crashes its worker every time is dead-lettered', async () => {
   const clients = open(4);
   const [{ store }] = clients as [ReturnType<typeof open>[0]];
   await store.queue('mail').add('x', { id: 'bad' });
@@ -148,7 +148,7 @@ test('a job that ends its worker each time is given up', async () => {
   expect(failed).toMatchObject({ id: 'bad', value: 'x', error: expect.stringContaining('3 times') });
 });
 
-test('of the jobs that run beside one that ends its process each time, none is given up', async () => {
+test('jobs that run beside a poison job are not dead-lettered', async () => {
   const clients = open(8);
   const [{ store }] = clients as [ReturnType<typeof open>[0]];
   for (const id of ['deadly', 'a', 'b', 'c']) await store.queue('mail').add(id, { id });
@@ -171,7 +171,7 @@ test('of the jobs that run beside one that ends its process each time, none is g
   expect((await observer.queue('mail').failed()).map(({ id }) => id)).toEqual(['deadly']);
 });
 
-test('a worker begins no job that it has lost while another one blocked its process', async () => {
+test('a worker starts no job that it has lost while another job blocked its process', async () => {
   const [one] = open(1) as [ReturnType<typeof open>[0]];
   for (const id of ['1', '2', '3']) await one.store.queue('mail').add('x', { id });
   const begun: string[] = [];
@@ -199,7 +199,7 @@ test('jobs that wait for tomorrow cost the servers nothing', async () => {
   expect(begun).toBe(300);
 });
 
-test('a worker without a running job stops at once, even if no member answers', async () => {
+test('an idle worker stops immediately, even if no member responds', async () => {
   const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
   const queue = store.queue('mail');
   for (const id of ['1', '2']) await queue.add('x', { id });
@@ -214,7 +214,7 @@ test('a worker without a running job stops at once, even if no member answers', 
 test.each([
   ['its signal', (stop: AbortController) => stop.abort()],
   ['the end of its store', (_: AbortController, store: Store) => void store.close()],
-])('a worker begins no job after %s, and leaves it to others', async (_, end) => {
+])('a worker starts no job after %s, and releases it to others', async (_, end) => {
   const [one, two] = open(2) as [ReturnType<typeof open>[0], ReturnType<typeof open>[0]];
   await two.store.queue('mail').add('x');
   const stop = new AbortController();
@@ -243,7 +243,7 @@ test('the entry of a service that died disappears with its lease', async () => {
   expect(await isEmpty(two.store, 'services/')).toBe(false);
 });
 
-test('a value says when it may be old', async () => {
+test('a value reports when it may be stale', async () => {
   const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
   const limit = await store.value('limit', { parse: Number, initial: 1 });
   await clock.sleep(HOUR);
@@ -305,7 +305,7 @@ test('a job that may have been added when the store closed does not fail as one 
   expect(await two.store.queue('mail').add('x', { id: '1' })).toMatchObject({ isNew: false });
 });
 
-test('a job is added in time if the first member that gets it went silent', async () => {
+test('a job is added in time even if the first member that gets it is unresponsive', async () => {
   const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
   let isSilent = true;
   process.faultOf = ({ type }) => {
@@ -319,7 +319,7 @@ test('a job is added in time if the first member that gets it went silent', asyn
 test.each([
   ['a permit', (store: Store) => store.rateLimit('api', { limit: 1, per: '1s' }).take()],
   ['a delayed job', (store: Store) => store.queue('mail').add('x', { after: '1s' })],
-])('%s is written although its first lease ended before', async (_, write) => {
+])('%s is written although its first lease has expired', async (_, write) => {
   const [{ store, process }] = open(1) as [ReturnType<typeof open>[0]];
   process.maxLatencyMs = 50;
   let isPaused = false;
@@ -343,7 +343,7 @@ test('a finished id is known for a day', async () => {
   expect(await queue.add('x', { id: '1' })).toMatchObject({ isNew: true });
 });
 
-test('a job that fails begins again after 1 s, 2 s, 4 s …', async () => {
+test('a failed job is retried with exponential backoff: 1 s, 2 s, 4 s …', async () => {
   const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
   await store.queue('mail').add('x');
   const begun: number[] = [];
@@ -457,7 +457,7 @@ test('a scheduled run that its process did not finish is made up for as soon as 
   expect(runs[0]).toBeLessThan(20 * SECOND);
 });
 
-test('a scheduled run that fails is repeated after 1 s, 2 s, 4 s …, and then keeps its time', async () => {
+test('a failed scheduled run is retried after 1 s, 2 s, 4 s …, and then returns to its schedule', async () => {
   const [{ store }] = open(1) as [ReturnType<typeof open>[0]];
   const runs: number[] = [];
   const fail = (): void => {
@@ -469,7 +469,7 @@ test('a scheduled run that fails is repeated after 1 s, 2 s, 4 s …, and then k
   expect(waits.map((wait) => Math.round(Math.log2(wait)))).toEqual([0, 1, 2, 3, Math.round(Math.log2(3_600))]);
 });
 
-test('services stay listed while the cluster is away and until they had time to register again', async () => {
+test('services stay listed during an outage, and until they have had time to register again', async () => {
   const [caller, ...services] = open(4) as [ReturnType<typeof open>[0], ...ReturnType<typeof open>];
   for (const [at, { store }] of services.entries()) await store.register('api', String(at), '');
   const seen: string[] = [];

@@ -486,7 +486,7 @@ export interface Store extends BasicStore, AsyncDisposable {
   ): Promise<void>;
   /** A distributed rate limit: all processes together get `limit` permits in any window of length `per`. */
   rateLimit(name: string, options: { readonly limit: number; readonly per: Duration }): RateLimit;
-  /** For the option `votes` of `sharedBreaker` in `@polder/resilience`. */
+  /** Returns the shared storage for the option `votes` of `sharedBreaker` in `@polder/resilience`. */
   breakerVotes(): BreakerVotes;
 }
 

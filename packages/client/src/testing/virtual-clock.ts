@@ -12,12 +12,12 @@ interface Timer {
   readonly wake: () => void;
 }
 
-/** Timers for each turn of the event loop. */
+/** Number of timers that fire per event-loop iteration. */
 const TICKS = 1_000;
 
 /**
- * Time that passes as soon as nothing else is left to do, and chance that repeats. Tests just await what they expect:
- * hours take milliseconds. Nothing that runs on this clock may wait for sockets, files or real timers.
+ * A virtual clock with a seeded random source. Time advances as soon as nothing else is runnable, so tests simply await
+ * what they expect, and hours take milliseconds. Code on this clock must not wait for sockets, files or real timers.
  */
 export class VirtualClock implements Clock {
   #monotonicMs = 0;
@@ -84,13 +84,13 @@ export class VirtualClock implements Clock {
     this.#wallMs += ms;
   }
 
-  /** Ends time. What still sleeps never wakes. */
+  /** Stops the clock. Pending sleeps never resolve. */
   stop(): void {
     this.#isStopped = true;
     this.#timers.clear();
   }
 
-  /** Fires one timer after the other, each when everything that follows from the one before has happened. */
+  /** Fires timers one at a time, each after all consequences of the previous one have run. */
   #drive(): void {
     if (this.#isDriven || this.#isStopped || this.#timers.size === 0) return;
     this.#isDriven = true;
@@ -104,8 +104,8 @@ export class VirtualClock implements Clock {
       }
       this.#drive();
     };
-    // A tick that a microtask asks for comes after all microtasks. That is quicker than a turn of the event loop, which is
-    // needed only now and then, so that a test that never ends can be stopped.
+    // A `nextTick` from a microtask runs after all microtasks, and is faster than an event-loop iteration. The
+    // occasional iteration lets the test runner stop a test that never ends.
     if (++this.#fired % TICKS === 0) setImmediate(fire);
     else queueMicrotask(() => process.nextTick(fire));
   }

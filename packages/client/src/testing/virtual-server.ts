@@ -46,7 +46,7 @@ export class VirtualServer {
     return this.#machine.revision();
   }
 
-  /** Covers each command and its time (FNV-1a, 32 bits): two runs with the same hash did the same. */
+  /** A 32-bit FNV-1a hash of every command and its time. Two runs with the same hash behaved the same. */
   get hash(): number {
     return this.#hash;
   }
@@ -59,14 +59,14 @@ export class VirtualServer {
     return this.#machine.query(request);
   }
 
-  /** 0: there is no such lease. */
+  /** Renews a lease, and returns its TTL in seconds, or 0 if there is no such lease. */
   keepAlive(id: bigint): number {
     const found = this.query({ type: 'leaseGet', id });
     if (found.type === 'error' || found.response.type !== 'leaseGet') return 0;
     return this.#lessor.renew(this.#nowUs(), id) ? found.response.lease.ttlSeconds : 0;
   }
 
-  /** A new leader gives all leases their full time again. */
+  /** Simulates an election, which resets all leases to their full TTL. */
   changeLeader(): void {
     this.#term++;
     this.#checkLeases();
@@ -114,7 +114,10 @@ export class VirtualServer {
   }
 }
 
-/** What happens to a call. `lateEffect`: it takes effect, but its caller gets `Unknown`, perhaps before. `silence`: nothing. */
+/**
+ * The fault of one request. `lateEffect`: the caller gets `Unknown`, and the request is applied later. `silence`: the
+ * request is dropped.
+ */
 export type Fault = 'none' | 'refused' | 'lostAnswer' | 'lateEffect' | 'silence';
 
 interface Limits {
@@ -131,11 +134,11 @@ export class VirtualProcess implements EmbeddedMember {
   skewMs = 0;
   readonly #server: VirtualServer;
   readonly #clock: VirtualClock;
-  /** The end of the last pause. null: the process runs. */
+  /** Resolves when the last pause ends. It is null while the process runs. */
   #pause: Promise<void> | null = null;
   #isKilled = false;
   #faultyCalls = 0;
-  /** null: the process is connected. */
+  /** Resolves when the partition heals. It is null while the process is connected. */
   #cut: PromiseWithResolvers<void> | null = null;
 
   constructor(server: VirtualServer, clock: VirtualClock) {
@@ -157,7 +160,7 @@ export class VirtualProcess implements EmbeddedMember {
     };
   }
 
-  /** Neither timers fire nor answers arrive for this time. */
+  /** Pauses the process: no timer fires and no response arrives for this time. */
   pause(ms: number): void {
     const pause = (this.#pause ?? Promise.resolve()).then(async () => {
       await this.#clock.sleep(ms);
@@ -166,7 +169,7 @@ export class VirtualProcess implements EmbeddedMember {
     this.#pause = pause;
   }
 
-  /** Pauses the process for ever. Requests that are on their way may still take effect. */
+  /** Pauses the process forever. Requests in flight may still be applied. */
   kill(): void {
     this.#isKilled = true;
     this.#pause = new Promise(() => undefined);

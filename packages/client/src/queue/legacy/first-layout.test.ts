@@ -13,7 +13,7 @@ let clock = new VirtualClock();
 
 afterEach(() => clock.stop());
 
-/** Returns the server, and the lease of the released worker that runs a job. */
+/** Returns the server, and the lease of the legacy worker that runs a job. */
 function released(): { readonly server: VirtualServer; readonly claim: bigint } {
   clock = new VirtualClock();
   const server = new VirtualServer(clock);
@@ -26,7 +26,7 @@ function released(): { readonly server: VirtualServer; readonly claim: bigint } 
   return { server, claim };
 }
 
-test('workers also do the jobs that released versions have stored, at their time, and beside a released worker', async () => {
+test('workers run legacy jobs when they are due, even beside a legacy worker', async () => {
   const { server, claim } = released();
   const stores = [1, 2].map(() => withRecipes(embeddedStore(server.connect(), { clock }), clock));
   const [store] = stores as [(typeof stores)[0]];

@@ -68,7 +68,7 @@ export class LegacyKeys {
     return `${this[priority ?? (turn === undefined ? 'due' : 'next')]}${sortKey}`;
   }
 
-  /** Stores a job that has no slot. `text`: the JSON of a `LegacyJob`. */
+  /** Stores a job that has no slot. `text` is the JSON of a `LegacyJob`. */
   add(sortKey: string, { key, priority }: Pick<LegacyJob, 'key' | 'priority'>, text: string | Uint8Array): Operation[] {
     // A delayed job joins its group when it is due.
     if (key === undefined || dueMsOf(sortKey) > 0) return [put(this.waiting({ priority }, sortKey), text)];

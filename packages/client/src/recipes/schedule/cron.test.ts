@@ -35,7 +35,7 @@ function scheduleAt(now: string, times: ScheduleTimes) {
   return { start, runs, dueTimes };
 }
 
-test('a cron schedule runs at its local times, also when summer time skips or repeats them', async () => {
+test('a cron schedule runs at its local times, even when daylight saving time skips or repeats them', async () => {
   const times = { cron: '30 2 * * *', timeZone: 'Europe/Amsterdam' };
   const spring = scheduleAt('2030-03-29T12:00Z', times);
   spring.start();
@@ -81,7 +81,7 @@ test.each<ScheduleTimes>([
   },
 );
 
-test('a schedule that a released version has stored makes up for its missed time', async () => {
+test('a schedule that an older version has stored catches up on its missed run', async () => {
   const { start, runs } = scheduleAt('2030-01-01T09:00Z', { cron: '0 8 * * *' });
   const { store, running } = start(0, {} as ScheduleTimes);
   await running.catch(() => store.put('schedules/report', String(Date.parse('2029-12-31T08:00Z'))));
@@ -133,7 +133,7 @@ test.each([
   [{ cron: '* * * * *', every: '1h' }, /either the option every, or the option cron/],
   [{ every: '1h', timeZone: 'UTC' }, /either the option every, or the option cron/],
   [{}, /either the option every, or the option cron/],
-])('a schedule with the times %j is refused', async (times, message) => {
+])('a schedule with the times %j is rejected', async (times, message) => {
   const { running } = scheduleAt('2030-01-01T07:00Z', times as ScheduleTimes).start();
   await expect(running).rejects.toMatchObject({ code: 'Misused', message: expect.stringMatching(message) });
 });

@@ -41,7 +41,7 @@ test.each([
   ['a job', 'close', working],
   ['a scheduled run', 'close', scheduling],
   ['a scheduled run', 'its signal', scheduling],
-])('%s that returns early because of %s runs again, unless it never took its signal', async (_, cause, start) => {
+])('%s that returns early because of %s runs again, unless it never accessed its signal', async (_, cause, start) => {
   for (const takesSignal of [true, false]) {
     server = new VirtualServer(clock);
     const [first, second, stop] = [connect(), connect(), new AbortController()];

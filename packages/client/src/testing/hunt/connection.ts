@@ -1,6 +1,6 @@
 /**
- * The remote store of the production code, whose one connection leads to a virtual server. Requests and answers are
- * encoded as for a real one.
+ * The production remote store, with a single connection to a virtual server. Requests and responses are encoded as for
+ * a real server.
  */
 import { KV_ERRORS, type KvErrorCode, type KvResponse, type RequestOp, type ResponseOp } from '@polder/core/kv';
 import { decodeRequest, encodeResponse, headerAt, keyValueToWire } from '../../../../../examples/shop/store/wire.ts';
@@ -25,14 +25,14 @@ import type { CallLimits, MemberConnection } from '../../transport/grpc/member-c
 import type { MemberEvent, MemberRequest, MemberResult } from '../../transport/in-process/embedded-member.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 
-/** Time after which the client asks another member what a silent one does not answer. */
+/** How long a read waits for an unresponsive member before the client fails over. */
 const SILENT_MS = 2_000;
 
 type Response<Type extends KvResponse['type']> = Extract<KvResponse, { type: Type }>;
 
 export class VirtualConnection implements Pick<MemberConnection, 'call' | 'stream' | 'invalidateToken'> {
-  /** Returns the error with which the server answers a method; null: it executes the call. */
-  refusalOf: (method: string) => GrpcError | null = () => null;
+  /** Returns the error with which the server rejects a method, or null to execute it. */
+  rejectionOf: (method: string) => GrpcError | null = () => null;
   readonly #process: VirtualProcess;
   #broken = new AbortController();
 
@@ -54,7 +54,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
     const { clock } = this.#process;
     const calls = new TransportStore(new GrpcTransport({ clock, members, streams: members, batches: null }));
     const watch = calls.watch.bind(calls);
-    // Others would hold a real timer until their loops end.
+    // Watches are in the background, because others would hold a real timer until their loops end.
     calls.watch = (which, options) => watch(which, { ...options, isBackground: true });
     return calls;
   }
@@ -69,7 +69,7 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
 
   async call(method: string, message: Uint8Array, limits: CallLimits, isRead: boolean): Promise<Uint8Array> {
     const name = method.slice(method.lastIndexOf('/') + 1);
-    const refusal = this.refusalOf(name);
+    const refusal = this.rejectionOf(name);
     if (refusal !== null) throw refusal;
     const timeoutMs = isRead ? Math.min(SILENT_MS, limits.timeoutMs) : limits.timeoutMs;
     const given = { timeoutMs, ...(limits.signal === undefined ? {} : { signal: limits.signal }) };
@@ -122,13 +122,13 @@ export class VirtualConnection implements Pick<MemberConnection, 'call' | 'strea
       for await (const event of this.#process.watch(which, options)) {
         events.push(eventOf(event));
         if (!event.isLast) continue;
-        yield watchAnswer({ header: headerAt(event.revision), events });
+        yield encodeWatchResponse({ header: headerAt(event.revision), events });
         events = [];
       }
     } catch (error) {
       const { code, fromRevision = 0 } = error as { readonly code?: string; readonly fromRevision?: number };
       if (code !== 'Compacted') throw error;
-      yield watchAnswer({
+      yield encodeWatchResponse({
         header: headerAt(fromRevision),
         canceled: true,
         compactRevision: BigInt(fromRevision),
@@ -146,7 +146,7 @@ function responseOf<Type extends KvResponse['type']>(result: MemberResult): Resp
   throw new GrpcError(grpc, text);
 }
 
-/** `isSilent`: the client did not wait longer for this member. */
+/** `isSilent` says that the client gave up on this member before the request's timeout. */
 function grpcErrorOf(error: unknown, isSilent: boolean): unknown {
   switch ((error as { readonly code?: unknown }).code) {
     case 'NoLeader':
@@ -164,7 +164,7 @@ function grpcErrorOf(error: unknown, isSilent: boolean): unknown {
   }
 }
 
-function watchAnswer(fields: Partial<WatchResponse>): Uint8Array {
+function encodeWatchResponse(fields: Partial<WatchResponse>): Uint8Array {
   const none = { header: undefined, watchId: 0n, created: false, canceled: false, compactRevision: 0n };
   return WatchResponse.encode({ ...none, cancelReason: '', fragment: false, events: [], ...fields }).finish();
 }

@@ -6,7 +6,7 @@ import { runSeed } from './run.ts';
 /** Seeds that `npm test` runs. `npm run hunt:client` runs more. */
 const SEEDS = Array.from({ length: 20 }, (_, at) => at + 1);
 
-test.each(SEEDS)('the recipes keep their promises under general faults: seed %i', async (seed) => {
+test.each(SEEDS)('the recipes keep their invariants under general faults: seed %i', async (seed) => {
   expect((await runSeed(seed)).violation, `npm run hunt:client -- --seeds 1 --from ${seed}`).toBeNull();
 });
 
@@ -23,8 +23,9 @@ describe('the README of the zoo', () => {
   );
 
   test.each(MISTAKES)('$id is caught by the seed that the page names', async ({ id, breaks, sabotage }) => {
-    const [, seed, promise] = zoo.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
+    const [, seed, invariant] =
+      zoo.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
     expect(seed, 'the mistake has a row').toBeDefined();
-    expect((await runSeed(Number(seed), sabotage)).violation?.promise).toBe(promise);
+    expect((await runSeed(Number(seed), sabotage)).violation?.invariant).toBe(invariant);
   });
 });

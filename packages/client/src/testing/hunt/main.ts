@@ -45,7 +45,7 @@ async function run(seed: number): Promise<{ readonly hash: string; readonly hasF
   }
   const { hash, violation } = await runSeed(seed, mistake?.sabotage);
   if (violation !== null)
-    console.log(`seed ${seed} (hash ${hash}) breaks "${violation.promise}": ${violation.sentence}`);
+    console.log(`seed ${seed} (hash ${hash}) breaks "${violation.invariant}": ${violation.message}`);
   return { hash, hasFailed: violation !== null };
 }
 

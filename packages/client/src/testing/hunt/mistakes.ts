@@ -1,6 +1,6 @@
 /**
- * Mistakes that real clients and their users have made. Tests switch them on one at a time; production code has no such
- * switches. The zoo's README lists them.
+ * Injected bugs, each of which real clients or their users have had. Tests enable them one at a time; production code
+ * has no such switches. The zoo's README lists them.
  */
 
 import { key, put } from '../../store/operations.ts';
@@ -9,7 +9,7 @@ import { checkedSignal } from '../../support/checked-signal.ts';
 import { milliseconds } from '../../support/duration.ts';
 import { ClientError } from '../../support/error.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
-import type { Sabotage } from './world.ts';
+import type { BugInjection } from './world.ts';
 
 export interface Mistake {
   readonly id: string;
@@ -17,7 +17,7 @@ export interface Mistake {
   readonly breaks: string;
   /** Where a client had it, or where the rule is described. */
   readonly source: string;
-  readonly sabotage: Sabotage;
+  readonly sabotage: BugInjection;
 }
 
 /** A condition that always holds. */
@@ -111,7 +111,7 @@ export const MISTAKES: readonly Mistake[] = [
   },
 ];
 
-// ── places and leases ───────────────────────────────────────────────────────────────────────────────────────────
+// ── locks and leases ────────────────────────────────────────────────────────────────────────────────────────────
 
 function placeWith(place: Held, changes: Partial<Held>): Held {
   const { token, signal, held } = place;
@@ -191,7 +191,7 @@ async function lateLease(
       await clock.sleep(ttlMs / 3);
       const seconds = await process.keepAlive(lease.id, { timeoutMs: ttlMs }).catch(() => null);
       if (seconds === 0 && !isOver) end();
-      // The mistake: the answer may have been on its way for long.
+      // The bug: the response may have been delayed for a long time.
       if (seconds !== null) confirmedMs = clock.monotonicMs();
       check();
     }

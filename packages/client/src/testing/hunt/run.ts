@@ -1,5 +1,5 @@
 import { election, lock, registry, transact, value, type Workload, watch } from './workloads.ts';
-import { BrokenPromise, type Sabotage, World } from './world.ts';
+import { type BugInjection, InvariantViolation, World } from './world.ts';
 
 /** How long each seed has faults. */
 const FAULTS_MS = 20_000;
@@ -7,27 +7,29 @@ const FAULTS_MS = 20_000;
 const END_MS = 600_000;
 
 const WORKLOADS: Readonly<Record<string, Workload>> = { lock, election, registry, value, transact, watch };
-/** Each seed runs this many of them, chosen by chance: quicker than all, and no recipe hides what another one does wrong. */
-const AT_ONCE = 2;
+/**
+ * Each seed runs this many workloads, chosen at random. That is faster than all, and no recipe masks another one's bug.
+ */
+const WORKLOADS_PER_SEED = 2;
 
 export interface Outcome {
   readonly hash: string;
-  /** null: every promise held. */
-  readonly violation: { readonly promise: string; readonly sentence: string } | null;
+  /** Null if every invariant held. */
+  readonly violation: { readonly invariant: string; readonly message: string } | null;
 }
 
 /** Runs the recipes of one seed. The same seed gives the same hash. */
-export async function runSeed(seed: number, sabotage: Sabotage = {}): Promise<Outcome> {
+export async function runSeed(seed: number, sabotage: BugInjection = {}): Promise<Outcome> {
   const world = new World(seed, sabotage);
   const open = new Set(Object.keys(WORKLOADS));
-  while (open.size > AT_ONCE) open.delete([...open][Math.floor(world.time(open.size))] as string);
+  while (open.size > WORKLOADS_PER_SEED) open.delete([...open][Math.floor(world.randomBelow(open.size))] as string);
   const work = [...open].map(async (name) => {
     await WORKLOADS[name]?.(world);
     open.delete(name);
   });
   const end = async (): Promise<void> => {
     await world.clock.sleep(FAULTS_MS);
-    world.calmDown();
+    world.endFaults();
     await world.clock.sleep(END_MS);
     world.violate(
       'Liveness',
@@ -36,12 +38,12 @@ export async function runSeed(seed: number, sabotage: Sabotage = {}): Promise<Ou
   };
   void end();
   try {
-    await Promise.race([Promise.all(work), world.broken]);
+    await Promise.race([Promise.all(work), world.violation]);
     return { hash: world.hash, violation: null };
   } catch (error) {
-    const promise = error instanceof BrokenPromise ? error.promise : 'No unexpected error';
-    const sentence = error instanceof BrokenPromise ? error.message : ((error as Error).stack ?? String(error));
-    return { hash: world.hash, violation: { promise, sentence } };
+    const invariant = error instanceof InvariantViolation ? error.invariant : 'No unexpected error';
+    const message = error instanceof InvariantViolation ? error.message : ((error as Error).stack ?? String(error));
+    return { hash: world.hash, violation: { invariant, message } };
   } finally {
     world.clock.stop();
   }

@@ -1,11 +1,11 @@
-/** Programs that use every recipe, and judge what they and the store saw. */
+/** Workloads that exercise every recipe, and check what the clients and the store observed. */
 
 import { del, put } from '../../store/operations.ts';
 import type { Change, Entry, Held, Store } from '../../store/types.ts';
 import { ClientError } from '../../support/error.ts';
 import type { Client, World } from './world.ts';
 
-/** Runs until the world is calm, then checks what must be true in the end. */
+/** Runs until the fault phase ends, and then checks the final state. */
 export type Workload = (world: World) => Promise<void>;
 
 /** The time in which everything must be up to date after the last fault. */
@@ -13,7 +13,7 @@ const SETTLE_MS = 15_000;
 
 const ignore = (): undefined => undefined;
 
-/** Judges who has a place that only one may have, and that writes under it are in order. */
+/** Checks mutual exclusion for a lock or an election, and that fenced writes are in token order. */
 class Holders {
   readonly #world: World;
   readonly #name: string;
@@ -44,7 +44,7 @@ class Holders {
       this.#world.violate('One holder', `${this.#name}: ${held.token} has it, and ${other.token} believes so too`);
     }
     this.#held.add(held);
-    await clock.sleep(this.#world.time(4_000));
+    await clock.sleep(this.#world.randomBelow(4_000));
     await store.txn([held.held], [put(`written/${this.#name}`, String(held.token))]).catch(ignore);
     this.#held.delete(held);
   }
@@ -53,9 +53,9 @@ class Holders {
 export const lock: Workload = async (world) => {
   const holders = new Holders(world, 'index');
   const use = async (client: Client): Promise<void> => {
-    // Once more after the last fault: a lock that nobody gets any more would end the run.
+    // One more round follows the last fault, to detect a lock that nobody can acquire any more.
     for (let isLast = false; !isLast; ) {
-      isLast = world.isCalm;
+      isLast = world.haveFaultsEnded;
       const held = await client.store.lock('index', { ttl: '5s' });
       await holders.use(held, client);
       await held.release().catch(ignore);
@@ -79,7 +79,7 @@ export const election: Workload = async (world) => {
   const observing = world.clients.slice(0, 1).map(observe);
   const campaign = async (client: Client): Promise<void> => {
     for (let isLast = false; !isLast; ) {
-      isLast = world.isCalm;
+      isLast = world.haveFaultsEnded;
       await client.store.lead('cron', (term) => holders.use(term, client), { ttl: '5s' });
     }
   };
@@ -102,35 +102,35 @@ export const registry: Workload = async (world) => {
       seen[at] = services;
   });
   const stay = world.clients.map(async ({ store, clock }, at) => {
-    for (let turn = 0; ; turn++) {
-      const found = await store.register('api', `${at}-${turn % 3}`, turn).catch(ignore);
+    for (let round = 0; ; round++) {
+      const found = await store.register('api', `${at}-${round % 3}`, round).catch(ignore);
       if (found === undefined) continue;
-      if (world.isCalm) return found;
-      await clock.sleep(world.time(8_000));
-      await found.update(`${turn} again`).catch(ignore);
-      await clock.sleep(world.time(8_000));
+      if (world.haveFaultsEnded) return found;
+      await clock.sleep(world.randomBelow(8_000));
+      await found.update(`${round} again`).catch(ignore);
+      await clock.sleep(world.randomBelow(8_000));
       await found.close().catch(ignore);
     }
   });
   const registered = await Promise.all(stay);
-  await settled(world);
-  const expected = listed(truth);
+  await settle(world);
+  const expected = formatEntries(truth);
   if (truth.size !== world.clients.length) world.violate('Registration', `registered are only ${expected}`);
   for (const [at, services] of seen.entries()) {
-    const shown = listed(new Map([...services].map(([name, { text }]) => [name, text])));
+    const shown = formatEntries(new Map([...services].map(([name, { text }]) => [name, text])));
     if (shown !== expected) world.violate('Registry', `process ${at} sees ${shown} instead of ${expected}`);
   }
   stop.abort();
   await Promise.all([...following, ...registered.map((each) => each.close())]);
 };
 
-function listed(entries: ReadonlyMap<string, string>): string {
+function formatEntries(entries: ReadonlyMap<string, string>): string {
   const texts = [...entries].map(([name, text]) => `${name}: ${text}`);
   return texts.toSorted().join(', ');
 }
 
-/** Counts what callers were told, and compares it with the store. */
-class Applied {
+/** Counts the outcomes that callers saw, and compares them with the store. */
+class OutcomeCounter {
   #done = 0;
   #open = 0;
 
@@ -152,7 +152,7 @@ class Applied {
 }
 
 export const value: Workload = async (world) => {
-  const applied = new Applied();
+  const applied = new OutcomeCounter();
   const options = { parse: Number, initial: 0 };
   const open = async ({ store }: Client) => {
     for (;;) {
@@ -163,13 +163,13 @@ export const value: Workload = async (world) => {
   const values = await Promise.all(world.clients.map(open));
   await Promise.all(
     values.map(async (each, at) => {
-      while (!world.isCalm) {
+      while (!world.haveFaultsEnded) {
         await applied.count(each.update((now) => now + 1));
-        await world.clients[at]?.clock.sleep(world.time(4_000));
+        await world.clients[at]?.clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
-  await settled(world);
+  await settle(world);
   const count = await currentNumber(world, 'config');
   applied.check(world, 'config', count);
   for (const [at, each] of values.entries()) {
@@ -179,7 +179,7 @@ export const value: Workload = async (world) => {
 };
 
 export const transact: Workload = async (world) => {
-  const applied = new Applied();
+  const applied = new OutcomeCounter();
   const balances = new Map<string, number>();
   world.onChange((change) => {
     if (change.key.startsWith('accounts/') && change.type === 'put') {
@@ -201,18 +201,18 @@ export const transact: Workload = async (world) => {
     );
   await Promise.all(
     world.clients.map(async ({ store, clock }) => {
-      while (!world.isCalm) {
+      while (!world.haveFaultsEnded) {
         await applied.count(transfer(store));
-        await clock.sleep(world.time(4_000));
+        await clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
-  await settled(world);
+  await settle(world);
   applied.check(world, 'accounts', await currentNumber(world, 'accounts/ann'));
 };
 
 /** Waits until every process has learned what happened. Some may still be paused, and their clocks with them. */
-async function settled({ clients, clock }: World): Promise<void> {
+async function settle({ clients, clock }: World): Promise<void> {
   await Promise.all(clients.map((client) => client.clock.sleep(1)));
   await clock.sleep(SETTLE_MS);
 }
@@ -230,16 +230,16 @@ export const watch: Workload = async (world) => {
   const logs = world.clients.map((client) => followLog(world, client, from));
   await Promise.all(
     world.clients.map(async ({ store, clock }, at) => {
-      for (let turn = 0; !world.isCalm; turn++) {
+      for (let round = 0; !world.haveFaultsEnded; round++) {
         const keys = ['log/a', 'log/b', 'log/c'];
         await store
-          .txn([], turn % 3 === 2 ? [del({ prefix: 'log/' })] : keys.map((key) => put(key, `${at}/${turn}`)))
+          .txn([], round % 3 === 2 ? [del({ prefix: 'log/' })] : keys.map((key) => put(key, `${at}/${round}`)))
           .catch(ignore);
-        await clock.sleep(world.time(4_000));
+        await clock.sleep(world.randomBelow(4_000));
       }
     }),
   );
-  await settled(world);
+  await settle(world);
   for (const [at, log] of logs.entries()) {
     const { seen, gaps } = log();
     const isKnown = (text: string): boolean =>
@@ -274,7 +274,7 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
             seen.push(...changes.splice(0));
             next = change.revision + 1;
           }
-          if (!world.isCalm && world.time(1) < 0.1) break;
+          if (!world.haveFaultsEnded && world.randomBelow(1) < 0.1) break;
         }
       } catch (error) {
         if (!(error instanceof ClientError) || error.from === undefined) throw error;
@@ -282,7 +282,7 @@ function followLog(world: World, { store, clock }: Client, from: number): () => 
         next = error.from;
       }
       changes = [];
-      await clock.sleep(world.time(2_000), stop.signal);
+      await clock.sleep(world.randomBelow(2_000), stop.signal);
     }
   };
   run().catch((error: unknown) => world.violate('Watch', `the watch failed: ${String(error)}`));

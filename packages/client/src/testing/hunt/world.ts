@@ -1,4 +1,4 @@
-/** Processes with a store each, which share one server in virtual time and are disturbed until the world is calm. */
+/** Client processes that share one server in virtual time, with faults injected until the fault phase ends. */
 
 import { withRecipes } from '../../recipes/index.ts';
 import type { BasicStore, Change, Store } from '../../store/types.ts';
@@ -17,8 +17,8 @@ const LATENCY_MS = 50;
 const MAX_LATENCY_MS = 3_000;
 const MAX_ELECTION_MS = 1_000;
 
-/** A known mistake, as a change of what production code offers or uses. */
-export interface Sabotage {
+/** An injected bug, which replaces parts of what production code uses or exposes. */
+export interface BugInjection {
   /** Replaces calls below the recipes. */
   readonly basic?: (store: BasicStore, process: VirtualProcess) => Partial<BasicStore>;
   /** Replaces what the program calls. */
@@ -26,7 +26,7 @@ export interface Sabotage {
 }
 
 /** Adds the recipes to a process's calls, with the injected bug. */
-export function sabotagedStore(given: BasicStore, process: VirtualProcess, sabotage: Sabotage): Store {
+export function storeWithBug(given: BasicStore, process: VirtualProcess, sabotage: BugInjection): Store {
   const { clock } = process;
   const changed = sabotage.basic?.(given, process);
   const basic = changed === undefined ? given : { ...withRecipes(given, clock), ...changed };
@@ -40,13 +40,13 @@ export interface Client {
   readonly clock: Clock;
 }
 
-/** A promise that did not hold. */
-export class BrokenPromise extends Error {
-  readonly promise: string;
+/** A violated invariant. */
+export class InvariantViolation extends Error {
+  readonly invariant: string;
 
-  constructor(promise: string, message: string) {
+  constructor(invariant: string, message: string) {
     super(message);
-    this.promise = promise;
+    this.invariant = invariant;
   }
 }
 
@@ -55,91 +55,91 @@ export class World {
   readonly clients: readonly Client[];
   /** Creation revisions of keys whose lease an operator has revoked. Their owners learn it a moment later. */
   readonly revoked = new Set<number>();
-  /** Rejects with the first broken promise. */
-  readonly broken: Promise<never>;
+  /** Rejects with the first violation. */
+  readonly violation: Promise<never>;
   readonly #server: VirtualServer;
   readonly #listeners: ((change: Change) => void)[] = [];
-  readonly #calm = Promise.withResolvers<void>();
-  readonly #broken = Promise.withResolvers<never>();
-  #isCalm = false;
+  readonly #faultsEnded = Promise.withResolvers<void>();
+  readonly #violation = Promise.withResolvers<never>();
+  #haveFaultsEnded = false;
   /** Until then there is no leader. */
   #electedMs = 0;
 
-  constructor(seed: number, sabotage: Sabotage) {
+  constructor(seed: number, sabotage: BugInjection) {
     this.clock = new VirtualClock(seed);
     this.#server = new VirtualServer(this.clock);
-    this.broken = this.#broken.promise;
-    this.broken.catch(() => undefined);
+    this.violation = this.#violation.promise;
+    this.violation.catch(() => undefined);
     const processes = Array.from({ length: PROCESSES }, () => this.#server.connect());
     const connections = processes.map((process) => new VirtualConnection(process));
     this.clients = processes.map((process, at) => ({
       clock: process.clock,
-      store: sabotagedStore((connections[at] as VirtualConnection).store(), process, sabotage),
+      store: storeWithBug((connections[at] as VirtualConnection).store(), process, sabotage),
     }));
     for (const [at, process] of processes.entries()) {
       process.maxLatencyMs = LATENCY_MS;
       process.faultOf = () => this.#fault();
-      void this.#disturb(process, connections[at] as VirtualConnection);
+      void this.#injectClientFaults(process, connections[at] as VirtualConnection);
     }
-    void this.#disturbServer(connections);
+    void this.#injectServerFaults(connections);
     void this.#observe();
   }
 
-  get isCalm(): boolean {
-    return this.#isCalm;
+  get haveFaultsEnded(): boolean {
+    return this.#haveFaultsEnded;
   }
 
   /** Resolves when no more faults happen. */
-  get calm(): Promise<void> {
-    return this.#calm.promise;
+  get faultsEnded(): Promise<void> {
+    return this.#faultsEnded.promise;
   }
 
   /** Ends the faults. */
-  calmDown(): void {
-    this.#isCalm = true;
-    this.#calm.resolve();
+  endFaults(): void {
+    this.#haveFaultsEnded = true;
+    this.#faultsEnded.resolve();
   }
 
   get revision(): number {
     return this.#server.revision;
   }
 
-  /** Number of the whole run so far: every command and when it was executed. */
+  /** A hash of the run so far: every command and when it was executed. */
   get hash(): string {
     return this.#server.hash.toString(16).padStart(8, '0');
   }
 
-  /** Reports every change of the store, at once and in order. */
+  /** Reports every change of the store, immediately and in order. */
   onChange(listener: (change: Change) => void): void {
     this.#listeners.push(listener);
   }
 
-  violate(promise: string, sentence: string): void {
-    this.#broken.reject(new BrokenPromise(promise, sentence));
+  violate(invariant: string, message: string): void {
+    this.#violation.reject(new InvariantViolation(invariant, message));
   }
 
-  /** A random time below `maxMs`. */
-  time(maxMs: number): number {
-    return this.clock.random() * maxMs;
+  /** Returns a random number below `max`. */
+  randomBelow(max: number): number {
+    return this.clock.random() * max;
   }
 
   // ── faults ──────────────────────────────────────────────────────────────────────────────────────────────────
 
   #fault(): Fault {
-    if (this.#isCalm) return 'none';
+    if (this.#haveFaultsEnded) return 'none';
     if (this.clock.monotonicMs() < this.#electedMs) return 'refused';
     return this.clock.random() < 0.08 ? (FAULTS[Math.floor(this.clock.random() * FAULTS.length)] as Fault) : 'none';
   }
 
-  async #disturb(process: VirtualProcess, connection: VirtualConnection): Promise<void> {
+  async #injectClientFaults(process: VirtualProcess, connection: VirtualConnection): Promise<void> {
     const isOver = async (maxMs: number): Promise<boolean> => {
-      await Promise.race([this.clock.sleep(this.time(maxMs)), this.calm]);
-      return this.#isCalm;
+      await Promise.race([this.clock.sleep(this.randomBelow(maxMs)), this.faultsEnded]);
+      return this.#haveFaultsEnded;
     };
     while (!(await isOver(2 * FAULT_EVERY_MS))) {
       const kind = this.clock.random();
       if (kind < 0.3) {
-        process.pause(this.time(MAX_FAULT_MS));
+        process.pause(this.randomBelow(MAX_FAULT_MS));
       } else if (kind < 0.6) {
         process.cut();
         await isOver(MAX_FAULT_MS);
@@ -149,24 +149,24 @@ export class World {
         connection.break();
       } else {
         // Slow until the next fault of this kind, so that a slow process is also paused or cut off.
-        process.maxLatencyMs = process.maxLatencyMs === LATENCY_MS ? this.time(MAX_LATENCY_MS) : LATENCY_MS;
+        process.maxLatencyMs = process.maxLatencyMs === LATENCY_MS ? this.randomBelow(MAX_LATENCY_MS) : LATENCY_MS;
       }
     }
     process.maxLatencyMs = LATENCY_MS;
   }
 
-  async #disturbServer(connections: readonly VirtualConnection[]): Promise<void> {
+  async #injectServerFaults(connections: readonly VirtualConnection[]): Promise<void> {
     for (;;) {
-      await Promise.race([this.clock.sleep(this.time(FAULT_EVERY_MS)), this.calm]);
-      if (this.#isCalm) return;
+      await Promise.race([this.clock.sleep(this.randomBelow(FAULT_EVERY_MS)), this.faultsEnded]);
+      if (this.#haveFaultsEnded) return;
       const kind = this.clock.random();
       if (kind < 0.3) {
-        this.#electedMs = this.clock.monotonicMs() + this.time(MAX_ELECTION_MS);
+        this.#electedMs = this.clock.monotonicMs() + this.randomBelow(MAX_ELECTION_MS);
         this.#server.changeLeader();
         for (const connection of connections) connection.break();
       } else if (kind < 0.8) {
         // Keeps some of the history, as operators do.
-        const revision = this.revision - Math.floor(this.time(20));
+        const revision = this.revision - Math.floor(this.randomBelow(20));
         if (revision > 0) this.#server.execute({ type: 'compact', revision });
       } else {
         this.#revoke();
@@ -179,7 +179,7 @@ export class World {
     const found = this.#server.query({ type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) });
     if (found.type === 'error' || found.response.type !== 'range') return;
     const leased = found.response.kvs.filter(({ lease }) => lease !== 0n);
-    const chosen = leased[Math.floor(this.time(leased.length))];
+    const chosen = leased[Math.floor(this.randomBelow(leased.length))];
     if (chosen === undefined) return;
     for (const { lease, createRevision } of leased) if (lease === chosen.lease) this.revoked.add(createRevision);
     this.#server.execute({ type: 'leaseRevoke', id: chosen.lease });

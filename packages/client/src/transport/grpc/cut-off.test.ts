@@ -6,7 +6,7 @@ import { PutRequest } from '../../generated/etcdserverpb/rpc.ts';
 import { GrpcClient } from '../../grpc/client.ts';
 import { connect } from './connect.ts';
 
-/** Longer than a test may take: no request ends because its time is up. */
+/** Longer than a test may take: no request times out. */
 const NEVER = '1h';
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 30_000, proposalTimeoutUs: 3_600_000_000 };
 
@@ -31,14 +31,14 @@ test.each(['leader', 'follower'] as const)(
   },
 );
 
-test('a client that waits for a read at such a member gets the answer of another one', async () => {
+test('a read that is pending at such a member fails over to another one', async () => {
   const { network, follower } = await three();
   await using store = await connect([follower.clientUrl ?? '']);
   network.cut(follower.name);
   expect((await store.get('ready', { timeout: NEVER })).entry?.text).toBe('');
 });
 
-test('a client of etcd is told at once that there is no leader, and is served when the member is back', async () => {
+test('a client of etcd learns immediately that there is no leader, and is served when the member is back', async () => {
   const { network, follower } = await three();
   const { hostname, port } = new URL(follower.clientUrl ?? '');
   const client = await GrpcClient.connect(hostname, Number(port), 60_000);

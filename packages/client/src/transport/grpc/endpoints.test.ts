@@ -7,11 +7,11 @@ function secured(given: readonly string[], hasTls: boolean, learned: readonly st
   return endpoints.all.map(({ address, isSecure }) => `${address} ${isSecure ? 'with' : 'without'} TLS`);
 }
 
-it('takes addresses with and without TLS, as a cluster has them that is changing to it', () => {
+it('accepts addresses with and without TLS, as in a cluster that is migrating to TLS', () => {
   expect(secured(['http://a:1', 'https://b:2'], false)).toEqual(['a:1 without TLS', 'b:2 with TLS']);
   expect(secured(['a:1'], false, ['http://a:1', 'https://b:2'])).toEqual(['a:1 without TLS', 'b:2 with TLS']);
 });
 
-it('never gives up TLS because a member says so', () => {
+it('never downgrades from TLS because of an advertised address', () => {
   expect(secured(['a:1'], true, ['http://b:2'])).toEqual(['a:1 with TLS', 'b:2 with TLS']);
 });

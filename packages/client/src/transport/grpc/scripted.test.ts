@@ -89,7 +89,7 @@ it('accepts a time limit that is longer than a timer can be', async () => {
   await other.close();
 });
 
-it('returns every entry of a long answer, in order', async () => {
+it('returns every entry of a large response, in order', async () => {
   const revisions = Array.from({ length: 12_345 }, (_, at) => 2 + at);
   server.kvs = revisions.map((revision) => putAt(revision).kv);
   const { entries } = await store.range({ prefix: 'a' });
@@ -120,7 +120,7 @@ it('learns the addresses of new members while a connection lasts', async () => {
   await successor.close();
 });
 
-it('sends no password to an address in the member list where another cluster answers', async () => {
+it('sends no password to an advertised address at which another cluster responds', async () => {
   const [first, stranger, successor] = [server, await ScriptedServer.start(), await ScriptedServer.start()];
   stranger.clusterId = 2n;
   first.addresses = [`http://${stranger.address}`, `http://${successor.address}`];
@@ -150,7 +150,7 @@ it('replaces an idle connection that a router has forgotten, before a write is l
   await proxy.close();
 });
 
-it('connects as soon as an election is over, without waiting for the old leader, which is silent', async () => {
+it('connects as soon as an election is over, without waiting for the unresponsive old leader', async () => {
   let dials = 0;
   const silent = createServer((socket) => {
     dials++;

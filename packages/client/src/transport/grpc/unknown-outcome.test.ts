@@ -15,7 +15,7 @@ test.each([
   [GrpcCode.unavailable, "etcdserver: this member's store is damaged; use another member"],
   [GrpcCode.internal, 'internal error'],
   [GrpcCode.resourceExhausted, 'grpc: trying to send message larger than max (9 vs. 8)'],
-])('a batch of puts that ends with status %i, "%s", is sent once', async (code, text) => {
+])('a batch of puts that fails with status %i, "%s", is not retried', async (code, text) => {
   const server = await ScriptedServer.start();
   onTestFinished(() => server.close());
   server.writeStatus = new GrpcError(code, text);

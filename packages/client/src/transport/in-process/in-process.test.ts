@@ -39,7 +39,7 @@ describe('the store of a member in this process', () => {
     expect((await all.range({ prefix: '' })).entries.map(({ key }) => key)).toEqual(['shoo', 'shop0']);
   });
 
-  test('refuses arguments that cannot be right', async () => {
+  test('rejects invalid arguments', async () => {
     const store = inProcess(await startTrackedMember());
     await store.put('b', 'must stay');
     const notJson = 1n as unknown as string;

@@ -9,7 +9,7 @@ import { formatTime, sortKeyOf, timeOf } from '../../../queue/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
 import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
 import { ALWAYS, type Mistake } from '../mistakes.ts';
-import type { Sabotage } from '../world.ts';
+import type { BugInjection } from '../world.ts';
 import { type Invariant, QUEUE_NAME } from './simulation.ts';
 
 export interface QueueMistake extends Mistake {
@@ -160,7 +160,7 @@ interface Rewrite {
 
 const decoder = new TextDecoder();
 
-function rewriting({ keeps = () => true, write = () => undefined, read = (found) => found }: Rewrite): Sabotage {
+function rewriting({ keeps = () => true, write = () => undefined, read = (found) => found }: Rewrite): BugInjection {
   const rewrite = (operations: readonly Operation[]): Operation[] =>
     (operations as readonly Step[]).flatMap((step): readonly Operation[] => {
       if (step.type === 'get') return [step];
@@ -186,15 +186,15 @@ function rewriting({ keeps = () => true, write = () => undefined, read = (found)
   };
 }
 
-function rewritingWrites(write: NonNullable<Rewrite['write']>): Sabotage {
+function rewritingWrites(write: NonNullable<Rewrite['write']>): BugInjection {
   return rewriting({ write });
 }
 
-function rewritingReads(read: NonNullable<Rewrite['read']>): Sabotage {
+function rewritingReads(read: NonNullable<Rewrite['read']>): BugInjection {
   return rewriting({ read });
 }
 
-function withoutConditionsOn(prefix: string): Sabotage {
+function withoutConditionsOn(prefix: string): BugInjection {
   const isDropped = (condition: Condition): boolean =>
     comparisonsOf(condition).some((each) => decoder.decode(each.span.from).startsWith(prefix));
   return rewriting({ keeps: (condition) => !isDropped(condition) });
@@ -204,8 +204,8 @@ function isClaimList(key: string): boolean {
   return key.startsWith(KEYS.claims) && key.endsWith('/');
 }
 
-/** An admission deletes the entry from the backlog, puts it into the index, and records its new place, in this order. */
-function keepingAges(): Sabotage {
+/** An admission deletes the entry from the backlog, puts it into the index, and records its new sort key, in this order. */
+function keepingAges(): BugInjection {
   let time: string | null = null;
   const backdate = (sortKey: string): string => `${time}${sortKey.slice(time?.length)}`;
   return rewritingWrites(({ type, key, value }) => {
@@ -222,7 +222,7 @@ function keepingAges(): Sabotage {
 
 // ── replacing methods ───────────────────────────────────────────────────────────────────────────────────────────
 
-function replacingMethods(methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): Sabotage {
+function replacingMethods(methods: (queue: Queue<unknown>) => Partial<Queue<unknown>>): BugInjection {
   return { store: (store) => withMethods(store, methods) };
 }
 

@@ -1,5 +1,5 @@
 /** Runs one seed of the job queue's search: a backlog, a fault phase, a quiet phase, and an audit of what remains. */
-import type { Sabotage } from '../world.ts';
+import type { BugInjection } from '../world.ts';
 import { Auditor } from './audit.ts';
 import { FaultInjector } from './faults.ts';
 import { Model } from './model.ts';
@@ -34,7 +34,7 @@ export interface QueueOutcome {
 }
 
 /** The same seed gives the same outcome. Runs must not overlap, because each one intercepts the process's warnings and uncaught errors. */
-export async function runQueueSeed(seed: number, sabotage: Sabotage = {}): Promise<QueueOutcome> {
+export async function runQueueSeed(seed: number, sabotage: BugInjection = {}): Promise<QueueOutcome> {
   const simulation = new Simulation(seed, sabotage);
   const onUncaught = (error: unknown): void => simulation.violate('Q10', `Uncaught error: ${describe(error)}`);
   const emitWarning = process.emitWarning.bind(process);

@@ -6,7 +6,7 @@ import { embeddedStore } from '../../../transport/in-process/in-process.ts';
 import { VirtualClock } from '../../virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../../virtual-server.ts';
 import { VirtualConnection } from '../connection.ts';
-import { type Sabotage, sabotagedStore } from '../world.ts';
+import { type BugInjection, storeWithBug } from '../world.ts';
 import { Random } from './random.ts';
 import { createScenario, type Feature, type Scenario } from './scenario.ts';
 
@@ -51,7 +51,7 @@ export class ClientProcess {
     name: string,
     host: VirtualProcess,
     options: Pick<Scenario, 'usesGrpc' | 'rateLimit'>,
-    sabotage: Sabotage,
+    sabotage: BugInjection,
   ) {
     this.name = name;
     this.host = host;
@@ -64,7 +64,7 @@ export class ClientProcess {
       if (terms.isRenewed !== false) this.leases.push(lease);
       return lease;
     };
-    this.store = sabotagedStore(basic, host, sabotage);
+    this.store = storeWithBug(basic, host, sabotage);
     this.queue = this.store.queue(QUEUE_NAME, { rateLimit: options.rateLimit });
   }
 
@@ -83,12 +83,12 @@ export class Simulation {
   readonly processes: ClientProcess[] = [];
   /** Called with each new process, before it makes a call. */
   onSpawn: (process: ClientProcess) => void = () => undefined;
-  readonly #sabotage: Sabotage;
+  readonly #sabotage: BugInjection;
   readonly #failure = Promise.withResolvers<never>();
   readonly #trace: { readonly atMs: number; readonly text: string; readonly subject: Subject | null }[] = [];
   #hasFailed = false;
 
-  constructor(seed: number, sabotage: Sabotage) {
+  constructor(seed: number, sabotage: BugInjection) {
     this.clock = new VirtualClock(seed);
     this.random = new Random(this.clock);
     this.scenario = createScenario(this.random);
