@@ -85,7 +85,7 @@ test('wrong usage exits with 2, explains the problem on stderr and prints no dat
   }
 });
 
-test('refuses unknown fields in a member’s file, because they may be misspelt', async () => {
+test('rejects unknown fields in a member’s file, because they may be misspelt', async () => {
   const path = join(directory, 'm1.json');
   writeFileSync(path, JSON.stringify({ name: 'm1', quotaByte: 1 }));
   const { code, progress } = await run('serve', '--config', path);
@@ -109,7 +109,7 @@ test('if no member answers, status still prints JSON, and commands exit with 3',
   expect((await run('put', 'a', 'b', '--endpoints', nobody)).code).toBe(3);
 });
 
-test('refuses a cluster file of another version', async () => {
+test('rejects a cluster file of another version', async () => {
   writeFileSync(join(directory, 'cluster.json'), '{"version":99}');
   const { code, progress } = await run('status', '--data', directory);
   expect(code).toBe(1);

@@ -83,7 +83,7 @@ test('members that all restart, and one that joins, show nobody an older state t
   expect(revisions).toBeGreaterThan(200);
 });
 
-test('members whose disks hang, rot and get wiped, one after the other, are all whole at the end', async () => {
+test('members whose disks hang, rot and get wiped, one after the other, are all repaired at the end', async () => {
   const path = join(directory, 'disks.json');
   const script = [
     { type: 'diskStall', member: 1 },
@@ -175,7 +175,7 @@ test("a workload's process is killed, paused and cut off, and its clock is shift
   expect(first.some(({ atMs }, i) => atMs - (first[i - 1]?.atMs ?? atMs) > 2_000)).toBe(true);
 });
 
-test('the workload in the README runs under drawn faults for the time that is asked for', async () => {
+test('the workload in the README runs under random faults for the time that is asked for', async () => {
   const [, module = ''] =
     /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(PAGE, 'utf8')) ?? [];
   writeFileSync(join(directory, 'counter.mjs'), module);
@@ -203,7 +203,7 @@ test.each([
   ['missing.mjs', null, 'there is no such file. Name a module, or jobs'],
   ['empty.mjs', '', 'its default export needs the functions "run" and "check"'],
   ['many.mjs', 'export default { processes: 99, run() {}, check() {} }', 'must be an integer from 1 to 32'],
-])('refuses the workload %s before it starts a member', async (name, text, why) => {
+])('rejects the workload %s before it starts a member', async (name, text, why) => {
   if (text !== null) writeFileSync(join(directory, name), text);
   const { code, said } = await chaos(['--workload', join(directory, name)]);
   expect([code, said]).toEqual([2, expect.stringContaining(why)]);

@@ -62,7 +62,7 @@ test.each([
   [script([step({ type: 'restartAll', how: 'softly' })]), 'needs "how": stop, kill or power'],
   [script([step({ type: 'partition', links: [1, 2] })]), 'needs "links": the links to cut, each as [from, to]'],
   [script([step({ type: 'diskSlow', member: 1, times: 'very' })]), 'needs "times": an integer from 1'],
-])('refuses %s, and says what to do', (text, said) => {
+])('rejects %s, and says what to do', (text, said) => {
   expect(() => parseScript(text)).toThrow(said);
 });
 
@@ -80,6 +80,6 @@ test.each([
   [{ type: 'cutOff', process: 1, members: [4] }, 2, 'names member 4, and processes reach only 3'],
   [{ type: 'cutOff', process: 1, how: 'gently' }, 2, 'needs "how": silent, answers or reset'],
   [{ type: 'pause', process: 1 }, 2, 'cannot name a process. Processes have killProcess'],
-])('refuses %j with %i processes', (fault, processes, said) => {
+])('rejects %j with %i processes', (fault, processes, said) => {
   expect(() => parseScript(script([step(fault)]), processes)).toThrow(said);
 });

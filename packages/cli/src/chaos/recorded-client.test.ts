@@ -96,7 +96,7 @@ test('a write without a leader has failed, is tried again, and says what the clu
   await expect(command('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
-test('reports the refusal of one member rather than a failure to connect to another', async () => {
+test('reports the rejection of one member rather than a failure to connect to another', async () => {
   always(LEADERLESS);
   const message = expect.stringMatching(/^No leader/) as string;
   await expect(command('write', url, nobody)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
@@ -112,14 +112,14 @@ test('a read of a revision that does not exist yet says what to do', async () =>
   await expect(command('read', url)).rejects.toThrow('not reached that revision yet. Choose an earlier one');
 });
 
-test('a write that was never sent, or that was refused, has failed', async () => {
+test('a write that was never sent, or that was rejected, has failed', async () => {
   expect(await outcome('write', nobody)).toBe('fail');
   refusals = [INVALID, INVALID];
   expect(await outcome('write')).toBe('fail');
   await expect(command('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message: INVALID[1] });
 });
 
-test('after it was sent, only a read is repeated (R23)', async () => {
+test('after it was sent, only a read is retried (R23)', async () => {
   const [unavailable] = UNCLEAR as [Refusal];
   refusals = [unavailable];
   expect(await outcome('read')).toBe('ok');

@@ -41,7 +41,7 @@ async function polder(...words: string[]): Promise<string> {
   return out.join('\n');
 }
 
-it.each(BYZANTINE_FAULTS)('with one lying member of four, the others keep serving and agree: %s', async (lie) => {
+it.each(BYZANTINE_FAULTS)('with one Byzantine member of four, the others keep serving and agree: %s', async (lie) => {
   const file = readClusterFile(directory);
   if (file === null) throw new Error('the cluster runs');
   const [liar, ...honest] = file.members;

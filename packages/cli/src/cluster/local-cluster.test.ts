@@ -75,7 +75,7 @@ test('"polder up" on a cluster whose port is taken does not suggest another --ba
   );
 });
 
-test('a refused fault explains how to allow faults, and a missing key is reported on stderr', async () => {
+test('a rejected fault explains how to allow faults, and a missing key is reported on stderr', async () => {
   const member = await startedMember();
   try {
     const slow = ['slow', 'm1', '--delay-ms', '1'];

@@ -52,7 +52,7 @@ test('a backup is asked of the member with the given name, also if only endpoint
   );
 });
 
-test('a change of the members without a leader is refused with what the cluster needs', async () => {
+test('a change of the members without a leader is rejected with what the cluster needs', async () => {
   answer = { status: 409, body: { error: { code: 'NoLeader', message: 'Ask another member.' } } };
   await expect(performMembership(located, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
     code: 'NoLeader',

@@ -44,7 +44,7 @@ test('check exits with 0 for valid, 1 for invalid and 2 for undecided histories'
   expect((await check('')).code).toBe(2);
 });
 
-test('a file that is no history is refused with the format in which it was read', async () => {
+test('a file that is not a history is rejected with the format in which it was read', async () => {
   const { code, progress } = await check('# Polder\n\nA replicated store.\n');
   expect(code).toBe(2);
   expect(progress).toMatch(/^error: Cannot check .*\nIs it a recorded history\? By its content it was read as EDN\./);

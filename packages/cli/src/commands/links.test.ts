@@ -16,7 +16,7 @@ test('with --one-way, only messages from the earlier group are lost', () => {
   expect(plan.get('b')).toEqual([{ peer: 'a', direction: 'in', mode: 'block' }]);
 });
 
-test('refuses unknown and repeated members, and members in two groups', () => {
+test('rejects unknown and repeated members, and members in two groups', () => {
   expect(() => parseGroup('a,x', ['a', 'b'])).toThrow('There is no member "x". The members are a, b.');
   expect(() => parseGroup('a,a', ['a', 'b'])).toThrow('twice');
   expect(() => planPartition([['a'], ['a', 'b']], false)).toThrow('in two groups');

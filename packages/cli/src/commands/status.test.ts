@@ -118,7 +118,7 @@ test('the table has a row for each member, aligned columns, and dashes for missi
   for (const line of lines.slice(1)) expect(line.indexOf('http://')).toBe(column);
 });
 
-test('a member that refuses writes is shown with the reason, not as healthy', () => {
+test('a member that rejects writes is shown with the reason, not as healthy', () => {
   const full = statusRow(at('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
   const text = statusTable([full]);
   expect(text).toMatch(/^m1 +no space/m);

@@ -33,7 +33,7 @@ test('unpacks a file that gzip has compressed, up to the limit', () => {
   expect(() => readTextFile(file(packed.subarray(0, 100)))).toThrow(/^The gzip file is damaged or cut short: /);
 });
 
-test('refuses a file that is too large before reading it, and explains the limit', () => {
+test('rejects a file that is too large before reading it, and explains the limit', () => {
   const megabyte = 1 << 20;
   expect(() => readTextFile(file('x'.repeat(2 * megabyte)), 'Read a part.', megabyte)).toThrow(
     /^At most 1 MiB can be read, and the file has 2 MiB\. Read a part\.\nOr raise the limit.*NODE_OPTIONS=--max-old-space-size=\d+$/,

@@ -52,7 +52,7 @@ test('a response without a request is a failure of the node', () => {
   expect(wrong[1]).toBe('n1 answered request 5 of client c1, which never made it');
 });
 
-test('refuses a response of the wrong type', async () => {
+test('rejects a response of the wrong type', async () => {
   const { client: made, reply } = client();
   const call = callOf(made, 'n1')({ type: 'read' });
   reply({ type: 'write_ok', in_reply_to: 1 });

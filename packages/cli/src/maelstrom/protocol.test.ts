@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { canonical, isDefinite, parseLine } from './protocol.ts';
 
-test('a line without a required field is refused, and the error names the field', () => {
+test('a line without a required field is rejected, and the error names the field', () => {
   const right = '{"src":"n1","dest":"n2","body":{"type":"hello","msg_id":1}}';
   expect(parseLine(right, 'n1')).toEqual({ type: 'message', message: JSON.parse(right) });
   for (const [line, problem] of [

@@ -34,7 +34,7 @@ describe.each([
     expect([created, service.handle('n1', read('y'))]).toEqual([{ type: 'cas_ok' }, { type: 'read_ok', value: 1 }]);
   });
 
-  test('refuses unknown requests with a definite error', () => {
+  test('rejects unknown requests with a definite error', () => {
     expect(create().handle('n1', { type: 'delete', key: 'x' })).toMatchObject({ type: 'error', code: 10 });
     expect(create().handle('n1', { type: 'read' })).toMatchObject({ type: 'error', code: 12 });
   });

@@ -130,11 +130,11 @@ test.each<[string, unknown, string]>([
     { regions: REGIONS, faults: { memberDown: 1 } },
     'faults.memberDown must be a number from 0 to 0.9, not 1',
   ],
-])('%s is refused by a sentence that names the field', (_, plan, sentence) => {
+])('%s is rejected with a message that names the field', (_, plan, sentence) => {
   expect(() => planOf(plan)).toThrow(sentence);
 });
 
-test('refuses invalid JSON, and refers to the example', () => {
+test('rejects invalid JSON, and refers to the example', () => {
   expect(() => readPlan('{ "regions": [', 'plan.json')).toThrow(
     expect.objectContaining({
       exitCode: ExitCode.unknown,
@@ -143,7 +143,7 @@ test('refuses invalid JSON, and refers to the example', () => {
   );
 });
 
-test('refuses a plan with too much simulated time', () => {
+test('rejects a plan with too much simulated time', () => {
   checkDuration(planWith({ requests: 20_000, perSecond: 0.02 }));
   expect(() => checkDuration(planWith({ requests: 20_000, perSecond: 0.001 }))).toThrow(
     'requests divided by perSecond must be at most 1000000 simulated seconds, not 20000000',

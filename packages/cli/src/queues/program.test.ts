@@ -49,7 +49,7 @@ test('serves the queues below a prefix on loopback, only to those who know the a
   expect(await exitCode).toBe(0);
 });
 
-test('refuses changes with --read-only', async () => {
+test('rejects changes with --read-only', async () => {
   const { printed, exitCode } = queues('--prefix', 'shop/', '--read-only');
   expect([(await fetch(await printed)).status, await pause(await printed)]).toEqual([200, 403]);
   process.emit('SIGINT');

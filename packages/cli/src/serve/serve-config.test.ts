@@ -67,7 +67,7 @@ test('origins are a list in text, as on the command line, or an array', () => {
   expect(fromFile(WHOLE, { cors: cors.join(',') }).cors).toEqual(cors);
 });
 
-test('a field of a wrong type is refused by name', () => {
+test('a field of a wrong type is rejected by name', () => {
   // The member itself checks these fields.
   const others = ['registers', 'autoCompactionRetention'];
   for (const field of FIELDS.filter((each) => !others.includes(each))) {

@@ -24,7 +24,7 @@ test('reads certificates from flags and the environment, with the names of etcd'
   });
 });
 
-test('an incomplete TLS configuration is refused, and the error names the missing setting', () => {
+test('an incomplete TLS configuration is rejected, and the error names the missing setting', () => {
   const halves = [
     [{ certFile: 'c' }, 'keyFile is missing'],
     [{ keyFile: 'k' }, 'certFile is missing'],

@@ -16,7 +16,7 @@ test('parses durations with units, and formats them so that they parse again', (
   }
 });
 
-test('refuses durations without a unit, and negative, zero and very long ones', () => {
+test('rejects durations without a unit, and negative, zero and very long ones', () => {
   for (const text of ['10', '', '-1s', '0s', '31d', '9000h', '1e3s', ' 1s', 'm']) {
     expect(() => duration(text), text).toThrow('such as 30s, 10m or 2h');
   }

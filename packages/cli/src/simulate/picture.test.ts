@@ -18,7 +18,7 @@ const history = [
 const violation = { rule: 'Linearizability', sentence: 'an acknowledged write is gone', atUs: 6_000 };
 const faultTimes = [{ atUs: 2_500, fault: { type: 'crash', member: 1, power: true } as const }];
 
-test('draws a line for each operation, and marks the one that breaks linearizability', () => {
+test('draws a line for each operation, and marks the one that violates linearizability', () => {
   const lines = picture({ history, faultTimes, violation }).split('\n');
   expect(lines.find((line) => line.startsWith('→'))).toContain('p2 read k → nothing');
   expect(lines.some((line) => line.includes('p1 write k 1'))).toBe(true);

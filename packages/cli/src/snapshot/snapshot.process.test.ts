@@ -105,7 +105,7 @@ describe('polder snapshot', () => {
     expect(is.directory).not.toBe(was.directory);
   });
 
-  it('refuses damaged and incomplete files and directories that are not empty, and leaves no files', async () => {
+  it('rejects damaged and incomplete files and directories that are not empty, and leaves no files', async () => {
     const bytes = await readFile(path('backup'));
     await writeFile(path('cut'), bytes.subarray(0, bytes.length - 5));
     await writeFile(path('damaged'), bytes);

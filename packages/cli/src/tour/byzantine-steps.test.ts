@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { runScript } from '../chaos/script.ts';
 import { ByzantineSteps } from './byzantine-steps.ts';
 
-test('four members survive a primary that lies, and the checker names what two liars break', async () => {
+test('four members survive a Byzantine primary, and the checker names the violation that two of them cause', async () => {
   const act = new ByzantineSteps();
   onTestFinished(() => act.close());
   const told: string[] = [];

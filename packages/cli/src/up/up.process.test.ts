@@ -112,7 +112,7 @@ describe('a restart', () => {
     },
   );
 
-  test('of a moved directory serves its data, and leaves the old place alone', async () => {
+  test('of a moved directory serves its data, and leaves the old directory alone', async () => {
     const { on, up, first } = await newCluster();
     await polder('put', 'key', 'value', ...on);
     await first.stop('SIGTERM');

@@ -9,7 +9,7 @@ test('members have the names of the picture', () => {
   expect(withNames("Member 1's disk has stored 5 remembered values")).toBe("A's disk has stored 5 remembered values");
 });
 
-test('a paused run tells what its members have just done', async () => {
+test('a paused run explains what its members have just done', async () => {
   const { run, settle } = newRun();
   run.begin({ protocol: 'raft', members: 5, seed: 1, course: 'calm' });
   await settle();

@@ -1,4 +1,6 @@
-/** Turns the account of a run into a recording, so that the ring and the strip can show a run that is not simulated here. */
+/**
+ * Converts the story of a run to a recording, so that the ring and the strip can show a run that is not simulated here.
+ */
 import type { Json, StoryStep } from '@polder/core/simulation';
 import {
   type Cuts,
@@ -14,14 +16,14 @@ import {
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
 
 const ROLES: readonly string[] = ['follower', 'precandidate', 'candidate', 'leader'] satisfies Role[];
-/** How far a lost message gets. */
-const BANK = 0.4;
+/** The fraction of a link that a lost message travels. */
+const LOST_AT_FRACTION = 0.4;
 
 type Fields = { readonly [name: string]: Json };
 
 export function recordingOfSteps({ steps, members, history, violation }: ReplayedRun): RecordingPart {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
-  // Of protocols without roles, what the members remember is shown as text.
+  // For protocols without roles, the members' states are shown as text.
   const hasRoles = steps.some(
     ({ event }) =>
       event.type === 'changed' && event.changes.some(({ field, after }) => field === 'role' && isRole(after)),
@@ -48,7 +50,8 @@ function flightsOf(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
   return steps.flatMap(({ atUs, member, event }, id) => {
     if (event.type !== 'sent') return [];
     const { to, message, arrivesUs } = event;
-    const lost = arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(BANK * usualUs), share: BANK };
+    const lost =
+      arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(LOST_AT_FRACTION * usualUs), share: LOST_AT_FRACTION };
     const [word, tone] = wordingOf(message.kind, message.content, hasRoles);
     return {
       id,
@@ -66,7 +69,7 @@ function flightsOf(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
   });
 }
 
-/** How the ring of the lab words the messages of elections. Other messages of these protocols are routine. */
+/** The labels of election messages, as in the lab's ring. Other messages of these protocols are routine. */
 const WORDS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
   requestVote: ['vote?', 'ask'],
   prepare: ['promise?', 'ask'],
@@ -144,7 +147,7 @@ function drawn(state: MemberState, fields: Fields, hasRoles: boolean): MemberSta
   return { ...state, role: state.up && role === 'leader' ? role : 'follower', state: lines };
 }
 
-/** An account tells only changes. What changes first was there from the start. */
+/** A story has only changes, so each field's initial value is inferred from its first change. */
 function firstFields(steps: readonly StoryStep[]): Fields {
   const seen = new Set<string>();
   let fields: Fields = {};

@@ -1,4 +1,4 @@
-/** A saved run: what went wrong, the ring of replicas, the diagram, and time that one can move. */
+/** A saved run: the violation, the ring of replicas, the diagram, and the playback controls. */
 
 import { useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
@@ -112,10 +112,10 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
   );
 }
 
-/** Time moves the diagram, and what one chooses there moves time. */
+/** Keeps the playhead and the diagram's selection in sync. */
 function Time({ files, run }: { readonly files: Files; readonly run: RunStore }): JSX.Element {
   useFrames(run, false);
-  /** The mark that time has chosen. Others were chosen by people. */
+  /** The mark that playback has selected. Any other was selected by the user. */
   const followed = useRef(-1);
   useSignalEffect(() => {
     const chosen = files.chosen.value;

@@ -1,4 +1,4 @@
-/** Clients stand at the edges of the ring. A bubble shows what each one waits for, or has heard. */
+/** The clients at the edges of the ring. A bubble shows each one's pending request or last response. */
 import type { SceneClient } from '../run/scene.ts';
 import { between, distance, type Layout, type Point } from './layout.ts';
 
@@ -21,23 +21,23 @@ export function clientShapes(clients: readonly SceneClient[], layout: Layout): C
 }
 
 /** A client stands beside a neighbour of the first replica, where no river and no description passes. */
-export function standOf(side: number, { isNarrow, centre, positions: places, width }: Layout): Point {
+export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
   const half = halfOf(isNarrow);
-  const [first = centre, second = first] = places;
-  const reach = Math.max(100, ...places.map(({ x }) => x - centre.x));
+  const [first = centre, second = first] = positions;
+  const reach = Math.max(100, ...positions.map(({ x }) => x - centre.x));
   const x = centre.x + side * Math.min(width / 2 - half - 2, reach + (isNarrow ? 60 : 150));
   if (isNarrow) return { x, y: first.y - 2 };
   return { x, y: second.y < centre.y - 1 ? second.y + 126 : second.y - 70 };
 }
 
 function clientShape({ name, mood, says, member }: SceneClient, side: number, layout: Layout): ClientShape {
-  const { isNarrow, positions: places, width: stage } = layout;
+  const { isNarrow, positions, width: stage } = layout;
   const half = halfOf(isNarrow);
-  const { x, y } = standOf(side, layout);
+  const { x, y } = clientPosition(side, layout);
   const height = isNarrow ? 24 : 32;
   const width = Math.round(says.length * (isNarrow ? 6.9 : 8.2) + (isNarrow ? 16 : 24));
   const corner = { x: Math.max(1, Math.min(stage - width - 1, x - width / 2)), y: y - half - height - 10 };
-  const place = places[member - 1];
+  const place = positions[member - 1];
   return {
     name,
     mood,

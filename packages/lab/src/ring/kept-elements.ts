@@ -1,13 +1,13 @@
 /**
- * Most of the picture stands still while messages move. Preact skips an element that is the same object as before, so
- * those whose data have not changed are kept.
+ * Memoizes elements. Most of the picture is static while messages move, and Preact skips an element that is the same
+ * object as before.
  */
 import type { JSX } from 'preact';
 
-type Keep = <Data>(name: string, data: Data, create: (data: Data) => JSX.Element) => JSX.Element;
+type ElementCache = <Data>(name: string, data: Data, create: (data: Data) => JSX.Element) => JSX.Element;
 
 /** Returns a function that creates an element, or returns the last one of this name if its data are equal. */
-export function keptElements(): Keep {
+export function createElementCache(): ElementCache {
   const kept = new Map<string, { readonly data: unknown; readonly element: JSX.Element }>();
   return (name, data, create) => {
     const known = kept.get(name);

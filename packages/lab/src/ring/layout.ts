@@ -46,13 +46,13 @@ export function layoutOf(members: number, { width, height }: Size, hasClients = 
   const radiusY = Math.min(free / (1 + lowest), isNarrow ? radiusX : 250);
   const x = width / 2;
   const y = above + halo + margin + radiusY + Math.max(0, (free - radiusY * (1 + lowest)) / 2);
-  const places = angles.map((angle, i): ReplicaPosition => {
+  const positions = angles.map((angle, i): ReplicaPosition => {
     const right = Math.sin(angle) > -0.01;
     const side = isNarrow && i > 0 ? 'below' : right ? 'right' : 'left';
     return { id: i + 1, angle, side, x: x + Math.sin(angle) * radiusX, y: y - Math.cos(angle) * radiusY };
   });
   const rounder = isNarrow ? radiusX : Math.min(radiusX, radiusY);
-  return { width, height, isNarrow, centre: { x, y }, radiusX: rounder, radiusY, disc, halo, positions: places };
+  return { width, height, isNarrow, centre: { x, y }, radiusX: rounder, radiusY, disc, halo, positions };
 }
 
 export function between(a: Point, b: Point, share: number): Point {
@@ -64,9 +64,9 @@ export function distance(a: Point, b: Point): number {
 }
 
 /** Returns the part of the line between two replicas that neither of them covers. */
-export function chordOf({ positions: places, halo }: Layout, from: number, to: number): readonly [Point, Point] {
-  const a = places[from - 1] ?? { x: 0, y: 0 };
-  const b = places[to - 1] ?? { x: 0, y: 0 };
+export function chordOf({ positions, halo }: Layout, from: number, to: number): readonly [Point, Point] {
+  const a = positions[from - 1] ?? { x: 0, y: 0 };
+  const b = positions[to - 1] ?? { x: 0, y: 0 };
   const gap = (halo + 7) / Math.max(1, distance(a, b));
   return [between(a, b, gap), between(a, b, 1 - gap)];
 }

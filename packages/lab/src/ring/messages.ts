@@ -35,7 +35,7 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], picked
   const { context } = pen;
   context.save();
   for (const message of messages) {
-    // To save and restore everything for each message would take longer than to draw it.
+    // Undoing the translation is faster than `save` and `restore` for each message.
     context.translate(message.x, message.y);
     context.globalAlpha = Math.max(0, message.opacity);
     if (message.word === '') drawDot(pen, message);
@@ -106,14 +106,14 @@ function drawWord(pen: Pen, message: MessageShape): void {
   const { tone, word } = message;
   const colour = colourOf(pen, message);
   drawTrail(pen, message, colour);
-  // What helps to reach a majority is filled.
+  // Messages that count towards a quorum are filled.
   const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'got' ? palette.lead : palette.sheet;
   const text = tone === 'yes' ? palette['on-ask'] : tone === 'got' ? palette['on-lead'] : palette.ink;
   context.font = `${fill === palette.sheet ? 500 : 600} ${isNarrow ? 12 : 13}px ${palette.sans}`;
   const height = isNarrow ? 19 : 24;
   const width = Math.max(height * 1.4, context.measureText(word).width + (isNarrow ? 13 : 19));
   context.beginPath();
-  // Entries look like the cells of a log; questions and answers are round.
+  // Entries look like the cells of a log; other messages are round.
   context.roundRect(-width / 2, -height / 2, width, height, tone === 'entry' ? 4 : height / 2);
   context.fillStyle = fill;
   context.fill();

@@ -4,16 +4,16 @@ import type { JSX } from 'preact';
 import { nameOf, type Scene } from '../run/scene.ts';
 import { lookOf } from './shapes.ts';
 
-/** A sentence: text, and a member's number where its name stands. */
+/** A sentence: strings, and member numbers where names go. */
 export type Words = readonly (string | number)[];
 
 /** Returns a sentence as plain text. */
-export function spoken(words: Words): string {
+export function toPlainText(words: Words): string {
   return words.map((part) => (typeof part === 'number' ? nameOf(part) : part)).join('');
 }
 
-/** The replica at whose name the pointer is, or 0. */
-export const pointed = signal(0);
+/** The replica whose name is hovered, or 0. */
+export const hoveredMember = signal(0);
 
 export function Sentence({ words, scene }: { readonly words: Words; readonly scene: Scene }): JSX.Element {
   return (
@@ -42,8 +42,8 @@ function Name({ member, scene }: { readonly member: number; readonly scene: Scen
   return (
     <span
       class={`who ${look}`}
-      onPointerEnter={() => (pointed.value = member)}
-      onPointerLeave={() => (pointed.value = 0)}
+      onPointerEnter={() => (hoveredMember.value = member)}
+      onPointerLeave={() => (hoveredMember.value = 0)}
     >
       {nameOf(member)}
     </span>

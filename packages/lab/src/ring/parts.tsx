@@ -1,9 +1,9 @@
-/** The parts of the picture that stand still: replicas, links and water. */
+/** The static parts of the picture: replicas, links and the river. */
 import type { JSX } from 'preact';
 import type { Link } from '../run/recording.ts';
 import type { ClientShape } from './clients.ts';
 import type { Layout, Point } from './layout.ts';
-import { pointed } from './names.tsx';
+import { hoveredMember } from './names.tsx';
 import type { River } from './river.ts';
 import type { ChordShape, ReadShape, ReplicaShape } from './shapes.ts';
 import type { SideLabelShape } from './sides.ts';
@@ -34,7 +34,7 @@ export interface ReplicaProps {
 export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element {
   const { id, x, y, name, look, lies, votes, label, hint, read } = replica;
   const { disc, halo, isNarrow } = layout;
-  const isDim = pointed.value !== 0 && pointed.value !== id;
+  const isDim = hoveredMember.value !== 0 && hoveredMember.value !== id;
   return (
     <g class={`replica ${look}${isDim ? ' dim' : ''}${replica.isMarked ? ' marked' : ''}`}>
       <g class="press" {...button(label, hint, onPress && (() => onPress(id)))}>
@@ -66,7 +66,7 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
   );
 }
 
-/** What a client asks the replica, or has heard from it. */
+/** The bubble with a pending read or its response. */
 function Bubble({ read }: { readonly read: ReadShape }): JSX.Element {
   const { x, y, width, height, text, isAnswered, tip, root } = read;
   return (
@@ -150,7 +150,7 @@ function Description({
 
 interface BadgeProps extends Point {
   readonly radius: number;
-  /** It has stopped, or says one thing here and another one there. */
+  /** A cross marks a stopped replica, and ≠ one that equivocates. */
   readonly sign: 'cross' | 'not equal';
 }
 
@@ -183,7 +183,7 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
   );
 }
 
-/** A short piece of water across a single link, near the end that no longer hears. */
+/** A short piece of water across a single cut link, near its receiving end. */
 function Canal({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const x = from.x + (to.x - from.x) * 0.62;
   const y = from.y + (to.y - from.y) * 0.62;

@@ -1,6 +1,6 @@
 /**
- * The picture of one moment: replicas on a ring, and what they send each other. It draws any `Scene`, of the simulator
- * or of a real cluster. What people may do with it is up to the view: without a callback, a part cannot be pressed.
+ * The picture of one moment: replicas on a ring, and their messages. It draws any `Scene`, simulated or real. The view
+ * decides what is interactive: a part without a callback cannot be pressed.
  */
 import { useSignal } from '@preact/signals';
 import type { JSX, SVGAttributes } from 'preact';
@@ -10,10 +10,10 @@ import { useSize } from '../page/size.ts';
 import { themeChanges } from '../page/theme.ts';
 import type { Link } from '../run/recording.ts';
 import type { Scene } from '../run/scene.ts';
-import { keptElements } from './kept-elements.ts';
+import { createElementCache } from './kept-elements.ts';
 import { layoutOf, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
-import { pointed } from './names.tsx';
+import { hoveredMember } from './names.tsx';
 import { Chord, Client, Replica, SideLabel, Water } from './parts.tsx';
 import { cutBetween, sideOf } from './river.ts';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
@@ -32,9 +32,9 @@ export interface RingProps extends RingActions {
   readonly scene: Scene | null;
   /** The number of the selected flight, or empty. */
   readonly picked?: string;
-  /** Whether the picture stands still. Then keys reach each message. */
+  /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
   readonly isStill?: boolean;
-  /** Whether each side of a cut says what it can do. Lessons leave that to those who guess. */
+  /** Whether each side of a partition shows if it has a quorum. Lessons turn this off, because users must guess it. */
   readonly labelsSides?: boolean;
 }
 
@@ -84,7 +84,7 @@ function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | n
     if (links.length > 0) actions.onCut?.(links);
     line.value = null;
   };
-  /** Messages lie above everything else. After a line was drawn, nothing was clicked. */
+  /** Messages are on top of everything else. The end of a drag is not a click. */
   const onClickCapture = (event: MouseEvent): void => {
     const at = pointOf(event);
     const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - at.x, y - at.y) < HIT);
@@ -114,7 +114,7 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
   const { drawn, events } = usePointer(shapes, actions);
   const present = useRef(actions);
   present.current = actions;
-  const [kept] = useState(keptElements);
+  const [kept] = useState(createElementCache);
   const { onReplica, onLink, onHeal } = actions;
   return (
     <svg
@@ -184,7 +184,7 @@ interface GripsProps {
   readonly onMessage: (flight: number) => void;
 }
 
-/** Buttons over the messages, because a canvas has none. */
+/** Invisible buttons over the messages, because canvas content cannot be focused. */
 function Grips({ messages, picked, onMessage }: GripsProps): JSX.Element {
   return (
     <>
@@ -203,14 +203,14 @@ function Grips({ messages, picked, onMessage }: GripsProps): JSX.Element {
   );
 }
 
-/** What moves. */
+/** The canvas with the moving parts. */
 function Messages({ shapes, picked }: { readonly shapes: RingShapes; readonly picked: string }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const palette = useRef<{ readonly theme: number; readonly colours: Palette } | null>(null);
   const theme = themeChanges.value;
-  const only = pointed.value;
+  const only = hoveredMember.value;
   const { width, height, isNarrow } = shapes.layout;
-  // In the same frame as the replicas.
+  // A layout effect, so that the messages are drawn in the same frame as the replicas.
   useLayoutEffect(() => {
     const element = canvas.current;
     if (element === null) return;

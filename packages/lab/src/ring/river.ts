@@ -86,17 +86,17 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
 /**
  * In a narrow picture, descriptions are below the replicas, so at the sides the river stays near the lower neighbour.
  */
-function gapOf({ isNarrow, positions: places }: Layout, angle: number): number {
-  const isBelowOne = isNarrow && angle > (2 * Math.PI) / places.length && Math.cos(angle) < 0.1;
-  return isBelowOne ? angle + Math.sin(angle) * (1.15 / places.length) : angle;
+function gapOf({ isNarrow, positions }: Layout, angle: number): number {
+  const isBelowOne = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;
+  return isBelowOne ? angle + Math.sin(angle) * (1.15 / positions.length) : angle;
 }
 
 function onRing({ centre, radiusX, radiusY }: Layout, angle: number, times: number): Point {
   return { x: centre.x + Math.sin(angle) * radiusX * times, y: centre.y - Math.cos(angle) * radiusY * times };
 }
 
-function middleOf({ positions: places, centre }: Layout, group: readonly number[]): Point {
-  const chosen = places.filter(({ id }) => group.includes(id));
+function middleOf({ positions, centre }: Layout, group: readonly number[]): Point {
+  const chosen = positions.filter(({ id }) => group.includes(id));
   const x = chosen.reduce((sum, position) => sum + position.x, 0) / chosen.length;
   const y = chosen.reduce((sum, position) => sum + position.y, 0) / chosen.length;
   const share = 0.18;

@@ -71,7 +71,7 @@ describe('the ring', () => {
     expect(replicas[2]?.votes?.map(({ isGot }) => isGot)).toEqual([false, false, true, true, false]);
   });
 
-  test('only links of those who lead or ask are drawn, and cut ones', () => {
+  test('only links of leaders and candidates are drawn, and cut ones', () => {
     const members = scene().members.map((each) => (each.id === 2 ? { ...each, role: 'leader' as const } : each));
     const links = (cuts: Link[]) =>
       ringShapes(scene({ members, cuts }), layoutOf(5, WIDE)).chords.map(
@@ -119,7 +119,7 @@ test('a leader is linked only to those that belong to its cluster', () => {
 });
 
 describe('messages', () => {
-  test('lose their words when more than eight speak at once', () => {
+  test('lose their labels when more than eight are in flight', () => {
     const wordsOf = (count: number) => {
       const flights = Array.from({ length: count }, (_, id) => flight({ id }));
       return ringShapes(scene({ flights }), layoutOf(5, WIDE)).messages.map(({ word }) => word);

@@ -135,13 +135,9 @@ export function ringShapes(scene: Scene, layout: Layout): RingShapes {
 }
 
 /** The first replica's description is on its right, unless a river runs there and none on its left. */
-export function describedAt(
-  position: ReplicaPosition,
-  { positions: places }: Layout,
-  river: River | null,
-): ReplicaPosition {
+export function describedAt(position: ReplicaPosition, { positions }: Layout, river: River | null): ReplicaPosition {
   const own = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
-  return own?.includes(2) === false && own.includes(places.length) ? { ...position, side: 'left' } : position;
+  return own?.includes(2) === false && own.includes(positions.length) ? { ...position, side: 'left' } : position;
 }
 
 /** Of the messages that one link has lost, only the last one is shown. */
@@ -233,11 +229,11 @@ function cellShapes(
   layout: Layout,
   hasClients: boolean,
 ): readonly CellShape[] {
-  const { isNarrow, width, positions: places } = layout;
+  const { isNarrow, width, positions } = layout;
   const edge = isNarrow && hasClients ? CLIENT_WIDTH : 0;
   const gap = isNarrow ? 4 : 5;
   const widthOf = (text: string): number => Math.round(text.length * (isNarrow ? 6.6 : 7.4) + (isNarrow ? 11 : 14));
-  const below = NARROW_CELLS[places.length > 5 ? 'many' : 'few'];
+  const below = NARROW_CELLS[positions.length > 5 ? 'many' : 'few'];
   const space = side === 'below' ? below : (side === 'right' ? width - corner.x : corner.x) - edge;
   const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
     const short = shortened(text, TEXT_MAX);

@@ -1,6 +1,6 @@
 /** The labels that show, during a partition, whether each side has a quorum. */
 import type { Scene } from '../run/scene.ts';
-import { standOf } from './clients.ts';
+import { clientPosition } from './clients.ts';
 import { distance, type Layout, type Point } from './layout.ts';
 import { type River, sideOf } from './river.ts';
 import { describedAt } from './shapes.ts';
@@ -68,7 +68,7 @@ function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[]
       : [x + (side === 'left' ? -1 : 1) * (halo + 80), y + 8, 66, 28, COST.words],
   ]);
   const clients = (hasClients ? [-1, 1] : []).map((side): Box => {
-    const { x, y } = standOf(side, layout);
+    const { x, y } = clientPosition(side, layout);
     return isNarrow ? [x, y - 17, 60, 38, COST.words] : [x, y - 21, 84, 50, COST.words];
   });
   return [...replicas, ...clients];

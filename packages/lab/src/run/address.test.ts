@@ -40,7 +40,7 @@ describe('an address', () => {
     expect(parseAddress(formatAddress(FULL))).toEqual(FULL);
   });
 
-  test('names an own scenario, but not the secret place of its code', () => {
+  test('names a custom scenario, but not the secret path of its code', () => {
     const setup = { protocol: 'own', members: 3, seed: 1, course: 'calm', scenario: 'a&b </script>' } as const;
     const own = {
       ...FULL,
@@ -73,7 +73,7 @@ describe('an address', () => {
     '#cluster?raft=5&do=100:members1.9..',
     '#cluster?raft=5&at=soon',
     '#cluster?raft=5&do=<script>',
-  ])('%s is refused with a sentence', (hash) => {
+  ])('%s is rejected with a message', (hash) => {
     expect(() => parseAddress(hash)).toThrow(/^This link is damaged: .*\. Here is a new run\.$/);
   });
 });

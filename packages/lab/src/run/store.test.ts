@@ -67,7 +67,7 @@ describe('the first run', () => {
   });
 });
 
-describe('what people do', () => {
+describe('changes by the user', () => {
   test('a write is waiting until a majority has it, then saved', async () => {
     const { run, settle } = await opened(CALM);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
@@ -144,7 +144,7 @@ describe('time', () => {
   });
 });
 
-test('a change in the past keeps the run that people have seen', async () => {
+test('a change in the past keeps the run that the user has seen', async () => {
   const { run, settle } = await opened(CALM);
   const beganUs = run.atUs.value;
   run.stop(1);
@@ -193,7 +193,7 @@ describe('a link', () => {
   });
 });
 
-test('a mistake of the zoo breaks a promise in the page: half of the members is enough to elect a leader', async () => {
+test('a bug of the zoo causes a violation in the page: half of the members is enough to elect a leader', async () => {
   const { run, settle } = await opened({ ...CALM, members: 4, seed: 63, bug: 's1-half-elects' });
   run.cut(cutBetween([1, 2], 4));
   await settle();

@@ -1,4 +1,4 @@
-/** Gives people a file. */
+/** Offers a file for download. */
 export function download(name: string, content: Blob): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(content);
@@ -8,7 +8,7 @@ export function download(name: string, content: Blob): void {
   setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
 }
 
-/** Returns a name that every system accepts. */
+/** Returns a file name that is valid on every system. */
 export function fileNameOf(title: string, ending: string): string {
   const slug = title
     .toLowerCase()

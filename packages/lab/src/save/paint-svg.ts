@@ -1,6 +1,6 @@
 /**
- * Paints a picture of `picture.ts` on a canvas. Browsers could do that with an image, but the page loads images from its
- * own files only.
+ * Paints a picture of `picture.ts` on a canvas. Browsers could do that through an image, but the
+ * Content-Security-Policy only allows images from the page's own files.
  */
 type Context = CanvasRenderingContext2D;
 
@@ -54,7 +54,7 @@ class SvgPainter {
       case 'line':
         return this.#shape(element, pathOf(element));
       default:
-        // The title, and what others refer to.
+        // The title and definitions are not painted.
         return;
     }
   }
@@ -84,7 +84,7 @@ class SvgPainter {
     context.setLineDash((element.getAttribute('stroke-dasharray')?.match(/[\d.]+/g) ?? []).map(Number));
   }
 
-  /** Parts of a text follow each other, and may have another look. */
+  /** Paints a text element, whose spans may have different styles. */
   #text(element: Element): void {
     const context = this.#context;
     const parts = [...element.childNodes].map((node) => {

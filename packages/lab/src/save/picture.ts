@@ -1,4 +1,4 @@
-/** Turns what a view shows into one SVG that looks the same without the page. */
+/** Converts what a view shows into one self-contained SVG. */
 import { drawingOf } from '../page/drawings.ts';
 import { type Attributes, svgElement, xmlText } from './svg.ts';
 import { SvgPen } from './svg-pen.ts';
@@ -7,11 +7,11 @@ export interface PictureText {
   readonly title: string;
   /** What the picture shows, such as the protocol and the seed. */
   readonly about: string;
-  /** The run in the lab, or empty. */
+  /** A link to the run in the lab, or empty. */
   readonly link: string;
 }
 
-/** What only people who use the page need. */
+/** Interactive elements, which the picture omits. */
 const LEFT_OUT = '.unseen, .grip, .gap, .controls, .overview, input, select, .round, title';
 const MARGIN = 32;
 const TITLE = { size: 22, line: 30 } as const;
@@ -38,7 +38,7 @@ export function pictureOf(stage: Element, text: PictureText): SVGElement {
     svgElement('rect', { y, width: whole, height: tall, fill: colour('paper') });
   const drawn = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
   copyElement(stage, drawn);
-  // Water leaves the stage, so the title and the footer get dry ground.
+  // The river extends beyond the stage, so the title and the footer get an opaque background.
   picture.append(svgElement('title', {}, text.title), paper(0, all), drawn, paper(0, above), paper(below, all - below));
   for (const [i, line] of titles.entries()) {
     const y = MARGIN + TITLE.size + i * TITLE.line;
@@ -101,7 +101,7 @@ function copyBox(element: Element, into: SVGElement): void {
   const { left: x, top: y, width, height } = element.getBoundingClientRect();
   const style = getComputedStyle(element);
   const { borderTopLeftRadius } = style;
-  // Of a gradient, its first colour has to do.
+  // A gradient is approximated by its first colour.
   const [backgroundColor = style.backgroundColor] = /rgba?\([^)]*[1-9]\)/.exec(style.backgroundImage) ?? [];
   const isClear = isHidden(backgroundColor);
   const radius = Number.parseFloat(borderTopLeftRadius);
@@ -178,8 +178,8 @@ const GEOMETRY = [
   'transform',
 ];
 const PATTERN = ['patternUnits', 'patternTransform'];
-/** The look, with values that need not be written. */
-const LOOK: Readonly<Record<string, string>> = {
+/** The presentation attributes, with the defaults that can be omitted. */
+const STYLE_DEFAULTS: Readonly<Record<string, string>> = {
   fill: 'rgb(0, 0, 0)',
   stroke: 'none',
   'stroke-width': '1px',
@@ -212,9 +212,9 @@ function copyShape(shape: Element, into: SVGElement): void {
   const isText = shape instanceof SVGTextContentElement;
   if (shape instanceof SVGGeometryElement || isText) {
     const { fill, stroke } = style;
-    // What only catches clicks is invisible.
+    // Skips invisible hit areas.
     if (isHidden(fill) && isHidden(stroke)) return;
-    for (const [name, usual] of Object.entries(LOOK)) {
+    for (const [name, usual] of Object.entries(STYLE_DEFAULTS)) {
       const value = style.getPropertyValue(name);
       if (value !== usual) attributes[name] = value.replaceAll(/url\("?[^#]*(#[^")]+)"?\)/g, 'url($1)');
     }

@@ -10,7 +10,7 @@ import { saveRun } from './save-run.ts';
 export interface SaveDialogProps {
   readonly run: RunStore;
   readonly view: SavedView;
-  /** Why the dialog has opened, if people asked for something else. Otherwise empty. */
+  /** Why the dialog opened, if the user asked for something else. Otherwise empty. */
   readonly reason: string;
   readonly onClose: () => void;
 }
@@ -20,7 +20,7 @@ export function SaveDialog({ run, view, reason, onClose }: SaveDialogProps): JSX
   const isBusy = useSignal(false);
   useEffect(() => {
     dialog.current?.showModal();
-    // People save the moment that they saw.
+    // Pauses, so that the moment that the user saw is the one saved.
     const isPlaying = run.isPlaying.peek();
     run.pause();
     return () => {

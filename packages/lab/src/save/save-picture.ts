@@ -8,7 +8,7 @@ import { linkForOthers } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
 import { pictureOf } from './picture.ts';
 
-/** So many pixels for each one of the page, so that prints are sharp. */
+/** The pixel ratio of exported images, so that prints are sharp. */
 const SCALE = 2;
 
 export interface SavedView {

@@ -7,12 +7,12 @@ import type { OpenedFile, ToView } from '../views/runs/opened.ts';
 import { download, fileNameOf } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 
-/** Of longer runs, only the end is saved. */
+/** Only this many steps from the end of a longer run are saved. */
 const STEPS_MAX = 30_000;
 
 export async function saveRun(run: RunStore, view: string): Promise<void> {
   const isFile = view === 'runs';
-  const opened = isFile ? openFiles.opened.peek() : await tellRun(run);
+  const opened = isFile ? openFiles.opened.peek() : await replayInWorker(run);
   if (opened === null) throw new Error('Open a file first. There is nothing to save yet.');
   const { told } = opened;
   const shown = told === null ? { opened } : { told: { ...told, steps: told.steps.slice(-STEPS_MAX) } };
@@ -24,8 +24,8 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
   download(fileNameOf(opened.finding.title, 'html'), new Blob([page], { type: 'text/html' }));
 }
 
-/** Plays the run again in a worker, which notes what happens. */
-function tellRun(run: RunStore): Promise<OpenedFile> {
+/** Replays the run in a worker, which records its story. */
+function replayInWorker(run: RunStore): Promise<OpenedFile> {
   const worker = new Worker(new URL('../views/runs/worker.ts', import.meta.url), { type: 'module' });
   return new Promise<OpenedFile>((resolve, reject) => {
     worker.onmessage = ({ data }: MessageEvent<ToView>) => {

@@ -1,4 +1,4 @@
-/** Draws like a canvas, but writes SVG. It knows what the drawings of the page use. */
+/** A subset of the canvas API that writes SVG. It supports only what the page's drawings use. */
 import type { Pen } from '../page/drawings.ts';
 import { type Attributes, svgElement } from './svg.ts';
 
@@ -20,7 +20,7 @@ interface State {
 const ANCHORS: Partial<Record<CanvasTextAlign, string>> = { center: 'middle', right: 'end' };
 const FONT = /^(\d+) ([\d.]+)px (.+)$/;
 
-/** Parts of a picture refer to each other by name. */
+/** A counter for the IDs of clip paths. */
 let clips = 0;
 
 export class SvgPen implements Pen {
@@ -137,7 +137,7 @@ export class SvgPen implements Pen {
     const anchor = ANCHORS[this.textAlign];
     const attributes = {
       x: this.#x + x,
-      // Not every program knows other baselines than the usual one.
+      // Not every SVG viewer supports other baselines than the default.
       y: this.#y + y + (this.textBaseline === 'middle' ? Number(size) * 0.35 : 0),
       fill: colourOf(this.fillStyle),
       'font-family': family,

@@ -1,6 +1,6 @@
 /**
- * What search engines and the previews of links read: a page of plain HTML for each lesson, and the tags that describe each
- * page. The build calls this in Node. `npm run site` adds the pictures later, at the comments "preview" and "picture".
+ * Generates what search engines and link previews read: a plain HTML page for each lesson, and each page's meta tags.
+ * The build calls this in Node. `npm run site` later inserts the pictures at the comments "preview" and "picture".
  */
 import { escapeMarkup } from '@polder/core/clocks';
 import type { Words } from '../ring/names.tsx';

@@ -1,4 +1,4 @@
-/** Who led when: the whole run as coloured bands. */
+/** The leadership over a whole run, as coloured bands. */
 import { latest, type Recording } from '../run/recording.ts';
 import { leadsQuorum } from '../run/scene.ts';
 
@@ -10,7 +10,7 @@ export interface Band {
   readonly toUs: number;
 }
 
-/** Returns bands in the order in which they begin. Two leaders at once have a band each. */
+/** Returns the bands by start time. Two simultaneous leaders get a band each. */
 export function bandsOf(recording: Recording): Band[] {
   const times = new Set([0, ...recording.cuts.map(({ atUs }) => atUs)]);
   for (const states of recording.members) {

@@ -24,7 +24,7 @@ async function split() {
 }
 
 describe('the strip', () => {
-  test('shows two leaders at once, and which of them nobody hears', async () => {
+  test('shows two simultaneous leaders, and which of them has no quorum', async () => {
     const { recording } = await split();
     const late = bandsOf(recording).filter(({ toUs }) => toUs > 650_000);
     expect(late.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));

@@ -1,4 +1,4 @@
-/** From a recording to the shapes of the strip under the picture. */
+/** Converts a recording to the shapes of the timeline strip under the picture. */
 import type { Moment, Recording } from '../run/recording.ts';
 import { nameOf } from '../run/scene.ts';
 import { type Band, bandsOf } from './bands.ts';
@@ -9,7 +9,7 @@ export interface StripInput {
   readonly first: Recording | null;
   readonly forkUs: number | null;
   readonly partedUs: number | null;
-  /** The time from the left to the right end. */
+  /** The time range between the strip's left and right ends. */
   readonly fromUs: number;
   readonly toUs: number;
   readonly width: number;
@@ -37,7 +37,7 @@ export interface StripShapes {
   readonly pools: readonly { readonly x: number; readonly width: number }[];
   readonly marks: readonly MarkShape[];
   readonly fork: { readonly x: number; readonly partedX: number | null } | null;
-  /** How many leaders there are at most at the same time. */
+  /** The maximum number of simultaneous leaders. */
   readonly rows: number;
 }
 
@@ -50,13 +50,13 @@ export function stripShapes(input: StripInput): StripShapes {
   const { recording, first, forkUs, partedUs, fromUs, toUs, width } = input;
   const x = (atUs: number): number => Math.max(0, Math.min(width, ((atUs - fromUs) / (toUs - fromUs)) * width));
   const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
-  // Until the fork both runs are one, and the first one shows it.
+  // Until the fork both runs are identical, and only the original one is drawn.
   const ownUs = forkUs ?? 0;
   const bands = bandsOf(recording)
     .map((band) => ({ ...band, fromUs: Math.max(ownUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
   const rows = rowsOf(bands);
-  // Of some protocols, the page does not know what a leader would mean.
+  // For plain protocols, the page does not know what leadership means.
   const isPlain = recording.members.some(([state]) => state?.state !== undefined);
   const pools = poolsOf(recording).filter((pool) => pool.toUs > ownUs && isVisible(pool.fromUs, pool.toUs));
   return {
@@ -83,13 +83,13 @@ export function stripShapes(input: StripInput): StripShapes {
   };
 }
 
-/** In a long run, saved writes would be a fence before everything else. */
+/** In a long run, the markers of committed writes would crowd out everything else. */
 function markedMoments(moments: readonly Moment[]): readonly Moment[] {
   const saved = moments.filter(({ type }) => type === 'saved').length;
   return saved > SAVED_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
 }
 
-/** A leader that is not the first at its time gets a row of its own. */
+/** Assigns each overlapping leader its own row. */
 function rowsOf(bands: readonly Band[]): number[] {
   const rows: number[] = [];
   for (const [i, band] of bands.entries()) {
@@ -137,7 +137,7 @@ function faultText(type: string, member: number): string {
 
 const ROUND_DIGITS = [1, 2, 3, 5];
 
-/** Returns about five round times. */
+/** Returns about five ticks at round times. */
 function ticksOf({ fromUs, toUs, width }: StripInput): StripShapes['ticks'] {
   const aboutUs = (toUs - fromUs) / (width < 500 ? 4 : 5);
   const power = 10 ** Math.floor(Math.log10(aboutUs));

@@ -1,4 +1,4 @@
-/** The whole run as a strip. One can drag through it, or use the arrow keys. */
+/** The timeline of the whole run. Users scrub through it by dragging or with the arrow keys. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useMemo, useRef } from 'preact/hooks';
@@ -6,7 +6,7 @@ import { useSize } from '../page/size.ts';
 import type { Recording } from '../run/recording.ts';
 import type { RunStore } from '../run/store.ts';
 import { type BandShape, type StripShapes, stripShapes, windowEnd } from './shapes.ts';
-import { following, type Span, zoomed } from './zoom.ts';
+import { type Span, scrollSpanTo, zoomSpan } from './zoom.ts';
 
 const TOP = 22;
 
@@ -60,11 +60,11 @@ export function Strip({ run }: { readonly run: RunStore }): JSX.Element {
 
 interface Zoom {
   readonly span: Span;
-  /** Shows `factor` times as much time, and keeps `centreUs` in its place. */
+  /** Shows `factor` times as much time, centred on `centreUs`. */
   readonly zoomBy: (factor: number, centreUs: number) => void;
 }
 
-/** Returns what part of the run is visible: all of it, as far as people have come, until they zoom. */
+/** Returns the visible part of the run: everything played so far, until the user zooms. */
 function useSpan(run: RunStore): Zoom {
   const chosen = useSignal<Span | null>(null);
   const reached = useRef<{ recording: Recording | null; atUs: number }>({ recording: null, atUs: 0 });
@@ -73,14 +73,14 @@ function useSpan(run: RunStore): Zoom {
   if (reached.current.recording !== recording) reached.current = { recording, atUs: 0 };
   reached.current.atUs = Math.max(reached.current.atUs, atUs);
   const wholeUs = recording === null ? 1 : (wholeOf(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
-  const span = chosen.value === null ? { fromUs: 0, toUs: wholeUs } : following(chosen.value, atUs);
+  const span = chosen.value === null ? { fromUs: 0, toUs: wholeUs } : scrollSpanTo(chosen.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
-    chosen.value = zoomed(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);
+    chosen.value = zoomSpan(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);
   };
   return { span, zoomBy };
 }
 
-/** Recordings grow in place, so their ends tell whether there is something new to draw. */
+/** Recordings grow in place, so their end times show whether there is something new to draw. */
 function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripShapes | null {
   const { recording, first } = run;
   const forkUs = run.forkUs.value;
@@ -148,7 +148,7 @@ function Drawing({
   );
 }
 
-/** The way from the first run to the present one. */
+/** The connector from the original run to the forked one. */
 function Branch({
   fork,
   top,
@@ -179,7 +179,7 @@ function Branch({
   );
 }
 
-/** What comes after the present moment is known to the engine, and pale here. */
+/** The part after the playhead is already simulated, and is drawn pale. */
 function BandPart({
   band,
   top,

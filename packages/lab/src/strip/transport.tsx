@@ -1,4 +1,4 @@
-/** The buttons that move through time. */
+/** The playback buttons. */
 import type { JSX } from 'preact';
 import { Icon, PauseIcon } from '../page/icons.tsx';
 import type { RunStore } from '../run/store.ts';

@@ -4,11 +4,17 @@ export interface Span {
   readonly toUs: number;
 }
 
-/** No less than this many usual messages fit into the strip. */
+/** The strip spans at least this many typical message latencies. */
 const SMALLEST = 4;
 
-/** Returns a span that is `factor` times as long and keeps `centreUs` in its place, or null for the whole run. */
-export function zoomed(span: Span, centreUs: number, factor: number, wholeUs: number, typicalUs: number): Span | null {
+/** Returns a span that is `factor` times as long and keeps `centreUs` fixed, or null for the whole run. */
+export function zoomSpan(
+  span: Span,
+  centreUs: number,
+  factor: number,
+  wholeUs: number,
+  typicalUs: number,
+): Span | null {
   const lengthUs = Math.max(SMALLEST * typicalUs, (span.toUs - span.fromUs) * factor);
   if (lengthUs >= wholeUs) return null;
   const share = (centreUs - span.fromUs) / (span.toUs - span.fromUs);
@@ -16,8 +22,8 @@ export function zoomed(span: Span, centreUs: number, factor: number, wholeUs: nu
   return { fromUs, toUs: fromUs + lengthUs };
 }
 
-/** Moves a span so that it contains this moment, which then has most of it before itself. */
-export function following(span: Span, atUs: number): Span {
+/** Moves a span so that it contains this moment, with most of the span still ahead. */
+export function scrollSpanTo(span: Span, atUs: number): Span {
   if (atUs >= span.fromUs && atUs <= span.toUs) return span;
   const lengthUs = span.toUs - span.fromUs;
   const fromUs = Math.max(0, atUs - lengthUs * 0.1);

@@ -1,4 +1,4 @@
-/** Finds the first thing that people can see happen in one of two worlds, and not in the other. */
+/** Finds the first visible event that occurs in one of two worlds but not in the other. */
 import type { Words } from '../ring/names.tsx';
 import { type ClientOperation, operationsIn, valueText } from '../run/client-operations.ts';
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
@@ -10,48 +10,48 @@ export interface Worlds<Each> {
 }
 
 export interface Difference {
-  /** The moment at which it can be seen. */
+  /** The moment at which it becomes visible. */
   readonly atUs: number;
   readonly words: Words;
   /** The replica that acts differently, or 0. */
   readonly member: number;
-  /** If a client hears something different, the number of its request among all requests, from 0; otherwise null. */
+  /** If a client gets a different response, the 0-based index of its request; otherwise null. */
   readonly request: number | null;
 }
 
-/** Something that people can see in a run. */
-interface Happening {
+/** A visible event of a run. */
+interface VisibleEvent {
   readonly atUs: number;
   /** When the picture shows it best, if that is later. */
   readonly seenUs?: number;
-  /** What it is about, such as one request. Two happenings with the same subject exclude each other. */
+  /** What the event is about, such as one request. Two events with the same subject exclude each other. */
   readonly subject: string;
   readonly member: number;
   readonly request?: number;
   /** Who acts, and what it does. */
   readonly who: Words;
   readonly does: Words;
-  /** More about it, which may differ between two worlds in which the same happens. */
+  /** Details that may differ between the worlds without counting as a difference. */
   readonly detail?: string;
-  /** What it does in a world in which this does not happen. */
+  /** What the actor does in a world without this event. */
   readonly otherwise: string;
 }
 
 /**
- * Returns the first difference until `untilUs`, or null. What happens in both worlds within the time of one
- * message is no difference: a rule shifts many events by a few milliseconds, and nobody can see that. So both
- * recordings must be known a little beyond `untilUs`.
+ * Returns the first difference until `untilUs`, or null. Events that occur in both worlds within one message latency do
+ * not count, because a rule shifts many events by an invisible few milliseconds. So both recordings must extend a
+ * little beyond `untilUs`.
  */
 export function firstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
   const size = Math.min(recordings.withRule.size, recordings.withoutRule.size);
   const endUs = recordings.withoutRule.ending === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
   const [kept = [], broken = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
-    happeningsOf(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
+    visibleEventsOf(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
   );
   const toleranceUs = flightUs(recordings.withRule);
-  const near = (one: Happening, others: readonly Happening[]): Happening[] =>
+  const near = (one: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
     others.filter(({ subject, atUs }) => subject === one.subject && Math.abs(atUs - one.atUs) <= toleranceUs);
-  const firstOf = (own: readonly Happening[], others: readonly Happening[]): Happening | undefined =>
+  const firstOf = (own: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
     own.find((one) => !near(one, others).some(({ does }) => does.join() === one.does.join()));
   const [onlyKept, onlyBroken] = [firstOf(kept, broken), firstOf(broken, kept)];
   const isKept = (onlyKept?.atUs ?? Number.POSITIVE_INFINITY) < (onlyBroken?.atUs ?? Number.POSITIVE_INFINITY);
@@ -71,8 +71,8 @@ function flightUs({ flights }: Recording): number {
   return Math.max(0, ...flights.slice(0, 8).map(({ sentUs, arrivesUs: [atUs = sentUs] }) => atUs - sentUs));
 }
 
-/** Returns them in the order of time. Of those at the same moment, what matters most to people comes first. */
-function happeningsOf(recording: Recording): Happening[] {
+/** Returns the visible events in time order. Simultaneous ones are sorted by relevance. */
+function visibleEventsOf(recording: Recording): VisibleEvent[] {
   const all = [
     ...operationsIn(recording, []).flatMap((asked, request) => answerOf(asked, request, flightUs(recording))),
     ...decisionsOf(recording),
@@ -83,22 +83,22 @@ function happeningsOf(recording: Recording): Happening[] {
   return all.sort((a, b) => a.atUs - b.atUs);
 }
 
-function answerOf({ f, key, value, end }: ClientOperation, request: number, messageUs: number): Happening[] {
+function answerOf({ f, key, value, end }: ClientOperation, request: number, messageUs: number): VisibleEvent[] {
   if (end === null) return [];
   const text = valueText(value, key);
   const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;
   const result = end.type === 'ok' ? 'is saved' : 'has failed';
   const written = end.type === 'info' ? 'gets no answer' : `hears that ${text} ${result}`;
   const does = f !== 'read' ? written : end.type === 'ok' ? read : 'gets no answer';
-  // A replica that does not answer a read at once asks the others. The picture shall show these messages.
+  // A replica that does not answer a read immediately asks the others, and the picture should show those messages.
   const seenUs = end.atUs + (f === 'read' ? Math.round(messageUs / 2) : 0);
   const answer = { who: ['a client'], does: [does], otherwise: 'still waits' };
   return [{ atUs: end.atUs, seenUs, subject: `request ${request}`, member: 0, request, ...answer }];
 }
 
-/** Who wins an election, and who calls a write saved. */
-function decisionsOf({ moments, members, size }: Recording): Happening[] {
-  return moments.flatMap(({ atUs, type, member, text }): Happening[] => {
+/** Returns the won elections and the commits. */
+function decisionsOf({ moments, members, size }: Recording): VisibleEvent[] {
+  return moments.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
     const common = { atUs, member, who: [member], subject: `${type} ${type === 'saved' ? text : member}` };
     if (type === 'saved') return [{ ...common, does: [`calls ${spaced(text)} saved`], otherwise: 'does not' }];
     if (type !== 'elected') return [];
@@ -108,7 +108,7 @@ function decisionsOf({ moments, members, size }: Recording): Happening[] {
   });
 }
 
-function resignationsOf(states: readonly MemberState[], member: number): Happening[] {
+function resignationsOf(states: readonly MemberState[], member: number): VisibleEvent[] {
   const resignation = { subject: `resigns ${member}`, member, who: [member], does: ['stops leading'] };
   return states.flatMap(({ atUs, up, role }, i) =>
     up && role !== 'leader' && states[i - 1]?.role === 'leader'
@@ -117,21 +117,21 @@ function resignationsOf(states: readonly MemberState[], member: number): Happeni
   );
 }
 
-/** Who says yes or no to a replica that wants to lead. The picture shows that while the message is on its way. */
-function repliesOf({ flights, members }: Recording): Happening[] {
+/** Returns the granted and rejected votes. The picture shows each while its message is in flight. */
+function repliesOf({ flights, members }: Recording): VisibleEvent[] {
   return flights.flatMap(({ from, to, word, tone, sentUs, arrivesUs, lost }) => {
     if (word !== tone || (tone !== 'yes' && tone !== 'no')) return [];
     const seenUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
     const { role, decides } = latest(members[to] ?? [], sentUs) ?? {};
-    // Before an election of Raft, replicas also say “yes” to the question whether there may be one.
+    // In Raft, "yes" is also the response to a pre-vote.
     const isVote = word === 'yes' && role === 'candidate' && decides?.by !== 'promise';
     const reply = { who: [from], does: [isVote ? 'votes for ' : `says “${word}” to `, to], otherwise: 'does not' };
     return [{ atUs: sentUs, seenUs, subject: `reply ${from} ${to}`, member: from, ...reply }];
   });
 }
 
-/** Which writes a replica puts into its log. */
-function copiesOf(states: readonly MemberState[], member: number): Happening[] {
+/** Returns a replica's log appends. */
+function copiesOf(states: readonly MemberState[], member: number): VisibleEvent[] {
   return states.flatMap(({ atUs, log }, i) => {
     const before = states[i - 1]?.log ?? [];
     const added = log.filter(

@@ -1,4 +1,4 @@
-/** Runs the second world in an engine of its own. It has no time of its own: views show it at the time of the page's run. */
+/** Runs the second world in its own engine. It has no playhead: views show it at the time of the page's run. */
 import { effect } from '@preact/signals';
 import type { Plan } from '../run/messages.ts';
 import type { Recording } from '../run/recording.ts';
@@ -9,7 +9,7 @@ let other: RunStore | null = null;
 let opened = '';
 
 /**
- * Returns the recording of this plan, or null until it is known up to `untilUs`. A view that calls this is drawn again then.
+ * Returns the recording of this plan, or null until it reaches `untilUs`; the calling component is then re-rendered.
  * There is one other world at a time, so all views must ask for the same one. Its failures become notices of `run`.
  */
 export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recording | null {
@@ -19,7 +19,7 @@ export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recordin
   const { recording } = store;
   if (wanted !== opened) {
     opened = wanted;
-    // Signals must not change while a view is drawn.
+    // Signals must not change during rendering.
     queueMicrotask(() => store.open(plan, untilUs, ''));
     return null;
   }

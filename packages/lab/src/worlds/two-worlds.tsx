@@ -12,7 +12,7 @@ export interface TwoWorldsProps {
   readonly difference: Difference | null;
   /** What the replicas of each world do, in a few words. */
   readonly notes?: Worlds<string>;
-  /** What the view has to say instead of the difference, such as how the runs end. */
+  /** Text to show instead of the difference, such as how the runs end. */
   readonly outcome?: Words | null;
 }
 
@@ -53,8 +53,8 @@ function unbroken(part: Words[number]): Words[number] {
   return typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0');
 }
 
-/** In a small ring, the words of all the messages at the bank of a river would cover the replicas. */
-function quieted(flight: SceneFlight): SceneFlight {
+/** In a small ring, the labels of all the lost messages at the river's bank would cover the replicas. */
+function hideLostLabel(flight: SceneFlight): SceneFlight {
   return flight.isLost ? { ...flight, word: '' } : flight;
 }
 
@@ -73,7 +73,7 @@ function World({ title, note, look, scene, marked }: WorldProps): JSX.Element {
         {title} {note !== undefined && <small>{note}</small>}
       </h2>
       <div>
-        <Ring scene={scene === null ? null : { ...scene, marked, flights: scene.flights.map(quieted) }} />
+        <Ring scene={scene === null ? null : { ...scene, marked, flights: scene.flights.map(hideLostLabel) }} />
       </div>
     </section>
   );

@@ -88,7 +88,7 @@ test.each<[string, WorkloadEvent[]]>([
   expect(judge(events).findings).toEqual([]);
 });
 
-test('judges only calm periods, after leases have had time to expire', () => {
+test('checks only fault-free periods, after leases have had time to expire', () => {
   const calm = [{ fromMs: 20_000, toMs: 40_000 }];
   expect(judge([...job('a', 10, 27), ...job('b', 39, 50)], calm)).toMatchObject({ findings: [], judgedMs: 13_950 });
   expect(judge(job('a', 10, 29), calm).findings).toHaveLength(1);

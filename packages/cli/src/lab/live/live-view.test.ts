@@ -51,7 +51,7 @@ async function stateWith(fits: (state: LiveState) => boolean, headers = OWN): Pr
   return expect.fail('The stream has ended.');
 }
 
-test('tells who leads, how fast the members answer, and what may be done', async () => {
+test('reports the leader, the latency, and the allowed actions', async () => {
   await member.put('led', '1');
   const state = await stateWith(({ load }) => load !== null);
   expect(state).toMatchObject({ majority: 1, cuts: [], may: { cut: true, stop: false } });
@@ -78,7 +78,7 @@ describe('keys', () => {
     expect((await keys('')).rows).toContainEqual(expect.objectContaining({ text: 'shop/', isPrefix: true }));
   });
 
-  test('tell their former values, up to the last compaction', async () => {
+  test('show their past values, up to the last compaction', async () => {
     for (let i = 1; i <= 12; i++) await member.put('counter', String(i));
     const read = async (before = ''): Promise<LiveHistory> =>
       (await ask(`live/key?key=${id('counter')}${before}`)).json() as Promise<LiveHistory>;
@@ -122,7 +122,7 @@ describe('other web pages', () => {
       sent.once('error', reject).end();
     });
 
-  test('are refused by their origin and by the host name that they use', async () => {
+  test('are rejected by their origin and by the host name that they use', async () => {
     const { host } = new URL(page.url);
     expect(await statusFor({ host: 'rebound.example' })).toBe(403);
     expect(await statusFor({ origin: 'https://other.example' })).toBe(403);
@@ -147,7 +147,7 @@ test.each([
   ['POST', 'live/keys', 405],
   ['GET', 'live/other', 404],
   ['POST', 'live/act', 400],
-])('refuses %s %s', async (method, path, status) => {
+])('rejects %s %s', async (method, path, status) => {
   const body = method === 'POST' ? '{"type":"explode"}' : null;
   expect((await fetch(page.url + path, { method, body, headers: OWN })).status).toBe(status);
 });

@@ -45,7 +45,7 @@ test.each([
   ['kafka', 'poll', null],
   ['kafka', 'assign', ['1']],
   ['txn-rw-register', 'txn', [['r', 1, null]]],
-] as const)('%s: an answer to %s without what it must hold is refused', async (name, f, value) => {
+] as const)('%s: an answer to %s without what it must hold is rejected', async (name, f, value) => {
   const { perform } = scripted(name, { type: `${f}_ok` });
   await expect(perform(f, value)).rejects.toThrow(WrongReply);
 });
@@ -73,7 +73,7 @@ describe('transactions', () => {
     expect(writes.size).toBeGreaterThan(10);
   });
 
-  test('refuses a response that omits or changes an operation', async () => {
+  test('rejects a response that omits or changes an operation', async () => {
     const asked = [
       ['r', 1, null],
       ['w', 1, 2],
@@ -148,7 +148,7 @@ describe('kafka', () => {
     expect(asked.map((request) => (request['offsets'] as Record<string, number>)['1'])).toEqual([0, 1, 2]);
   });
 
-  test('refuses messages of a key that was not requested', async () => {
+  test('rejects messages of a key that was not requested', async () => {
     const { perform } = scripted('kafka', { type: 'poll_ok', msgs: { '9': [[0, 'a']] } });
     await expect(perform('poll')).rejects.toThrow('with messages of key 9');
   });

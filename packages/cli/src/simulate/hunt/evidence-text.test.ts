@@ -17,7 +17,7 @@ function report(
   return { evidence, violations } as Partial<CampaignReport> as CampaignReport;
 }
 
-test('names what was judged, and nothing for a report of an earlier version', () => {
+test('names what was checked, and nothing for a report of an earlier version', () => {
   expect(evidenceLines(report({}))).toEqual(['  checked     Unique']);
   expect(evidenceLines(report({ judged: [] }))).toEqual(['  checked     nothing']);
   const { evidence: _, ...earlier } = report({});

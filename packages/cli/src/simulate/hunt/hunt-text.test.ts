@@ -67,7 +67,7 @@ test('a campaign of 100 seeds fails if an expected event never occurred, a small
   expect(missedExpectations(REPORT)).toEqual([]);
 });
 
-test('explains the lowest seed of each broken rule, in a file with the name of both', () => {
+test('explains the lowest seed of each violated invariant, in a file with the name of both', () => {
   const violations = [violation('Log Matching', 9), violation('Election Safety', 5), violation('Log Matching', 2)];
   expect(firstPerRule(violations)).toEqual([violation('Log Matching', 2), violation('Election Safety', 5)]);
   expect(fileNameOf(violation('Election Safety', 5))).toBe('election-safety-5.trace.json');

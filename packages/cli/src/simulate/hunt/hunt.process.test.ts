@@ -82,14 +82,14 @@ test.each([
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
-test('tells the story on a new thread if a smaller trace ends the first', async () => {
+test('explains the run on a new thread if a smaller trace ends the first', async () => {
   const { code, out, progress } = await hunt('exitsWhenShort');
   expect(progress).toContain('Shrinking stopped early');
   expect(out).toContain('This violates the invariant "Never".');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
-test('prints the violation if a check never returns, neither while it shrinks nor while it tells the story', async () => {
+test('prints the violation if a check never returns, neither while it shrinks nor while it explains the run', async () => {
   const { code, out, progress } = await hunt('spinsWhenShort');
   expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
   expect(out).toContain('Seed 1 violates the invariant "Never":');

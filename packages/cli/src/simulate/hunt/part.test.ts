@@ -25,7 +25,7 @@ test('the parts of a campaign have each of its seeds once', () => {
   );
 });
 
-test('refuses parts that do not exist, and campaigns without a number of seeds', () => {
+test('rejects parts that do not exist, and campaigns without a number of seeds', () => {
   expect(partFlag('3/16')).toEqual({ index: 3, count: 16 });
   for (const text of ['0/4', '5/4', '3', '3/', '1/4/2', '-1/4', '1/99999']) {
     expect(() => partFlag(text), text).toThrow('such as 3/16');
@@ -134,13 +134,13 @@ test('a violation decides, also when the part that found it ended there, and whe
   expect(code).toBe(1);
 });
 
-test('quotes what a file says about its scenario in the command that repeats a seed', () => {
+test('quotes what a file says about its scenario in the command that reproduces a seed', () => {
   const violations = [{ seed: 3, rule: 'Election Safety', sentence: 'two leaders', atUs: 1 }];
   const { said } = merged(result({ index: 1, source: 'my dir/$(id).ts --export two', violations }));
   expect(said).toContain("polder hunt --scenario 'my dir/$(id).ts' --export two --seeds 1 --from 3");
 });
 
-test('refuses files that no part wrote', () => {
+test('rejects files that no part wrote', () => {
   expect(() => merged(join(directory, 'nowhere.json'))).toThrow('it does not exist');
   const whole = join(directory, 'whole.json');
   writeResumeFile(

@@ -24,7 +24,7 @@ test('reads back what it wrote, and leaves no other file', () => {
   expect(readdirSync(directory)).toEqual(['campaign.json']);
 });
 
-test('refuses the progress of another scenario or of changed code', () => {
+test('rejects the progress of another scenario or of changed code', () => {
   writeResumeFile(path, identity, progress);
   const saved = readResumeFile(path);
   if (saved === null) throw new Error('it was written');
@@ -35,7 +35,7 @@ test('refuses the progress of another scenario or of changed code', () => {
   expect(() => assertSameCampaign(path, saved, { ...identity, hash: 'def' })).toThrow('seed 1 runs differently');
 });
 
-test('refuses an incomplete file, and files of other versions and programs', () => {
+test('rejects an incomplete file, and files of other versions and programs', () => {
   for (const [content, said] of [
     ['{"polder":"hunt","versi', 'Cannot resume'],
     ['{"polder":"hunt","version":9}', 'version 9, not 1'],

@@ -33,7 +33,7 @@ test('a run that ends before the recorded one differs', async () => {
   expect(divergence).toMatchObject({ afterEvent: trace.hashes.length * HASH_EVERY, beforeUs: null });
 });
 
-test('refuses a trace of another scenario, or with more members', async () => {
+test('rejects a trace of another scenario, or with more members', async () => {
   await expect(replayTrace(raft, { ...trace, scenario: 'paxos' }, false, ignore)).rejects.toThrow(
     'belongs to scenario "paxos"',
   );

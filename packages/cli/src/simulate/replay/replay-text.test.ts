@@ -25,7 +25,7 @@ function result(recorded: string | null, now: string | null, change: Partial<Rep
   return { path: 'x.trace.json', trace, report, ...none, ...change };
 }
 
-test('reports whether the same rule is still broken', () => {
+test('reports whether the same invariant is still violated', () => {
   expect(replayText(result('A', 'A'))).toContain('x.trace.json still violates "A"\n  how A broke\n');
   expect(replayText(result('A', 'A', { varied: true }))).toContain(
     'x.trace.json still violates "A", with slightly different timing\n  how A broke\n',

@@ -36,7 +36,7 @@ test.each([
     'r4-late-vote-counts',
     /Member 2 receives voteReply [^.]*, sent [\d.]+ ms earlier/,
   ],
-])('tells the story of a bug that %s catches', async (_, bug, told) => {
+])('explains a bug that %s catches', async (_, bug, told) => {
   const out = await zoo(bug, '--shrink-for', '1s');
   expect(out).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
   expect(out).toMatch(told);

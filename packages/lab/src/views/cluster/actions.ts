@@ -1,4 +1,4 @@
-/** What a person can do now. Every button names its target. */
+/** The actions that the user can take now. Every button names its target. */
 import type { IconName } from '../../page/icons.tsx';
 import { cutBetween, groupsOf } from '../../ring/river.ts';
 import type { Change } from '../../run/changes.ts';
@@ -14,10 +14,10 @@ export interface Action {
 
 /** `value` is the next value that nobody has written yet. */
 export function actionsOf(scene: Scene, value: number): Action[] {
-  return [stopping(scene), networking(scene), ...writing(scene, value), ...starting(scene)];
+  return [stopAction(scene), networkAction(scene), ...writeActions(scene, value), ...startActions(scene)];
 }
 
-/** Whom the caption is about. */
+/** Returns the member that the caption is about. */
 export function protagonist(scene: Scene): SceneMember {
   const { members } = scene;
   const running = members.filter(({ up }) => up);
@@ -25,7 +25,7 @@ export function protagonist(scene: Scene): SceneMember {
   return leaderOf(scene) ?? anyLeader ?? candidateOf(scene) ?? running[0] ?? (members[0] as SceneMember);
 }
 
-function stopping(scene: Scene): Action {
+function stopAction(scene: Scene): Action {
   const leader = leaderOf(scene);
   const isNew =
     leader !== null && scene.members.some(({ up, role, id }) => up && role === 'leader' && id !== leader.id);
@@ -34,7 +34,7 @@ function stopping(scene: Scene): Action {
   return { icon: 'stop', label, shortcut: 'K', change: { type: 'stop', member: id } };
 }
 
-function networking(scene: Scene): Action {
+function networkAction(scene: Scene): Action {
   if (scene.cuts.length > 0) {
     return { icon: 'heal', label: 'Heal the network', shortcut: 'H', change: { type: 'cut', links: [] } };
   }
@@ -50,15 +50,15 @@ function minorityOf(scene: Scene): number[] {
   return Array.from({ length: size }, (_, i) => ((id - 1 - i + members) % members) + 1);
 }
 
-/** While the network is cut, people can write on either side. The smaller one comes first, because its write must wait. */
-function writing(scene: Scene, value: number): Action[] {
+/** During a partition, the user can write on either side. The minority comes first, because its write must wait. */
+function writeActions(scene: Scene, value: number): Action[] {
   const sides = groupsOf(scene.members.length, scene.cuts)
     .map((group) => scene.members.filter(({ id, up }) => up && group.includes(id)))
     .filter((members) => members.length > 0)
     .sort((a, b) => a.length - b.length);
   const shown = sides.length < 2 ? [scene.members] : [sides[0] ?? [], sides.at(-1) ?? []];
   return shown.map((members, i) => {
-    // Members that ask for votes take turns, and the button keeps its target.
+    // Candidates change often, so the button keeps a steadier target.
     const steady = members.find(({ role }) => role === 'leader') ?? members[0];
     const { id, name } = shown.length > 1 && steady !== undefined ? steady : protagonist(scene);
     const label = `Write x = ${value}${shown.length > 1 ? ` to ${name}` : ''}`;
@@ -66,7 +66,7 @@ function writing(scene: Scene, value: number): Action[] {
   });
 }
 
-function starting({ members }: Scene): Action[] {
+function startActions({ members }: Scene): Action[] {
   const stopped = members.find(({ up }) => !up);
   if (stopped === undefined) return [];
   const { id, name } = stopped;

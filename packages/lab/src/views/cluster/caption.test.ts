@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
 import { layoutOf } from '../../ring/layout.ts';
-import { spoken as text } from '../../ring/names.tsx';
+import { toPlainText as text } from '../../ring/names.tsx';
 import { cutBetween, riverOf } from '../../ring/river.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
@@ -34,7 +34,7 @@ async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_S
 }
 
 describe('the caption', () => {
-  test('tells an election, a stopped leader and the next election', async () => {
+  test('describes an election, a stopped leader and the next election', async () => {
     const told = await story((run) => run.stop(2));
     expect(told.slice(0, 5)).toEqual([
       'Nobody leads. B is the first to lose patience. It asks who would vote for it.',
@@ -67,12 +67,12 @@ describe('the caption', () => {
     expect(scene.members.filter(({ hasQuorum }) => hasQuorum)).toEqual([]);
   });
 
-  test('tells how a write is saved', async () => {
+  test('describes how a write is saved', async () => {
     const told = await story((run) => run.change({ type: 'write', member: 2, value: 1 }));
     expect(told.slice(-2)).toEqual(['B copies x = 1 to the others.', 'x = 1 is saved. B leads.']);
   });
 
-  test('tells that a cut leader only thinks it leads', async () => {
+  test('says that a cut leader only thinks it leads', async () => {
     const told = await story((run) => run.cut(cutBetween([1, 2], 5)));
     expect(told).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
   });
@@ -98,7 +98,7 @@ async function watching() {
   return { run, settle, scene, told, until };
 }
 
-test('the run stands still while people read who has won the election', async () => {
+test('playback pauses while the user reads who has won the election', async () => {
   const { run, until } = await watching();
   run.narrate(narrationOf);
   await until(/^B has three votes/);

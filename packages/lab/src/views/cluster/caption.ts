@@ -1,5 +1,5 @@
-/** What happens now, in at most two sentences, and what a person can do about it. */
-import { spoken, type Words } from '../../ring/names.tsx';
+/** The caption of the current moment: at most two sentences, and what the user can do. */
+import { toPlainText, type Words } from '../../ring/names.tsx';
 import { groupsOf } from '../../ring/river.ts';
 import type { Narration } from '../../run/pace.ts';
 import { countUntil, type Recording } from '../../run/recording.ts';
@@ -14,10 +14,12 @@ export interface Caption {
 
 export const NUMBERS = ['no', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten', 'eleven'];
 
-/** So many events of the history are searched for writes that wait. */
+/** Number of recent history events that are searched for pending writes. */
 const RECENT_EVENTS = 64;
 
-/** Marks the members that no majority hears as leader and that hold a client's write, unless a leader that is heard has it already. */
+/**
+ * Marks the members that hold a pending write and are not a leader with a quorum, unless such a leader has it already.
+ */
 export function withWaitingWrites(scene: Scene, recording: Recording | null): Scene {
   const history = recording?.history ?? [];
   const count = countUntil(history, scene.atUs, ({ time }) => time);
@@ -34,10 +36,10 @@ export function withWaitingWrites(scene: Scene, recording: Recording | null): Sc
   return { ...scene, members };
 }
 
-/** What the run waits for: the main sentence, and a moment of stillness for a winner. */
+/** Returns what playback waits for: the main sentence, and a short pause after an election. */
 export function narrationOf(scene: Scene, recording: Recording): Narration {
   const { main, isWin } = captionOf(withWaitingWrites(scene, recording));
-  return { text: spoken(main), stillS: isWin === true ? 2 : 0 };
+  return { text: toPlainText(main), stillS: isWin === true ? 2 : 0 };
 }
 
 export function captionOf(scene: Scene): Caption {
@@ -53,7 +55,7 @@ export function captionOf(scene: Scene): Caption {
   return waiting(scene);
 }
 
-/** The member that asks for votes and has most of them. */
+/** Returns the candidate with the most votes. */
 export function candidateOf({ members }: Scene): SceneMember | null {
   const asking = members.filter(({ up, role }) => up && (role === 'candidate' || role === 'precandidate'));
   const weight = ({ role, votes }: SceneMember): number => (role === 'candidate' ? 100 : 0) + votes.length;
@@ -129,7 +131,7 @@ function led(scene: Scene, leader: SceneMember): Caption {
   };
 }
 
-/** Tells of a cut that has left the leader its majority, and of a write that waits at another member. */
+/** Describes a partition in which the leader keeps its quorum, and any write that waits at another member. */
 function apartFrom({ members, cuts }: Scene, leader: SceneMember): Caption | null {
   const beyond = members.filter(({ id, up }) => up && !leader.reaches.includes(id));
   const holder = members.find(({ waiting }) => waiting !== undefined);
@@ -203,7 +205,7 @@ function listed(members: readonly SceneMember[]): (string | number)[] {
   });
 }
 
-/** `x=1` as it stands in a sentence. */
+/** Formats `x=1` as `x = 1`, for sentences. */
 export function spaced(text: string): string {
   return text.replace('=', ' = ');
 }

@@ -1,4 +1,4 @@
-/** Runs seeds of a scenario beside the page. It answers each question with one message. */
+/** A worker that runs seeds of a scenario. It answers each request with one message. */
 import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
@@ -7,7 +7,7 @@ import type { ToSearch, ToSearcher } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 import type { Hunted } from './seed-hunt.ts';
 
-/** More attempts hardly make a run shorter, but people wait for them. */
+/** More attempts hardly shrink a run further, but keep the user waiting. */
 const ATTEMPTS_MAX = 300;
 
 let scenario: Promise<AnyScenario> | null = null;
@@ -17,7 +17,7 @@ onmessage = async ({ data: { type, bug: hunted, seed } }: MessageEvent<ToSearche
     scenario ??= scenarioOf(JSON.parse(hunted));
     postMessage(answerTo(type, await scenario, seed));
   } catch (error) {
-    // As an error of the worker, the page hears of it.
+    // Rethrown outside the promise, so that the page gets the worker's error event.
     setTimeout(() => {
       throw error;
     });
@@ -46,7 +46,7 @@ function shortened(chosen: AnyScenario, trace: Parameters<AnyScenario['shrink']>
   try {
     return chosen.shrink(trace, { maxRuns: ATTEMPTS_MAX }).trace;
   } catch (error) {
-    // A run that does not repeat its violation is shown as it was.
+    // A run that does not reproduce its violation is shown unshrunk.
     if (error instanceof Error && 'code' in error && error.code === 'NothingToShrink') return trace;
     throw error;
   }

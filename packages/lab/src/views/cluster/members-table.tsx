@@ -1,4 +1,4 @@
-/** The picture as a table, for those who hear the page. */
+/** The picture as a table, for screen readers. */
 import type { JSX } from 'preact';
 import { lookOf } from '../../ring/shapes.ts';
 import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';

@@ -1,4 +1,4 @@
-/** One message: what it says, who sent it in which state, and four things that can happen to it. */
+/** The panel for a selected message: its content, its sender's state, and four ways to change its delivery. */
 import type { JSX } from 'preact';
 import { Act } from '../../page/act.tsx';
 import { Sentence } from '../../ring/names.tsx';

@@ -1,4 +1,4 @@
-/** Says what the clients of a protocol see that the page knows nothing else about. */
+/** The caption for plain protocols, which only describes what their clients see. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import { countUntil } from '../../run/recording.ts';
 import { printableText, valueText } from '../runs/words.ts';
@@ -45,7 +45,7 @@ function sentenceOf({ type, process, f, key, value }: HistoryEvent): string {
   }
 }
 
-/** Requests to registers choose their level, and carry tokens that say nothing to people. */
+/** Extracts the level and value of a register request, without its session token. */
 function termsOf(value: unknown): { readonly level: string; readonly value: unknown } {
   if (typeof value !== 'object' || value === null || !('level' in value) || !('v' in value))
     return { level: '', value: value ?? null };

@@ -54,7 +54,7 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
   );
 }
 
-/** The whole states. The picture has space for a few short lines of them. */
+/** The members' full states. The picture only has space for a few short lines. */
 function States({ scene }: { readonly scene: Scene }): JSX.Element {
   return (
     <section class="states" aria-label="What each replica remembers" tabIndex={0}>

@@ -1,4 +1,4 @@
-/** Runs seeds of the present scenario as `polder hunt` does, until a promise breaks. */
+/** Runs seeds of the current scenario as `polder hunt` does, until one has a violation. */
 import { signal } from '@preact/signals';
 import { codeOf, ownScenario } from '../../run/own-scenario.ts';
 import type { Setup } from '../../run/setup.ts';
@@ -7,7 +7,7 @@ import { setupOfTrace } from '../../run/trace-link.ts';
 import { Search, type Searcher } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
 
-/** What the workers run; a `Search` passes it on as text. */
+/** What the workers run. A `Search` passes it on as JSON. */
 export interface Hunted {
   readonly setup: Setup;
   readonly code: string | null;
@@ -15,13 +15,13 @@ export interface Hunted {
 
 /** More workers would hardly find anything sooner. */
 const SEARCHERS_MAX = 4;
-/** Later than the end of any run that breaks a promise. */
+/** Later than the end of any failing run. */
 const THE_END_US = 1e10;
 
 export class SeedHunt {
   readonly #run: RunStore;
   readonly search: Search;
-  /** The last seed that broke a promise. The next hunt begins after it. */
+  /** The last failing seed. The next hunt begins after it. */
   readonly found = signal(0);
   #hunted = '';
 

@@ -1,4 +1,4 @@
-/** A cluster that one can watch and break. */
+/** A cluster that the user can watch and break. */
 import type { View } from '../../page/views.ts';
 import { Stage } from './stage.tsx';
 import { Words } from './words.tsx';

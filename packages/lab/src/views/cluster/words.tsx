@@ -14,7 +14,7 @@ import { MessagePanel } from './message-panel.tsx';
 export function Words({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
   const { course, protocol } = run.setup.value;
-  // Runs with faults of their own change too often to wait for each sentence.
+  // Runs with their own faults change too often for playback to wait for each caption.
   const isTold = course === 'calm' && !PROTOCOLS[protocol].isPlain;
   useEffect(() => (isTold ? run.narrate(narrationOf) : undefined), [isTold]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
@@ -49,7 +49,7 @@ export function Words({ run }: ViewProps): JSX.Element | null {
 
 type PlainView = typeof import('./plain-words.tsx').PlainWords;
 
-/** Most people never need it, so it is loaded when it is. */
+/** Loaded lazily, because most users never need it. */
 function Plain({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
   const [Plain, setPlain] = useState<PlainView | null>(null);
   useEffect(() => void import('./plain-words.tsx').then(({ PlainWords }) => setPlain(() => PlainWords)), []);
@@ -62,11 +62,11 @@ function Plain({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Eleme
   );
 }
 
-/** What the members have just done, for those who want to know exactly. */
+/** A detailed account of what the members have just done. */
 function Explanation({ run }: ViewProps): JSX.Element {
   const atUs = run.atUs.value;
   useEffect(() => {
-    // While somebody drags through time, only the last moment is explained.
+    // Debounced, so that scrubbing explains only the last moment.
     const soon = setTimeout(() => run.explain(), 150);
     return () => clearTimeout(soon);
   }, [atUs]);

@@ -1,7 +1,7 @@
 import { draw, scaled } from '@polder/core';
 import { describe, expect, test } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
-import { spoken } from '../../ring/names.tsx';
+import { toPlainText } from '../../ring/names.tsx';
 import { cutBetween } from '../../ring/river.ts';
 import { parseAddress } from '../../run/address.ts';
 import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
@@ -9,7 +9,7 @@ import { leaderOf } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { movesOf, stop } from './moves.ts';
 import { scoreAt, stoppedLeaders } from './score.ts';
-import { dareScene, resultOf, toldAt } from './story.ts';
+import { captionAt, dareScene, resultOf } from './story.ts';
 
 /** How many seeds the searches try. */
 const SEEDS = 8;
@@ -27,7 +27,7 @@ function viewOf(run: RunStore) {
     recording,
     scene: dareScene(scene, score),
     score,
-    told: spoken(toldAt(recording, scene, score, hasBug).words),
+    told: toPlainText(captionAt(recording, scene, score, hasBug).words),
     result: (who: 'You' | 'Somebody') => resultOf(who, stoppedLeaders(recording, scene.atUs), score, hasBug),
   };
 }

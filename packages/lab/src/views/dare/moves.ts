@@ -15,10 +15,10 @@ const MOVES_BEFORE_BUG = 2;
 /** Without a leader this long after the last move, the main button repairs instead of waiting for an election. */
 const STALLED_US = 700_000;
 
-/** How often each visitor has skipped a wait. To the visitor that is a move, but it leaves no change in the run. */
+/** How often the visitor has skipped a wait. That counts as a move, but leaves no change in the run. */
 const skips = new WeakMap<RunStore, number>();
 
-/** The stop that waits for its moment, or null. */
+/** Returns the member of a scheduled stop, or null. */
 function plannedStop(run: RunStore): number | null {
   const last = run.changes.value.at(-1);
   return last?.change.type === 'stop' && run.isPlanned(last) ? last.change.member : null;
@@ -81,7 +81,7 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
       : { icon: 'cut', label: 'Cut the network', shortcut: 'P', look: '', onClick: () => run.cut(cutOf(scene)) };
   const stopLeader = stopping(run, scene);
   if (scene.members.length - stopped.length < scene.majority) return [start, network, stopLeader];
-  // Once it has appeared, the button stays, so that the others keep their places.
+  // Once it has appeared, the button stays, so that the others do not move.
   const wasNeeded = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
   const last = wasNeeded ? [start] : [];
   if (!canConfirm(scene)) return [network, stopLeader, ...last];
@@ -89,7 +89,7 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
     if (scene.cuts.length > 0) return [network, stopLeader, ...last];
     if (stopped.length > 0) return [start, network, stopLeader];
   }
-  return [stopLeader.look === 'idle' ? skipping(run) : stopLeader, network, ...last];
+  return [stopLeader.look === 'idle' ? skipMove(run) : stopLeader, network, ...last];
 }
 
 /** Whether a client shares its side of the partition with a majority of running members that all reach each other. */
@@ -116,7 +116,7 @@ function stopping(run: RunStore, scene: Scene): Move {
 }
 
 /** Skips a wait that ends by itself: for a planned stop, or for an election. */
-function skipping(run: RunStore): Move {
+function skipMove(run: RunStore): Move {
   const plannedUs = plannedStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
   const onClick = (): void => {
     const { recording } = run;

@@ -1,4 +1,4 @@
-/** What Ann and Ben have heard until a moment. The counters and bubbles come from their history alone. */
+/** What Ann and Ben have observed up to a moment. The counters and bubbles are derived from their history alone. */
 import { CLIENTS } from '../../engine/engine.ts';
 import { WRITERS } from '../../run/dare.ts';
 import { countUntil, latest, type Recording } from '../../run/recording.ts';
@@ -12,7 +12,7 @@ export interface Write {
 }
 
 export interface Loss extends Write {
-  /** When somebody read a smaller number, and which. */
+  /** When a smaller number was read, and which. */
   readonly seenUs: number;
   readonly read: number;
 }
@@ -34,7 +34,7 @@ export interface Score {
   readonly turns: readonly (Turn | null)[];
 }
 
-/** Most frames have the same history as the one before. */
+/** Caches the score, because most frames have the same history as the previous one. */
 const known = new WeakMap<object, Score>();
 
 export function scoreAt({ history }: Recording, atUs: number): Score {
@@ -86,8 +86,8 @@ export function stoppedLeaders({ faults, members }: Recording, untilUs: number):
 }
 
 /**
- * Returns the next moment at which this leader has confirmed a write and sent no copy of it. null: the recording has none. The
- * engine is a few writes ahead of what is shown.
+ * Returns the next moment at which this leader has acknowledged a write without having replicated it, or null if the
+ * recording has none. The engine is a few writes ahead of the playhead.
  */
 export function uncopiedAt(recording: Recording, leader: number, fromUs: number): number | null {
   const found = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {

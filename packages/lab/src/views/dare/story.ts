@@ -8,7 +8,7 @@ import type { Loss, Score } from './score.ts';
 
 /** A client protests for this long. */
 const PROTEST_US = 200_000;
-/** The winner of an election, or a member that stops itself, is the news for this long. */
+/** The caption reports an election's winner, or a member that stops itself, for this long. */
 const NEWS_US = 60_000;
 
 /** Returns the scene with Ann and Ben in it, and with the one number that each computer has instead of its log. */
@@ -22,7 +22,7 @@ export function dareScene(scene: Scene, score: Score): Scene {
     const isSaved = copies >= scene.majority && !score.lost.some((loss) => loss.value === value);
     return { ...member, log: [{ ...entry, isSaved }] };
   });
-  // What the water swallows would hide the sides.
+  // The labels of lost messages would hide those of the partition's sides.
   const flights = scene.flights.map((flight) => (flight.lost === null ? flight : { ...flight, word: '' }));
   return {
     ...scene,
@@ -56,13 +56,13 @@ function freshLosses({ atUs }: Scene, { lost }: Score): readonly Loss[] {
   return lost.filter(({ seenUs }) => atUs < seenUs + PROTEST_US);
 }
 
-export interface Told {
+export interface DareCaption {
   readonly words: Words;
-  /** How long the run stands still when this sentence appears, in seconds. */
+  /** How long playback pauses when this sentence appears, in seconds. */
   readonly stillS?: number;
 }
 
-export function toldAt(recording: Recording, scene: Scene, score: Score, hasBug: boolean): Told {
+export function captionAt(recording: Recording, scene: Scene, score: Score, hasBug: boolean): DareCaption {
   const { members, majority } = scene;
   const loss = freshLosses(scene, score).at(-1);
   if (loss !== undefined) {
@@ -134,7 +134,7 @@ export function cutOf(scene: Scene): readonly Link[] {
   return cutBetween(minorities.findLast((group) => group.includes(leader)) ?? minorities[0] ?? [leader], size);
 }
 
-/** The last line: as the visitor reads it, as the visitor sends it, and as others read it. */
+/** Returns the result line: for the visitor, for a shared message, or for its recipients. */
 export function resultOf(who: 'You' | 'I' | 'Somebody', leaders: number, score: Score, hasBug: boolean): string {
   const { lost, confirmed } = score;
   const stopped = `${hasBug ? 'gave them a bug and ' : ''}stopped ${leaders} ${leaders === 1 ? 'leader' : 'leaders'}`;

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { Act } from '../../page/act.tsx';
 import { share } from '../../page/share.ts';
 import type { View, ViewProps } from '../../page/views.ts';
-import { Sentence, spoken } from '../../ring/names.tsx';
+import { Sentence, toPlainText } from '../../ring/names.tsx';
 import { Ring } from '../../ring/ring.tsx';
 import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
@@ -12,7 +12,7 @@ import { MembersTable } from '../cluster/members-table.tsx';
 import './dare.css';
 import { beginAgain, movesOf, stop } from './moves.ts';
 import { scoreAt, stoppedLeaders } from './score.ts';
-import { dareScene, resultOf, toldAt } from './story.ts';
+import { captionAt, dareScene, resultOf } from './story.ts';
 
 export const view: View = { Words, Stage };
 
@@ -36,14 +36,14 @@ function Words({ run }: ViewProps): JSX.Element {
   const score = recording === null || scene === null ? null : scoreAt(recording, scene.atUs);
   const [confirmed, lost] = [score?.confirmed.length ?? 0, score?.lost.length ?? 0];
   const hasBug = run.setup.value.bug !== undefined;
-  // Who has met the bug keeps its button in later runs.
+  // Once the visitor has seen the bug, its button stays in later runs.
   const [knowsBug, setKnowsBug] = useState(false);
   useEffect(() => setKnowsBug(knowsBug || hasBug), [hasBug]);
   useEffect(
     () =>
       run.narrate((now, whole) => {
-        const { words, stillS = 0 } = toldAt(whole, now, scoreAt(whole, now.atUs), hasBug);
-        return { text: spoken(words), stillS };
+        const { words, stillS = 0 } = captionAt(whole, now, scoreAt(whole, now.atUs), hasBug);
+        return { text: toPlainText(words), stillS };
       }),
     [hasBug],
   );
@@ -81,7 +81,7 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
   const isOver = recording.ending !== null && scene.atUs >= recording.endUs;
   const words = isOver
     ? ['The bug has damaged their data, and they cannot go on.']
-    : toldAt(recording, scene, score, hasBug).words;
+    : captionAt(recording, scene, score, hasBug).words;
   const told = (
     <p class="told" aria-live="polite">
       <Sentence words={words} scene={scene} />
@@ -127,7 +127,7 @@ function Share({ run, text }: ViewProps & { readonly text: string }): JSX.Elemen
   );
 }
 
-/** What somebody sees who has opened a link. */
+/** What the recipient of a shared link sees. */
 function Invitation({
   run,
   recording,

@@ -1,9 +1,9 @@
-/** What people do in the view. The address of the page contains it, so a link shows the same. */
+/** The user's actions in the Consistency view. They are encoded in the address, so a link reproduces them. */
 import { LEVELS, type Level } from '@polder/core/registers';
 
 export type Act = { readonly afterUs: number } & (
   | { readonly type: 'write'; readonly member: number; readonly level: Level }
-  /** Separates the first `left` replicas from the others. 0: heals the network. */
+  /** Separates the first `left` replicas from the others. 0 heals the network. */
   | { readonly type: 'cut'; readonly left: number }
 );
 
@@ -21,7 +21,7 @@ export const MEMBERS = { min: 3, max: 7, step: 2 } as const;
 const ACTS_MAX = 200;
 const AFTER_MAX_US = 10_000_000;
 
-/** The story that the view tells first: a majority writes something that the others cannot know. */
+/** The default plan: a majority writes a value that the other replicas cannot know. */
 export const FIRST: Plan = {
   members: 5,
   reads: 1,
@@ -41,7 +41,7 @@ export function formatPlan({ members, reads, writes, acts }: Plan): string {
   return [`${members}.${reads}.${writes}`, ...texts].join('~');
 }
 
-/** Reads a plan from an address. A missing or damaged one is the first story. */
+/** Parses a plan from an address. Returns the default plan if it is missing or malformed. */
 export function parsePlan(text: string): Plan {
   const [counts = '', ...texts] = text.split('~');
   const [members = 0, reads = 0, writes = 0] = /^\d\.\d\.\d$/.test(counts) ? counts.split('.').map(Number) : [];

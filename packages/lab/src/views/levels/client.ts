@@ -1,4 +1,4 @@
-/** Where people write next, and at which level. */
+/** The replica and level of the user's next write. */
 
 import type { Level } from '@polder/core/registers';
 import { signal } from '@preact/signals';
@@ -18,7 +18,7 @@ export function setPlan(run: RunStore, plan: Plan): void {
 
 type Deed = Act extends infer Each ? (Each extends Act ? Omit<Each, 'afterUs'> : never) : never;
 
-/** Does something at the moment that is shown. */
+/** Adds an action at the moment that is shown. */
 export function act(run: RunStore, deed: Deed): void {
   setPlan(run, withAct(planOf(run), { ...deed, afterUs: nowUs() }));
   isPlaying.value = true;

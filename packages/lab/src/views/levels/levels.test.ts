@@ -31,7 +31,7 @@ describe('a register at five replicas', () => {
     expect(storyOf(moment, undefined).main).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
-  test('behind a cut, weak reads are old and strong reads refused', () => {
+  test('behind a cut, weak reads are old and strong reads rejected', () => {
     const moment = last(cut, write(4, 'strong'));
     expect(answers(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
     expect(storyOf(moment, write(4, 'strong'))).toEqual({
@@ -57,7 +57,7 @@ describe('a register at five replicas', () => {
     expect(storyOf(moment, write(1, 'eventual')).more).toContain('Strong reads promise only to find strong writes.');
   });
 
-  test('a minority refuses a strong write', () => {
+  test('a minority rejects a strong write', () => {
     const moment = last(cut, write(2, 'strong'));
     expect(moment.held.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
     expect(storyOf(moment, write(2, 'strong'))).toEqual({

@@ -13,7 +13,7 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
   const change = (part: Partial<Plan>): void => setPlan(run, { ...plan, ...part });
   const resize = (count: number): void => {
     client.value = { ...client.value, member: Math.min(client.value.member, count) };
-    // Another number of replicas is another store.
+    // A different number of replicas needs a new store.
     change({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), acts: [] });
   };
   const { main, more } = quorumStory(members, reads, writes);
@@ -66,7 +66,7 @@ interface MapProps {
   readonly onPick: (sizes: Pick<Plan, 'reads' | 'writes'>) => void;
 }
 
-/** Size of a cell, and with many replicas. */
+/** The size of a cell: normal, and with many replicas. */
 const CELL = 34;
 const SMALL_CELL = 28;
 const MANY = 6;
@@ -74,7 +74,7 @@ const GAP = 3;
 const AXIS = 22;
 const TITLE = 22;
 
-/** For pointers. With keys, the sliders do the same. */
+/** A map for pointer users. With the keyboard, the sliders do the same. */
 function QuorumMap({ cells, plan, onPick }: MapProps): JSX.Element {
   const cell = cells.length > MANY ? SMALL_CELL : CELL;
   const side = cells.length * cell;

@@ -1,4 +1,4 @@
-/** What it means and costs to wait for R and W of N replicas. */
+/** The guarantees and the cost of waiting for R and W of N replicas. */
 import { missProbability, WarsTrials } from '@polder/core/simulation';
 import { LATENCY } from './world.ts';
 
@@ -10,7 +10,7 @@ export interface Waits {
 
 const TRIALS = 4_000;
 
-/** Measures how long requests wait on the network of this view. The replica that a client asks answers at once. */
+/** Measures request latencies on this view's network. The replica that a client contacts responds immediately. */
 export function waitsOf(members: number): Waits {
   const own = { w: [], a: [], r: [], s: [] };
   const other = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
@@ -26,7 +26,7 @@ export function waitsOf(members: number): Waits {
 export interface QuorumCell {
   readonly reads: number;
   readonly writes: number;
-  /** Whether each read meets a replica that has the write. */
+  /** Whether every read quorum overlaps the write quorum. */
   readonly isSure: boolean;
   /** How many of a hundred reads miss a write that has reached only its quorum. */
   readonly missed: number;

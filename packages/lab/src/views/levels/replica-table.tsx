@@ -19,7 +19,7 @@ export interface TableProps {
   readonly levels?: readonly Level[];
   /** The answer that a client gets, which is marked. */
   readonly read?: { readonly member: number; readonly level: Level } | null;
-  /** Whether people can choose where to write. */
+  /** Whether the table is read-only, so that the user cannot choose where to write. */
   readonly isStill?: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** The replicas of a register with the water between them, for the size that there is. */
+/** The replicas of a register and the partition between them, laid out for the available width. */
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
 import { ReplicaTable, type TableProps } from './replica-table.tsx';

@@ -1,4 +1,4 @@
-/** What the page shows of the registers: the moments since the last act, and how they follow each other. */
+/** Playback of the registers: the moments since the last action. */
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './acts.ts';
 import type { Waits } from './quorums.ts';
@@ -17,7 +17,7 @@ let [id, asked] = [0, ''];
 
 /** Plays a plan, unless it is the one that is shown. */
 export function play(plan: Plan): void {
-  // The sizes of quorums do not concern the registers.
+  // The quorum sizes do not affect the registers.
   const text = formatPlan({ ...plan, reads: 1, writes: 1 });
   if (text === asked) return;
   worker ??= startWorker();
@@ -50,7 +50,7 @@ export function step(by: 1 | -1): void {
   at.value = Math.max(0, Math.min(moments.value.length - 1, at.value + by));
 }
 
-/** The time since the last act at which people act now. */
+/** Returns the time since the last action at which a new one would happen. */
 export function nowUs(): number {
   const moment = moments.value[at.value];
   const isLast = at.value >= moments.value.length - 1;

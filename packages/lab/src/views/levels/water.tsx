@@ -4,7 +4,7 @@ import { Icon } from '../../page/icons.tsx';
 import { nameOf } from '../../run/scene.ts';
 
 export interface WaterProps {
-  /** How many replicas are on the left side. 0: there is no cut. */
+  /** How many replicas are left of the partition, or 0 if there is none. */
   readonly left: number;
   readonly members: number;
   /** Where the first replica's column begins. */
@@ -13,7 +13,7 @@ export interface WaterProps {
   readonly height: number;
   /** Whether there is no space for buttons between the replicas. */
   readonly isTight: boolean;
-  /** Absent: people cannot cut the network here. */
+  /** If absent, the user cannot partition the network. */
   readonly onCut?: (left: number) => void;
 }
 

@@ -1,10 +1,10 @@
-/** Runs the registers beside the page, and answers with one moment after the other. */
+/** A worker that simulates the registers, and posts one moment after another. */
 import type { Plan } from './acts.ts';
 import { type Waits, waitsOf } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';
 
 export interface ToWorker {
-  /** Answers carry this number, so that the page knows which plan they are about. */
+  /** Responses carry this ID, so that the page can match them to their plan. */
   readonly id: number;
   readonly plan: Plan;
 }
@@ -29,7 +29,7 @@ addEventListener('message', ({ data: { id, plan } }: MessageEvent<ToWorker>) => 
   if (isIdle) port2.postMessage(null);
 });
 
-/** Posts one moment. Between two, the page's messages are heard. */
+/** Posts one moment, and yields to the page's messages before the next. */
 function next(): void {
   if (playing === null) return;
   const { id, moments } = playing;

@@ -1,7 +1,7 @@
 /**
- * One register in Polder's real store, under the simulator. After each act of people it yields the moments at which a
- * replica got another version, with what each level would answer there. The answers are those of real requests, which
- * run in a copy of the world and so change nothing.
+ * One register in Polder's real store, under the simulator. After each action of the user it yields the moments at
+ * which a replica gets a new version, with what each level would return there. Those results come from real requests,
+ * which run in a copy of the simulation and so change nothing.
  */
 import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
@@ -10,7 +10,7 @@ import type { Act } from './acts.ts';
 /** What a request at a replica gets. */
 export interface Answer {
   readonly type: 'newest' | 'old' | 'refused';
-  /** Null if refused. */
+  /** null if the request is rejected. */
   readonly value: string | null;
   readonly afterUs: number;
 }
@@ -30,9 +30,9 @@ export interface Moment {
   /** The version of each replica. */
   readonly held: readonly Held[];
   readonly answers: Readonly<Record<Level, readonly Answer[]>>;
-  /** How many replicas are on the left side of the cut. 0: there is none. */
+  /** How many replicas are left of the partition, or 0 if there is none. */
   readonly left: number;
-  /** What became of the last write. */
+  /** The outcome of the last write. */
   readonly write: 'none' | 'waits' | 'written' | 'refused' | 'unknown';
 }
 
@@ -51,7 +51,7 @@ interface State {
 export const LATENCY = { type: 'uniform', minUs: 10_000, maxUs: 16_000 } as const;
 const KEY = 'x';
 const TIMEOUT_US = 150_000;
-/** After this long without news, nothing more will come. Members exchange what they missed more often. */
+/** After this long without a change, none will follow, because anti-entropy runs more often. */
 const QUIET_US = 160_000;
 const START_LIMIT_US = 10_000_000;
 
@@ -75,7 +75,7 @@ export class RegisterWorld {
     this.#state = { ...nothing, write: 'none' };
     this.#write(1, 'strong');
     this.#world.run(QUIET_US);
-    this.#listen();
+    this.#recordWriteOutcome();
     const first = this.#outcomes.get(1);
     this.#startedMs = first?.type === 'written' ? first.tag.time.physicalMs - Math.round(this.#world.nowUs / 1_000) : 0;
     this.#state = { ...this.#state, write: 'none' };
@@ -92,11 +92,11 @@ export class RegisterWorld {
     // A write changes nothing before it has arrived.
     if (acts.at(-1)?.type === 'write') known = this.#tags();
     while (this.#state.write === 'waits' || world.nowUs < newsUs + QUIET_US) {
-      this.#listen();
+      this.#recordWriteOutcome();
       const tags = this.#tags();
       if (tags !== known || write !== this.#state.write) {
         [known, write, newsUs] = [tags, this.#state.write, world.nowUs];
-        yield this.#look(world.nowUs - sinceUs);
+        yield this.#probeLevels(world.nowUs - sinceUs);
       }
       world.step();
     }
@@ -109,7 +109,7 @@ export class RegisterWorld {
     this.#load(this.#states.at(-1)?.state ?? this.#first);
     for (const act of acts.slice(this.#states.length)) {
       this.#world.run(act.afterUs);
-      this.#listen();
+      this.#recordWriteOutcome();
       this.#do(act);
       this.#states.push({ act: JSON.stringify(act), state: this.#save() });
     }
@@ -134,8 +134,8 @@ export class RegisterWorld {
     this.#state = { ...this.#state, asked, written: written + 1, write: 'waits' };
   }
 
-  /** Notes what became of the last write. */
-  #listen(): void {
+  /** Records the outcome of the last write. */
+  #recordWriteOutcome(): void {
     const outcome = this.#outcomes.get(this.#state.asked);
     if (outcome === undefined || this.#state.write !== 'waits') return;
     const token = 'token' in outcome && outcome.token !== null ? outcome.token : this.#state.token;
@@ -147,8 +147,8 @@ export class RegisterWorld {
     return JSON.stringify(this.#world.ids.map((id) => this.#hosts.get(id)?.highestTag(KEY)));
   }
 
-  /** Asks each replica at each level, in copies of the world. */
-  #look(sinceUs: number): Moment {
+  /** Reads from each replica at each level, in copies of the simulation. */
+  #probeLevels(sinceUs: number): Moment {
     const bytes = this.#world.save();
     const members = this.#world.ids;
     // These levels only look at the replica's own state, so one copy is enough for all.
@@ -222,7 +222,7 @@ interface Question {
 
 interface Reply {
   readonly tag: Tag | null;
-  /** Null: refused. */
+  /** null if the request was rejected. */
   readonly value: string | null;
   readonly afterUs: number;
 }
@@ -233,7 +233,7 @@ function replyOf(outcome: RegisterOutcome | undefined, afterUs: number): Reply {
 }
 
 function worldOf(members: number, outcomes: Map<number, RegisterOutcome>, hosts: Map<number, RegistersHost>): World {
-  const simulation = new Simulation({ protocol: exposed(registers(members), hosts), seed: 1, latency: LATENCY });
+  const simulation = new Simulation({ protocol: captureHosts(registers(members), hosts), seed: 1, latency: LATENCY });
   simulation.attach({
     onTimer: () => {},
     onOutcome: (id, outcome) => outcomes.set(id, outcome),
@@ -243,8 +243,8 @@ function worldOf(members: number, outcomes: Map<number, RegisterOutcome>, hosts:
   return simulation;
 }
 
-/** Notes the host of each member, whose tags show when it has another version. */
-function exposed(protocol: Protocol<RegistersTypes>, hosts: Map<number, RegistersHost>): Protocol<RegistersTypes> {
+/** Captures each member's host, whose tags reveal when it has a new version. */
+function captureHosts(protocol: Protocol<RegistersTypes>, hosts: Map<number, RegistersHost>): Protocol<RegistersTypes> {
   return {
     ...protocol,
     begin: (context) => {

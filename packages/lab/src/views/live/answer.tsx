@@ -1,4 +1,4 @@
-/** Questions to the members, and what stands there until they are answered. */
+/** Requests to the members, and the placeholder that is shown until they are answered. */
 import { type Signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -8,7 +8,7 @@ export type Answer<Value> =
   | { readonly type: 'failed'; readonly sentence: string }
   | { readonly type: 'found'; readonly value: Value };
 
-/** Asks again whenever `about` changes. Answers to earlier questions are ignored. */
+/** Repeats the request whenever `about` changes. Responses to earlier requests are ignored. */
 export function useAnswer<Value>(ask: () => Promise<Value>, about: string): Signal<Answer<Value>> {
   const answer = useSignal<Answer<Value>>({ type: 'waiting' });
   useEffect(() => {

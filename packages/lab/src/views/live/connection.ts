@@ -15,10 +15,10 @@ export class Connection {
   readonly #secret: string;
   readonly phase = signal<Phase>('connecting');
   readonly state = signal<LiveState | null>(null);
-  /** Why the last login was refused, or empty. */
+  /** Why the last login was rejected, or empty. */
   readonly refusal = signal('');
   readonly user = signal('');
-  /** Kept only in memory. After a reload, people must log in again. */
+  /** Kept only in memory, so users must log in again after a reload. */
   #authorization: string | null = null;
   #following: AbortController | null = null;
 
@@ -52,7 +52,7 @@ export class Connection {
     this.open();
   }
 
-  /** Throws an error with a sentence for people. */
+  /** Throws an error with a message for the user. */
   async ask<Answer>(path: string, fields: Readonly<Record<string, string>> = {}): Promise<Answer> {
     return (await this.#request(`${path}?${new URLSearchParams(fields)}`)).json() as Promise<Answer>;
   }
@@ -87,7 +87,7 @@ export class Connection {
         return this.#lock(this.#authorization === null ? '' : error);
       }
       if (response?.headers.get('content-type') === 'text/event-stream' && response.body !== null) {
-        // The server ends a stream after some minutes. Then the next one begins at once.
+        // The server closes a stream after some minutes, and the page reconnects immediately.
         await this.#read(response.body).catch(() => undefined);
         continue;
       }
@@ -119,7 +119,7 @@ export class Connection {
     }
   }
 
-  /** Nothing of what was seen with a login remains. */
+  /** Discards everything that was seen with the login. */
   #lock(refusal: string): void {
     this.#following?.abort();
     batch(() => {

@@ -1,11 +1,11 @@
-/** How a real cluster is, in one sentence, and what follows from it. */
+/** Summarizes the health of a real cluster in one sentence, with its consequence. */
 import type { LiveState } from '../../../live-api.d.ts';
 import type { Words } from '../../ring/names.tsx';
 import { leaderOf, type Scene, type SceneMember } from '../../run/scene.ts';
 import { type Caption, NUMBERS } from '../cluster/caption.ts';
 import { behindOf, grouped } from './live-scene.ts';
 
-/** Members may lag this far because they are asked one after the other. */
+/** Members may appear to lag this far, because they are not polled at the same instant. */
 const UNIMPORTANT_LAG = 100;
 
 export function healthOf(state: LiveState, scene: Scene): Caption {
@@ -59,7 +59,7 @@ function spare(reached: number, majority: number): string {
   return `Writes still reach a majority, even if ${left === 1 ? 'one more fails' : `${left} more fail`}.`;
 }
 
-/** Who is behind; otherwise for how long the leader has led. */
+/** Names the members that lag, or else says how long the leader has led. */
 function progress(state: LiveState, leader: SceneMember): Words {
   const late = state.members.map((member, i) => ({ id: i + 1, behind: behindOf(state, member) ?? 0 }));
   const [last] = late.sort((a, b) => b.behind - a.behind);
@@ -68,7 +68,7 @@ function progress(state: LiveState, leader: SceneMember): Words {
   const { reigns } = state.past;
   const reign = reigns.at(-1);
   const minutes = reign === undefined ? 0 : Math.floor((reign.toMs - reign.fromMs) / 60_000);
-  // How long the first one had led before, nobody has observed.
+  // The first observed leader may have led for longer.
   const since = reigns.length === 1 ? 'at least ' : '';
   if (minutes === 0) return reigns.length === 1 ? [] : [leader.id, ' was elected a moment ago.'];
   return [leader.id, ` has led for ${since}${minutes === 1 ? 'a minute' : `${minutes} minutes`}.`];

@@ -1,4 +1,4 @@
-/** From the last hour of a real cluster to the shapes of its strip. */
+/** Converts the last hour of a real cluster to the shapes of its strip. */
 import type { LiveState } from '../../../live-api.d.ts';
 import { nameOf } from '../../run/scene.ts';
 
@@ -10,12 +10,12 @@ export interface HourShapes {
     readonly type: 'leads' | 'none';
     readonly text: string;
   }[];
-  /** How long nobody led, where there is space for it. */
+  /** Labels with the length of each leaderless period, where they fit. */
   readonly notes: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'end' }[];
-  /** How long the slowest requests took, as a line. Empty: nothing was measured. */
+  /** The path of the p99 latency. Empty if nothing was measured. */
   readonly line: string;
   readonly lineText: string;
-  /** The strip in words. */
+  /** The strip's screen reader label. */
   readonly label: string;
 }
 
@@ -26,7 +26,7 @@ const LINE_HEIGHT = 20;
 const NOTE_WIDTH = 150;
 const GAP = 1.5;
 
-/** `timeOf`: how a time is written, with or without seconds. */
+/** `timeOf` formats a time, with or without seconds. */
 export function hourShapes(
   { atMs, members, past: { reigns, slowness } }: LiveState,
   width: number,

@@ -1,4 +1,4 @@
-/** The keys of the store, like folders, and what each has contained. */
+/** Browses the store's keys like folders, with each key's past values. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';
@@ -24,7 +24,7 @@ export function Keys({ connection }: KeysProps): JSX.Element {
           class="round quiet"
           aria-label="Shorter prefix"
           disabled={prefix.value === ''}
-          onClick={() => (prefix.value = above(prefix.value))}
+          onClick={() => (prefix.value = parentPrefix(prefix.value))}
         >
           <Icon name="back" />
         </button>
@@ -52,7 +52,7 @@ export function Keys({ connection }: KeysProps): JSX.Element {
 }
 
 /** `a/b/` for `a/b/c` and for `a/b/c/`. */
-export function above(prefix: string): string {
+export function parentPrefix(prefix: string): string {
   return prefix.slice(0, prefix.replace(/\/$/, '').lastIndexOf('/') + 1);
 }
 
@@ -62,7 +62,7 @@ interface PageProps extends KeysProps {
   readonly onOpen: (row: LiveKey) => void;
 }
 
-/** One page of keys, and the next below it when somebody wants it. */
+/** One page of keys, and the next one on demand. */
 function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const hasMore = useSignal(false);
   const fields = { prefix: encode(prefix), ...(from === null ? {} : { from }) };
@@ -119,7 +119,7 @@ function History({ connection, of: { id, text }, onClose }: HistoryProps): JSX.E
   );
 }
 
-/** Some values of a key, and older ones below when somebody wants them. */
+/** One page of a key's values, and older ones on demand. */
 function Values({
   connection,
   id,

@@ -1,4 +1,4 @@
-/** From the state of a real cluster to the scene that the ring draws. */
+/** Converts the state of a real cluster to the scene that the ring draws. */
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import type { Role } from '../../run/recording.ts';
 import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
@@ -43,13 +43,16 @@ function drawnRole({ role }: LiveMember): Role {
   return role === null || role === 'learner' || role === 'joining' ? 'follower' : role;
 }
 
-/** What the ring cannot know: members without a vote, and silent ones whose process may still run. */
+/** Labels what the ring cannot infer: non-voters, and unreachable members whose process may still run. */
 function titleOf({ role, isRunning }: LiveMember): string {
   if (role === 'learner' || role === 'joining') return role;
   return role === null && isRunning !== false ? 'no answer' : '';
 }
 
-/** Entries that the leader has saved and this member has not applied yet. null: it does not answer, or nobody leads. */
+/**
+ * Returns the number of committed entries that this member has not applied, or null if it is unreachable or there is no
+ * leader.
+ */
 export function behindOf(state: LiveState, member: LiveMember): number | null {
   const leader = state.members.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
   return leader === undefined || member.role === null ? null : Math.max(0, leader.commit - member.applied);

@@ -5,7 +5,7 @@ import { ringShapes } from '../../ring/shapes.ts';
 import { Connection, encode } from './connection.ts';
 import { healthOf } from './health.ts';
 import { hourShapes } from './hour.ts';
-import { above } from './keys.tsx';
+import { parentPrefix } from './keys.tsx';
 import { sceneOf } from './live-scene.ts';
 
 const NOW_MS = 100 * 60_000;
@@ -132,7 +132,7 @@ describe('the strip', () => {
 });
 
 test('goes up by one name in a prefix', () => {
-  expect(['a/b/c', 'a/b/', 'a/', 'a'].map(above)).toEqual(['a/b/', 'a/', '', '']);
+  expect(['a/b/c', 'a/b/', 'a/', 'a'].map(parentPrefix)).toEqual(['a/b/', 'a/', '', '']);
 });
 
 describe('the connection', () => {
@@ -161,7 +161,7 @@ describe('the connection', () => {
     expect(asked[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
   });
 
-  test('shows the latest state, also when it comes in pieces, and nothing of it after a refusal', async () => {
+  test('shows the latest state, also when it comes in pieces, and nothing of it after a rejection', async () => {
     const text = `data: ${JSON.stringify(stateWith())}\n\n`;
     const pieces = new ReadableStream<Uint8Array>({
       start: (stream) => {

@@ -47,7 +47,7 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
 interface ProgressProps {
   readonly state: LiveState;
   readonly member: LiveMember;
-  /** Whether the leader reaches it. If not, the last round trip that was measured says nothing. */
+  /** Whether the leader reaches it. If not, the last measured round trip is stale. */
   readonly isReached: boolean;
 }
 

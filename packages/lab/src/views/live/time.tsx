@@ -1,4 +1,4 @@
-/** The clock, and the last hour: who led, and how slow the slowest requests were. */
+/** The clock, and the last hour's leaders and p99 latency. */
 import type { JSX } from 'preact';
 import { useSize } from '../../page/size.ts';
 import type { Connection } from './connection.ts';

@@ -44,7 +44,7 @@ function Stage({ run }: ViewProps): JSX.Element {
   );
 }
 
-/** Does to the real cluster what the same change does to a simulated one. */
+/** Applies a change to the real cluster. */
 async function apply(run: RunStore, change: Change): Promise<void> {
   try {
     if (change.type === 'cut') await connection.act(change);

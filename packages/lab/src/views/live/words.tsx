@@ -1,4 +1,4 @@
-/** The left column: how the cluster is, what one can do with it, and what it stores. */
+/** The left column: the cluster's health, the available actions, and its data. */
 import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { Act } from '../../page/act.tsx';

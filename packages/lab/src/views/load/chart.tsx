@@ -18,7 +18,9 @@ export interface ChartProps extends ChartInput {
   readonly atMs: number;
   /** What the curve `before` shows. */
   readonly beforeName: string;
-  /** Called when people choose another moment. Absent: the curves end at this moment, because the rest is not known yet. */
+  /**
+   * Called when the user picks another moment. If absent, the curves end at `atMs`, because the rest is not known yet.
+   */
   readonly onTime?: (atMs: number) => void;
 }
 

@@ -1,4 +1,4 @@
-/** The fleet that the page shows. A worker computes it again when people change something. */
+/** The fleet that the page shows. A worker recomputes it when the settings change. */
 
 import type { FleetSample } from '@polder/resilience/fleet';
 import { signal } from '@preact/signals';
@@ -14,7 +14,7 @@ export interface Shown {
 export const shown = signal<Shown | null>(null);
 
 let worker: Worker | null = null;
-/** What the worker computes, and what people have asked for since. */
+/** The settings that the worker is computing, and those requested since. */
 let [busy, wanted]: [Settings | null, Settings | null] = [null, null];
 
 /** Shows the fleet with these settings soon. While a slider moves, only the latest ones are computed. */

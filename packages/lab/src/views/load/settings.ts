@@ -1,4 +1,4 @@
-/** What people set in the view, and the fleet that follows from it. */
+/** The settings of the Load view, and the fleet that they describe. */
 import { BROWNOUT, type FleetOptions } from '@polder/resilience/fleet';
 
 export interface Settings {
@@ -10,7 +10,7 @@ export interface Settings {
   readonly outageS: number;
 }
 
-/** The story that the view tells first: a short outage that retries make permanent. */
+/** The default settings: a short outage that retries make permanent. */
 export const FIRST: Settings = { retries: true, budget: false, breaker: false, load: 800, outageS: 5 };
 
 export const LOAD = { min: 300, max: 1_000, step: 50 } as const;
@@ -47,7 +47,7 @@ export function formatSettings(settings: Settings): string {
   return [...SWITCHES.filter((name) => settings[name]), settings.load, settings.outageS].join('.');
 }
 
-/** Reads settings from an address. What is missing or damaged gets its first value. */
+/** Parses settings from an address. Missing or malformed ones get their defaults. */
 export function parseSettings(text: string): Settings {
   const parts = text.split('.');
   const numbers = parts.filter((part) => /^\d{1,4}$/.test(part)).map(Number);

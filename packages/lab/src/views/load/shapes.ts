@@ -1,17 +1,17 @@
-/** From the samples of a fleet to curves that share one axis of time. */
+/** Converts the samples of a fleet to curves that share one time axis. */
 import { BROWNOUT, type FleetSample } from '@polder/resilience/fleet';
 import { CAPACITY, OUTAGE_CAPACITY, OUTAGE_FROM_MS, type Settings } from './settings.ts';
 
 export interface ChartInput {
   readonly samples: readonly FleetSample[];
-  /** What people saw before they changed something, or null. */
+  /** The samples before the last change of the settings, or null. */
   readonly before: readonly FleetSample[] | null;
   readonly settings: Settings;
   readonly width: number;
-  /** The space that there is. On phones the picture takes what it needs. */
+  /** The available height. On phones the picture takes what it needs. */
   readonly height: number;
-  /** The end of the scale of messages sent each second. Default: what the samples need. */
-  readonly mostSent?: number;
+  /** The maximum of the scale of messages sent per second. Default: fitted to the samples. */
+  readonly maxSent?: number;
 }
 
 /** What a shape means. The style sheet gives each its colour. */
@@ -29,7 +29,7 @@ export type Tone =
 
 export interface PanelShape {
   readonly id: 'sent' | 'done' | 'latency';
-  /** Where its zero is. */
+  /** The y coordinate of its zero. */
   readonly bottom: number;
   readonly top: number;
   readonly areas: readonly { readonly tone: Tone; readonly path: string }[];
@@ -92,7 +92,7 @@ export function chartShapes(input: ChartInput): ChartShapes {
   };
 }
 
-function sentPanel(place: PanelBounds, { samples, mostSent }: ChartInput): PanelShape {
+function sentPanel(place: PanelBounds, { samples, maxSent: mostSent }: ChartInput): PanelShape {
   const max = mostSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
   const { y, line, area } = new Plot(place, max);
   const first: Curve = ({ load, retries }) => load - retries;
@@ -148,18 +148,18 @@ function latencyPanel(place: PanelBounds, samples: readonly FleetSample[]): Pane
   };
 }
 
-/** Turns samples into paths within one panel, whose scale ends at `most`. */
+/** Turns samples into paths within one panel, whose scale ends at `max`. */
 class Plot {
-  readonly #place: PanelBounds;
+  readonly #bounds: PanelBounds;
   readonly #most: number;
 
   constructor(place: PanelBounds, max: number) {
-    this.#place = place;
+    this.#bounds = place;
     this.#most = max;
   }
 
   readonly y = (value: number): number => {
-    const { top, bottom } = this.#place;
+    const { top, bottom } = this.#bounds;
     return round(bottom - (Math.min(value, this.#most) / this.#most) * (bottom - top));
   };
 
@@ -172,7 +172,7 @@ class Plot {
   #points(samples: readonly FleetSample[], of: Curve): string[] {
     return samples.map((sample, i) => {
       const atMs = i === 0 ? 0 : i === samples.length - 1 ? untilMs : sample.atMs + sampleMs / 2;
-      return `${xOf(atMs, this.#place.width)} ${this.y(of(sample))}`;
+      return `${xOf(atMs, this.#bounds.width)} ${this.y(of(sample))}`;
     });
   }
 }
@@ -186,7 +186,7 @@ export function sampleAt(samples: readonly FleetSample[], atMs: number): FleetSa
   return samples[Math.min(samples.length - 1, Math.floor(atMs / sampleMs))];
 }
 
-/** Ends of a scale whose half is a round number, too. */
+/** Scale maximums whose halves are round numbers, too. */
 const ROUND = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
 
 function roundAbove(value: number): number {

@@ -8,12 +8,12 @@ export interface Story {
   readonly isBroken: boolean;
 }
 
-/** The service works again when this share of the new calls is answered in time. */
+/** The service has recovered when this fraction of new calls is answered in time. */
 const HEALTHY = 0.85;
 /** Samples that are averaged, as single ones vary. */
 const WINDOW = 4;
 
-/** Returns how long after the outage the service worked again, and then until the end; null: it did not. */
+/** Returns how long after the outage the service recovered for good, or null if it never did. */
 export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: Settings): number | null {
   const endMs = OUTAGE_FROM_MS + outageS * 1_000;
   for (let i = samples.length - 1; i >= 0; i--) {

@@ -105,7 +105,7 @@ describe('a trace', () => {
     expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer breaks "Linearizability".' });
   });
 
-  test('of another broken promise begins at what broke it, in each view', async () => {
+  test('of another violation begins at its cause, in each view', async () => {
     let shown: OpenedFile | null = null;
     const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
     const source = { setup, code: null, changes: [], untilUs: null };
@@ -123,7 +123,7 @@ describe('a trace', () => {
     }
   });
 
-  test('of what people did on the page is told as it happened there', async () => {
+  test('of changes made on the page is replayed as it happened there', async () => {
     const { run, settle } = newRun();
     run.begin(FIRST_SETUP);
     await settle();
@@ -149,7 +149,7 @@ describe('a trace', () => {
     expect(faults).toEqual(run.recording?.faults);
   });
 
-  test('of an unknown scenario is refused with what to do', async () => {
+  test('of an unknown scenario is rejected with what to do', async () => {
     const text = example('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
     await expect(opened(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
   });
@@ -385,7 +385,7 @@ describe('the diagram', () => {
     expect(part.bars.length).toBeLessThanOrEqual(12);
   });
 
-  test('finds what people click', async () => {
+  test('finds what the user clicks', async () => {
     const chart = chartOf(await opened(example('orders.shiviz')));
     const shapes = layOut(chart, frame(chart), null);
     for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);

@@ -1,6 +1,6 @@
 /** Finds each bug as the view does, and checks what the view says and draws. */
 import { describe, expect, test } from 'vitest';
-import { spoken } from '../../ring/names.tsx';
+import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
@@ -36,7 +36,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee: promised, protocol }) => {
   let found: Promise<Failing> | null = null;
   const first = (): Promise<Failing> => (found ??= failing(id));
 
-  test('has a world with the rule, which differs where the sentence says, and keeps its promise', async () => {
+  test('has a world with the rule, which differs where the sentence says, and has no violation', async () => {
     const { seed, recording, story, compare } = await first();
     const compared = await compare();
     const { withRule } = compared.recordings;
@@ -54,12 +54,12 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee: promised, protocol }) => {
       messages: flights.map(({ word }) => word).filter((word) => word !== ''),
       clients: clients.map(({ says }) => says),
     }));
-    const part = /a client/.test(spoken(words))
+    const part = /a client/.test(toPlainText(words))
       ? 'clients'
-      : /says|votes for/.test(spoken(words))
+      : /says|votes for/.test(toPlainText(words))
         ? 'messages'
         : 'members';
-    expect(shown[0]?.[part], `seed ${seed}: ${spoken(words)}`).not.toEqual(shown[1]?.[part]);
+    expect(shown[0]?.[part], `seed ${seed}: ${toPlainText(words)}`).not.toEqual(shown[1]?.[part]);
     expect(drawn(recording.endUs).withRule.clients?.map(({ mood }) => mood) ?? []).not.toContain('protests');
   });
 

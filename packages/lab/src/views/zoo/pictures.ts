@@ -96,7 +96,7 @@ export interface SeedStripInput {
   readonly height: number;
 }
 
-/** There is space for so many lines before they move closer to each other. */
+/** Number of lines that fit before they must move closer together. */
 const LINES_MIN = 100;
 
 export function seedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {

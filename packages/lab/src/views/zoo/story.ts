@@ -1,4 +1,4 @@
-/** A failing run, told as a few moments. Each is told by what has changed since the one before. */
+/** Explains a failing run as a few moments. Each describes what has changed since the previous one. */
 
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
@@ -9,44 +9,44 @@ import { countUntil, latest, type MemberState, type Moment, type Recording } fro
 import { nameOf } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
-interface Told {
+interface MomentText {
   /** A few words for the small picture. */
   readonly title: string;
   readonly main: Words;
   readonly more: Words;
 }
 
-/** A moment, with the requests of which its text speaks. */
-interface AnswerStop extends Told {
+/** A moment, with the requests that its text mentions. */
+interface AnswerStop extends MomentText {
   readonly atUs: number;
   readonly asked: readonly ClientOperation[];
 }
 
 export interface Stop extends AnswerStop {
-  /** Whether the promise is broken here. */
+  /** Whether the violation occurs here. */
   readonly isEnd: boolean;
-  /** The saved write that is lost here, as it stands in the log, or empty. */
+  /** The committed write that is lost here, as its log label, or empty. */
   readonly lost: string;
 }
 
-/** More moments than this are too many to remember. The first ones are left out. */
+/** The maximum number of moments. Earlier ones are omitted. */
 const STOPS_MAX = 5;
 
-/** Something after which the story rests. */
+/** An election or commit, at which the story pauses. */
 interface Outcome {
   atUs: number;
   leader: number;
   saved: string[];
 }
 
-/** What a link says about a run, beside the run itself. */
+/** What a link says about a run, besides the run itself. */
 interface Known {
   readonly bug: Pick<ZooBug, 'guarantee'>;
-  /** The replicas that clients asked, in order. Older links have only some, up to the last read. */
+  /** The replica that received each request, in order. Older links have only some, up to the last read. */
   readonly asked: readonly number[];
 }
 
-/** Returns all that clients asked in a run. */
+/** Returns all client operations of a run. */
 export function requestsOf(recording: Recording, { asked: members }: Pick<Known, 'asked'>): readonly ClientOperation[] {
   const reads = operationsIn(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
   return operationsIn(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
@@ -60,7 +60,8 @@ export function storyOf(recording: Recording, known: Known): readonly Stop[] {
   const asked = requestsOf(recording, known);
   const noticed = bug.guarantee === 'saved writes stay' ? noticedLoss(recording, asked) : null;
   if (noticed !== null) return noticed;
-  const endAfter = (atUs: number): End => endOf(recording, violation, asked, trouble(recording, atUs, recording.endUs));
+  const endAfter = (atUs: number): End =>
+    endOf(recording, violation, asked, describeFaults(recording, atUs, recording.endUs));
   const stops = recording.moments.some(({ type }) => type === 'elected')
     ? leaderStops(recording, asked, violation.atUs, endAfter(0).lost ?? '')
     : answerStops(recording, asked, violation.atUs, STOPS_MAX - 1);
@@ -70,7 +71,7 @@ export function storyOf(recording: Recording, known: Known): readonly Stop[] {
   return [...stops.map((stop) => ({ ...stop, isEnd: false, lost: '' })), end];
 }
 
-/** Tells a run that goes on after a loss, until the client of the write reads. Returns null for any other run. */
+/** Explains a run that continues after a lost write, until its client reads. Returns null for any other run. */
 function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): Stop[] | null {
   const last = asked.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
@@ -91,7 +92,7 @@ function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): S
     lost,
     asked: [write],
   };
-  // A client that has given up in between has another number in the history.
+  // A client that has timed out in between has a new process number in the history.
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
@@ -102,7 +103,7 @@ function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): S
   return [...before, gone, { ...end, isEnd: true, lost, asked: [read] }];
 }
 
-/** Tells of replicas that stop by themselves, because a leader contradicts what they know as saved. */
+/** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
 function selfStop(recording: Recording, lost: string, write: ClientOperation, fromUs: number, toUs: number): Stop[] {
   const crashes = (id: number, atUs: number): boolean =>
     recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
@@ -129,8 +130,8 @@ function selfStop(recording: Recording, lost: string, write: ClientOperation, fr
   ];
 }
 
-/** Tells what has become of the copies of a lost write. */
-function replacement(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): Told {
+/** Describes what has become of the copies of a lost write. */
+function replacement(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): MomentText {
   const { role, leader: followed = 0 } = stateOf(recording, reader, atUs) ?? {};
   const leader = role === 'leader' ? reader : followed;
   const holders = holdersOf(recording, lost, atUs);
@@ -161,7 +162,7 @@ function copiesText(holders: readonly number[], reader: number, lost: string): W
   return said(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
 }
 
-/** Tells the run by who leads and what is saved, above all the write that is `lost` in the end. */
+/** Explains the run by its elections and commits, above all that of the write that is `lost` in the end. */
 function leaderStops(
   recording: Recording,
   asked: readonly ClientOperation[],
@@ -170,7 +171,7 @@ function leaderStops(
 ): readonly AnswerStop[] {
   const all = outcomesOf(recording, endUs, lost);
   const savedAt = all.findIndex(({ saved }) => saved.includes(lost));
-  // However much happens after it, the story tells that the lost write was saved.
+  // The commit of the lost write is always included, however much happens after it.
   const first = Math.max(0, all.length + 1 - STOPS_MAX);
   const outcomes = all.filter((_, i) => i === savedAt || i >= first + (savedAt >= 0 && savedAt < first ? 1 : 0));
   let beforeUs = 0;
@@ -179,9 +180,9 @@ function leaderStops(
     const text = saved.includes(lost) ? lost : saved.at(-1);
     const write = asked.find(({ f, key, value }) => f === 'write' && `${key}=${String(value)}` === text);
     const answeredUs = write?.end?.type === 'ok' ? write.end.atUs : Number.POSITIVE_INFINITY;
-    // The story rests when the client has its answer, unless something else comes first.
+    // The story pauses when the client has its response, unless something else comes first.
     const atUs = answeredUs < (outcomes[i + 1]?.atUs ?? endUs) ? Math.max(answeredUs, outcome.atUs) : outcome.atUs;
-    const before = trouble(recording, beforeUs, atUs);
+    const before = describeFaults(recording, beforeUs, atUs);
     beforeUs = atUs;
     const elected = leader === 0 ? [] : electedText(recording, leader, outcome.atUs);
     const stop = { atUs, asked: write !== undefined && (text === lost || answeredUs <= atUs) ? [write] : [] };
@@ -205,13 +206,15 @@ function leaderStops(
   });
 }
 
-/** Returns the number of the moment to which the story is on its way at this time. */
+/** Returns the index of the next moment at or after this time. */
 export function stopAt(story: readonly Stop[], atUs: number): number {
   const next = story.findIndex((stop) => stop.atUs >= atUs);
   return next === -1 ? story.length - 1 : next;
 }
 
-/** Returns the moments of a recording. It has none for a write whose place in the log was saved before, so this adds one. */
+/**
+ * Returns the moments of a recording. It has none for a write at an index that was committed before, so this adds one.
+ */
 function momentsOf({ moments, history }: Recording, lost: string): readonly Moment[] {
   const heard = history.find(({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost);
   if (heard === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
@@ -237,9 +240,9 @@ function outcomesOf(recording: Recording, endUs: number, lost: string): Outcome[
 type Details = NonNullable<TracedViolation['details']>;
 
 /** What the last moment shows. If a client got a wrong answer, its read is the last of `asked`. */
-type End = Told & Partial<Pick<Stop, 'lost' | 'asked'>>;
+type End = MomentText & Partial<Pick<Stop, 'lost' | 'asked'>>;
 
-/** `before` is what went wrong since the last moment of the story. */
+/** `before` describes the faults since the previous moment of the story. */
 function endOf(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
@@ -298,7 +301,7 @@ function replacedWrite(recording: Recording, { index = 0 }: Details, before: Wor
   };
 }
 
-/** Returns the write that stood at this place in some log, and of which a client heard that it is saved. */
+/** Returns the acknowledged write that some log had at this index. */
 function acknowledgedAt({ members, history }: Recording, index: number): string {
   const saved = new Set(
     history.flatMap(({ type, f, value }) => (type === 'ok' && f === 'write' ? [`x=${value}`] : [])),
@@ -307,7 +310,7 @@ function acknowledgedAt({ members, history }: Recording, index: number): string 
   return entries.find((entry) => entry.index === index && saved.has(entry.text))?.text ?? 'a write';
 }
 
-/** Who asked last for the others' promises. The run may end before it is known as a leader. */
+/** Returns the member that campaigned last. The run may end before it is known as the leader. */
 function newestLeader(recording: Recording): number {
   const terms = recording.members.map((_, id) => {
     const state = stateOf(recording, id, recording.endUs);
@@ -340,7 +343,7 @@ function contradiction(recording: Recording, details: Details, before: Words): E
   };
 }
 
-/** Tells the run by what clients heard before its end, for protocols without a leader. */
+/** Explains the run by the clients' responses, for leaderless protocols. */
 function answerStops(
   recording: Recording,
   asked: readonly ClientOperation[],
@@ -354,14 +357,14 @@ function answerStops(
     .sort((a, b) => a.atUs - b.atUs)
     .slice(-count);
   return heard.map(({ each, atUs, type }, i) => {
-    const before = trouble(recording, heard[i - 1]?.atUs ?? 0, atUs);
+    const before = describeFaults(recording, heard[i - 1]?.atUs ?? 0, atUs);
     return { atUs, asked: [each], ...toldAnswer(recording, { ...each, atUs, type }, before) };
   });
 }
 
 type Heard = ClientOperation & { readonly atUs: number; readonly type: HistoryEvent['type'] };
 
-function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Heard, before: Words): Told {
+function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Heard, before: Words): MomentText {
   const text = valueText(value);
   const at: Words = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
@@ -377,7 +380,7 @@ function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Hear
   };
 }
 
-/** Tells why the last answer is wrong. */
+/** Explains why the last response is wrong. */
 function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   const read = asked.findLast(({ f, end }) => f === 'read' && end?.type === 'ok');
   if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
@@ -416,8 +419,8 @@ function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   };
 }
 
-/** Says what broke or came back between two moments, as far as it still matters. */
-function trouble(recording: Recording, fromUs: number, toUs: number): Words {
+/** Describes the faults and repairs between two moments, as far as they still matter. */
+function describeFaults(recording: Recording, fromUs: number, toUs: number): Words {
   const faults = recording.faults.filter(({ atUs }) => atUs > fromUs && atUs <= toUs).map(({ fault }) => fault);
   const crashed = new Set(faults.flatMap((fault) => (fault.type === 'crash' ? [fault.member] : [])));
   const members = membersOf(recording);
@@ -508,7 +511,7 @@ function listed(members: readonly number[]): Words {
   });
 }
 
-/** `x=1` as it stands in a sentence. */
+/** Formats `x=1` as `x = 1`, for sentences. */
 function spaced(text: string): string {
   return text.replace('=', ' = ');
 }

@@ -20,7 +20,7 @@ import type { Stop } from './story.ts';
 
 export const view: View = { Words, Stage };
 
-/** The form that the list of bugs in the picture's place belongs to. */
+/** The ID of the form to which the list of bugs belongs. */
 const FORM = 'mistakes';
 
 function Words({ run }: ViewProps): JSX.Element {
@@ -136,9 +136,9 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }):
   const isRight = guess === bug.id;
   const paper = paperOf(bug);
   const isOver = hunt.isOver.value;
-  // An old answer is often the first difference and the end at once.
+  // A stale read is often both the first difference and the end.
   const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
-  // On a phone, people have scrolled down to reach the answers.
+  // On a phone, the user has scrolled down to reach the answers.
   useEffect(() => scrollTo({ top: 0 }), []);
   return (
     <>

@@ -1,6 +1,6 @@
 import { BUGS } from '@polder/core/simulation';
 import { describe, expect, test } from 'vitest';
-import { spoken as said } from '../../ring/names.tsx';
+import { toPlainText as said } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
 import { failing, known } from './failing.test-support.ts';
@@ -10,7 +10,7 @@ import { firstFailure, Search, type Searcher, type ToSearch, type ToSearcher } f
 import { stopAt } from './story.ts';
 import type { Trial } from './trials.ts';
 
-describe('the list of mistakes', () => {
+describe('the list of bugs', () => {
   test.each(ZOO_BUGS.map((bug) => [bug.id, bug] as const))('%s is a bug of the zoo', (id, bug) => {
     const inZoo = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
     if (bug.protocol === 'raft') expect(inZoo.caughtBy).toHaveProperty('raft');
@@ -24,7 +24,7 @@ describe('the list of mistakes', () => {
 });
 
 describe('the story of a failing run', () => {
-  test('tells of two leaders, and who voted for both', async () => {
+  test('describes two leaders, and who voted for both', async () => {
     const { recording, last } = await failing('r2-votes-again-in-a-term');
     expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
     expect(said(last.main)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
@@ -56,7 +56,7 @@ describe('the story of a failing run', () => {
     );
   });
 
-  test('tells of a write that was confirmed before it was copied', async () => {
+  test('describes a write that was confirmed before it was copied', async () => {
     const { story } = await failing('s1-confirms-before-copying');
     expect(story.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
   });
@@ -66,13 +66,13 @@ describe('the story of a failing run', () => {
     expect(drawn(last.atUs).clients?.map(({ says }) => says)).toContain('You said 1 was saved!');
   });
 
-  test('tells of an old answer, and who gave it', async () => {
+  test('describes an old answer, and who gave it', async () => {
     const { last } = await failing('r9-any-member-answers-reads');
     expect(said(last.main)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
     expect(said(last.more)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
-  test('tells of registers by what clients heard', async () => {
+  test('describes registers by what clients heard', async () => {
     const { recording, story } = await failing('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
     expect(said(story[0]?.more ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
@@ -108,7 +108,7 @@ describe('the story of a failing run', () => {
     ).toEqual(Array(3).fill('stopped'));
   });
 
-  test('tells of a lie that a client of PBFT believes', async () => {
+  test('describes a lie that a client of PBFT believes', async () => {
     const { last } = await failing('b9-believes-the-first-reply');
     expect(said(last.main)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
@@ -127,7 +127,7 @@ describe('the story of a failing run', () => {
   });
 });
 
-test('the members can be asked what they did when the promise broke', async () => {
+test('the members can be asked what they did at the violation', async () => {
   const { run, settle } = await failing('s1-half-elects');
   run.explain();
   await settle();
@@ -183,7 +183,7 @@ describe('the search', () => {
     expect(found).toEqual([120]);
   });
 
-  test('begins again with another mistake', () => {
+  test('begins again with another bug', () => {
     const { search, settle, found } = newSearch();
     search.find('a', 0);
     search.find('b', 0);
@@ -227,7 +227,7 @@ describe('the link', () => {
     expect(parseFound('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
   });
 
-  test('the question has four answers, one of them right, at a place that depends on the seed', () => {
+  test('the question has four answers, one of them right, at a position that depends on the seed', () => {
     const places = [1, 2, 3, 4].map((seed) => answersOf({ ...FOUND, seed }).indexOf(FOUND.bug));
     expect(places.toSorted()).toEqual([0, 1, 2, 3]);
     expect(answersOf(FOUND)).toHaveLength(4);

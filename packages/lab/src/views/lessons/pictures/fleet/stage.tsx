@@ -15,7 +15,7 @@ function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   return (
     <div class="picture curves" ref={box}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} mostSent={MOST_SENT} beforeName="in time in the last run" />
+        <Chart {...frame} {...size.value} maxSent={MOST_SENT} beforeName="in time in the last run" />
       )}
     </div>
   );
