@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { linesOf } from './lines.test-support.ts';
 import type { HostService } from './program.ts';
 
-it('lets a program call a foreign API, and sends clients only to the members of the program', async () => {
+it('lets a program call an external API, and sends clients only to the members of the program', async () => {
   const asked = new Set<number>();
   const { report } = await linesOf(
     `import { createServer } from 'node:http';

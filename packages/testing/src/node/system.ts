@@ -56,7 +56,7 @@ const OF_PERF_HOOKS = [
   'PerformanceObserver',
   'PerformanceObserverEntryList',
 ];
-const REFUSED_GLOBALS = ['BroadcastChannel', 'EventSource'];
+const UNSUPPORTED_GLOBALS = ['BroadcastChannel', 'EventSource'];
 
 /** Waiting would block the simulator's own thread, or take real time. */
 const BLOCKING = { wait: notSimulated('Atomics.wait'), waitAsync: notSimulated('Atomics.waitAsync') };
@@ -114,7 +114,7 @@ export const GLOBALS = [
   'polder',
   'process',
   'WebSocket',
-  ...REFUSED_GLOBALS,
+  ...UNSUPPORTED_GLOBALS,
   'global',
   'globalThis',
 ];
@@ -166,7 +166,7 @@ export function systemOf(context: Context, start: Start, ofMachine: OfMachine): 
     ...compressionStreams,
     ...intrinsicsOf(host, realm, () => scope.bindings().byName),
     ...Object.fromEntries(OF_PERF_HOOKS.map((name) => [name, (load('perf_hooks') as Exports)[name]])),
-    ...Object.fromEntries(REFUSED_GLOBALS.map((name) => [name, notSimulated(name)])),
+    ...Object.fromEntries(UNSUPPORTED_GLOBALS.map((name) => [name, notSimulated(name)])),
     Atomics: overlayOf(Atomics, BLOCKING),
     WebAssembly: webAssemblyOf(pool),
     WebSocket: webSocketOf(context),

@@ -20,7 +20,7 @@ const hasty = theatre(seats(true));
 const right = theatre(seats(false));
 
 describe('asynchronous members', () => {
-  test('keep their promise in many seeds, and break it when they check a state before an await and change it after', async () => {
+  test('keep their invariant in many seeds, and violate it when they check a state before an await and change it after', async () => {
     const good = await run(right, { seeds: 20 });
     expect(good.violations).toEqual([]);
     expect(good.operations.ok).toBeGreaterThan(500);
@@ -42,7 +42,7 @@ describe('asynchronous members', () => {
     expect([...hashes, child.stdout]).toEqual(Array(3).fill(hashes[0]));
   });
 
-  test('repeat a recorded run, and a trace of it that is shrunk to a few operations', async () => {
+  test('replay a recorded run, and a trace of it that is shrunk to a few operations', async () => {
     const { trace, hash, violation } = await record(hasty, 1);
     if (trace === null) throw new Error('a recorded run has a trace');
     expect(await replay(hasty, trace)).toMatchObject({ hash, violation });
@@ -93,7 +93,7 @@ describe('asynchronous members', () => {
     expect(kinds.filter((kind) => kind === 'note').length).toBeGreaterThan(1);
   });
 
-  test('run one after the other, if several runs begin at once', async () => {
+  test('run one after the other, if several runs start concurrently', async () => {
     const [a, b, alone] = [record(right, 3), record(right, 4), record(right, 3)];
     expect((await a).hash).toBe((await alone).hash);
     expect((await b).hash).not.toBe((await a).hash);

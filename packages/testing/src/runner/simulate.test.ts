@@ -37,7 +37,7 @@ test(
   simulate({ scenario: right, seeds: 2 }),
 );
 
-test('fails with the seed, the story and the command of the runner, and says what broke before it shrinks', async () => {
+test('fails with the seed, the story and the command of the runner, and prints the violation before it shrinks', async () => {
   const message = await messageOf(simulate({ scenario: hasty, out })(IN_VITEST));
   const [, seed] = /^RuleBroken: Seed (\d+) violates the invariant "Once": /.exec(message) ?? [];
   expect(message).toContain('This violates the invariant "Once".');
@@ -48,7 +48,7 @@ test('fails with the seed, the story and the command of the runner, and says wha
   expect(await messageOf(inNode)).toMatch(/POLDER_SEED=\d+ node .*--test-name-pattern='\^once\$' 'a b.mjs'/);
 });
 
-test('POLDER_SEED repeats the failure with and without its trace, and passes once the code is right', async () => {
+test('POLDER_SEED reproduces the failure with and without its trace, and passes once the code is right', async () => {
   const failing = simulate({ scenario: hasty, out, shrinkForMs: Number.POSITIVE_INFINITY });
   const first = await messageOf(failing(IN_VITEST));
   vi.stubEnv('POLDER_SEED', /Seed (\d+)/.exec(first)?.[1]);

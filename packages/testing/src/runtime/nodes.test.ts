@@ -128,7 +128,7 @@ describe('a simulated node', () => {
     ]);
   });
 
-  test('asks others and itself, and hears with code 0 that somebody does not answer in time', async () => {
+  test('sends RPCs to others and itself, and gets code 0 on timeout', async () => {
     const report = await ask((node) => {
       node.on('name', async () => {
         if (node.id === 'n3') await node.sleep(500);
@@ -201,7 +201,7 @@ describe('a simulated node', () => {
         return new Promise(() => {});
       },
     ],
-  ])('breaks the rule "No crash" if %s', async (_what, fails) => {
+  ])('violates "No crash" if %s', async (_what, fails) => {
     const { violation, simulatedUs } = await ask((node) => node.on('ask', () => fails(node)));
     expect(violation?.rule).toBe('No crash');
     expect(violation?.sentence).toMatch(/^member \d: TypeError: oops/);
@@ -239,7 +239,7 @@ describe('a simulated node', () => {
     expect([new Date() instanceof Date, new Date().constructor]).toEqual([true, Date]);
   });
 
-  test('cannot use files, and a promise that something real fulfils ends the run with an error that says so', async () => {
+  test('cannot use files, and a promise that real I/O resolves ends the run with an explanatory error', async () => {
     const { violation } = await ask((node) =>
       node.on('ask', async () => ({ value: (await readFile('/dev/null')).length })),
     );

@@ -75,7 +75,7 @@ it('leaves out the set-up of the database and requests before the start, but not
   expect(story.filter(({ event }) => event.type === 'answered' && event.completion === 'fail')).toEqual([]);
 });
 
-it('tells only the operations at which the check points', async () => {
+it('shows only the operations that the check blames', async () => {
   const story = await storyOf((done) => done.filter((_, i) => i === 3 || i === 7));
   expect(story.filter(({ event }) => event.type === 'asked')).toHaveLength(2);
   expect(statementsIn(story).filter(({ value }) => value !== null)).toHaveLength(4);

@@ -215,7 +215,7 @@ describe('a program that shows its state and marks situations', () => {
     expect(violation?.sentence).toContain('member 1 knows 1,2, and member 2 2');
   });
 
-  it('breaks an invariant at the step that changes the state', async () => {
+  it('violates an invariant at the step that changes the state', async () => {
     const always = [{ name: 'Alone', holds: ([a]: readonly (string[] | null)[]) => a?.length !== 2 || 'two' }];
     expect(await storyOf(await gossip({ always }))).toMatch(/receives GET \/2 from member 2, adds "2" to its state/);
   });

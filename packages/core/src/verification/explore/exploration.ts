@@ -13,7 +13,7 @@ export interface ExplorationBounds {
   readonly maxStates?: number;
   /** Maximum number of timers and deadlines that expire, over all members. Default: 2. */
   readonly timeouts?: number;
-  /** Maximum number of crashes. A crashed member loses what is not durable and restarts at once. Default: 0. */
+  /** Maximum number of crashes. A crashed member loses what is not durable and restarts immediately. Default: 0. */
   readonly crashes?: number;
   /**
    * Maximum number of messages that arrive twice. Default: 0. There is no bound for losses, because any message may

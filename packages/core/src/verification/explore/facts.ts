@@ -1,4 +1,4 @@
-/** Collects what the states of the members tell about the past. Each set of facts is stored once, under a number. */
+/** Collects facts about the past from the members' states. Each set of facts is stored once, under a number. */
 import { unreachable } from '../../base/assert.ts';
 import type { Entry } from '../../consensus/replica.ts';
 import { Interned } from './interned.ts';

@@ -25,10 +25,13 @@ interface Local {
   readonly member: number;
   readonly nowUs: number;
   readonly saved: Uint8Array;
-  /** Records that are not durable yet. Each group comes from one step and has the mark of its last record. */
+  /**
+   * Records that are not durable yet. Each group comes from one step and has the write sequence number of its last
+   * record.
+   */
   readonly pending: readonly { readonly mark: Mark; readonly records: readonly LogRecord[] }[];
   readonly persisted: Mark;
-  /** Messages that wait for a mark, as numbers of their envelopes. */
+  /** Messages that wait for a write to become durable, as numbers of their envelopes. */
   readonly sends: readonly { readonly envelope: number; readonly after: Mark }[];
   readonly applies: readonly { readonly entry: Entry; readonly after: Mark }[];
   readonly view: MemberView;
@@ -167,8 +170,8 @@ export class LocalStates<Message> {
   }
 
   /**
-   * Handles one event and the flush that ends its batch. With immediate persists, the records become durable at once
-   * and the replica hears of it.
+   * Handles one event and the flush that ends its batch. With immediate persists, the records become durable
+   * synchronously and the replica hears of it.
    */
   #run(from: Local, event: ReplicaEvent<Message>): LocalStep {
     const sends: number[] = [];
@@ -249,7 +252,7 @@ export class LocalStates<Message> {
   }
 
   /**
-   * Releases messages and entries that wait for no mark any more. Returns the index of the last entry applied, or 0 if
+   * Releases messages and entries whose writes are now durable. Returns the index of the last entry applied, or 0 if
    * there is none.
    */
   #release(local: Mutable<Local>, sends: number[]): number {

@@ -51,8 +51,8 @@ export interface SystemBounds {
   readonly timeouts: number;
   readonly proposals: number;
   /**
-   * Maximum number of crashes. A crashed member loses everything that is not durable and restarts at once, because a
-   * member that is down behaves like one that receives nothing.
+   * Maximum number of crashes. A crashed member loses everything that is not durable and restarts immediately, because
+   * a member that is down behaves like one that receives nothing.
    */
   readonly crashes: number;
   /** Maximum number of messages that are delivered and stay in flight, to be delivered again. */

@@ -56,7 +56,7 @@ describe('an exception in a callback', () => {
     );
   });
 
-  it('in onStored is no failed disk, which a damaged disk would excuse', () => {
+  it('in onStored is not treated as a disk failure, which a damaged disk would excuse', () => {
     const sentence = sentenceAfter('store', (simulation) => simulation.excuse(1));
     expect(sentence).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });

@@ -139,9 +139,9 @@ const MAX_ARGUMENT_LENGTH = 200;
  */
 export function describeCrash(error: unknown, callback: string): string {
   const what = error instanceof Error ? `${error.name}: ${error.message}` : String(error);
-  const place = error instanceof Error ? findUserLocation(error.stack ?? '', new Error('here').stack ?? '') : null;
+  const location = error instanceof Error ? findUserLocation(error.stack ?? '', new Error('here').stack ?? '') : null;
   const running = callback === '' ? '' : `, in ${callback}`;
-  return `${what}${place === null ? '' : ` at ${place}`}${running}`;
+  return `${what}${location === null ? '' : ` at ${location}`}${running}`;
 }
 
 /** Returns a call as it would be written in code: `onMessage(3, {"type":"ask"})`. */
@@ -159,12 +159,16 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
  * store the sentence and must not depend on the machine.
  */
 function findUserLocation(stack: string, ownStack: string): string | null {
-  const places = parseStack(stack);
+  const locations = parseStack(stack);
   const here = parseStack(ownStack)[0]?.file ?? '';
   const root = here.slice(0, Math.max(0, here.lastIndexOf('/verification/simulation/')));
-  const foreign = places.find(({ file }) => !file.startsWith('node:') && (root === '' || !file.startsWith(`${root}/`)));
-  const place = foreign ?? places[0];
-  return place === undefined ? null : `${place.file.slice(place.file.lastIndexOf('/') + 1)}:${place.position}`;
+  const foreign = locations.find(
+    ({ file }) => !file.startsWith('node:') && (root === '' || !file.startsWith(`${root}/`)),
+  );
+  const location = foreign ?? locations[0];
+  return location === undefined
+    ? null
+    : `${location.file.slice(location.file.lastIndexOf('/') + 1)}:${location.position}`;
 }
 
 function parseStack(stack: string): { readonly file: string; readonly position: string }[] {

@@ -146,7 +146,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#process = field(orNull(part(() => this.#newProcess())), this.#process);
   }
 
-  /** Hands all waiting events to the process at once, so that the process can be saved between two events. */
+  /** Hands all waiting events to the process in one batch, so that the process can be saved between two events. */
   #turn(process: Process<Types['status']>): void {
     const arrived = this.#arrived;
     this.#arrived = [];

@@ -28,12 +28,10 @@ test('liars and plot are aliases of byzantine and collusionSeed', () => {
   expect(() => pbftStore(4, { collusionSeed: 1, plot: 1 })).toThrow(BOTH);
 });
 
-test.each([
-  ['Account', 'StoryRecorder'],
-  ['accountText', 'formatStory'],
-  ['CALM', 'NORMAL_NETWORK'],
-  ['essenceOf', 'causalSlice'],
-  ['hasDeeds', 'hasProgramActions'],
-] as const)('the export %s is an alias of %s', (alias, name) => {
-  expect(simulation[alias]).toBe(simulation[name]);
+test('the deprecated exports are aliases of the current ones', () => {
+  expect(simulation.Account).toBe(simulation.StoryRecorder);
+  expect(simulation.accountText).toBe(simulation.formatStory);
+  expect(simulation.CALM).toBe(simulation.NORMAL_NETWORK);
+  expect(simulation.essenceOf).toBe(simulation.causalSlice);
+  expect(simulation.hasDeeds).toBe(simulation.hasProgramActions);
 });

@@ -157,7 +157,7 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly answersAll?: boolean;
   /**
    * Whether members stop and start again by themselves when `onControl` gets `{ type: 'terminate', graceMs }`. They are
-   * not `ready` in between. Default: no, the simulation replaces the process at once.
+   * not `ready` in between. Default: no, the simulation replaces the process immediately.
    */
   readonly stopsGracefully?: boolean;
   /** Whether a run can be saved between two events. Default: yes. Asynchronous code cannot. */

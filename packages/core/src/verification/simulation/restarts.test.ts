@@ -6,7 +6,7 @@ import { unseen } from './search/search.ts';
 
 const SEEDS = 8;
 
-describe('clients of members that all restart at once, while others join', () => {
+describe('clients of members that all restart simultaneously, while others join', () => {
   it.each([
     ['Raft', raftRestarts()],
     ['Paxos', paxosRestarts()],

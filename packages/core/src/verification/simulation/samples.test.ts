@@ -22,7 +22,7 @@ describe('under random faults', () => {
     ['Paxos', () => generalPaxos().run(range)],
     ['PBFT', () => generalPbft({}, { faultPhaseUs: 1_500_000 }).run(range)],
     ['the registers', () => generalRegisters().run(range)],
-  ])('%s: every promise is kept', (_, run) => {
+  ])('%s: every invariant holds', (_, run) => {
     const report = run();
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);

@@ -200,7 +200,7 @@ describe('two transactions that book the last seat', () => {
   });
 });
 
-it('tells which line waits for a lock', async () => {
+it('reports the line that waits for a lock', async () => {
   const story = (await talk('a pool that waits for its own transaction', { isTold: true })).join('\n');
   const [, line] = /runs `update kept set n = \$1.*the lock is taken` \(.*?:(\d+)\)/.exec(story) ?? [];
   expect(story).toMatch(new RegExp(`:${line} +await pool.query`));

@@ -19,7 +19,7 @@ const STALL_US = 10_000;
 const MAX_WRITE_WAIT_US = 100_000;
 /** A transaction that could not be resumed is pre-empted once it has been idle, or a request has waited, this long. */
 const FRAGILE_STALL_US = 400_000;
-const FRAGILE_PATIENCE_US = 1_000_000;
+const FRAGILE_MAX_WAIT_US = 1_000_000;
 /**
  * A log of more entries is costly to replay, so requests wait for its running transaction even after others have
  * passed.
@@ -150,7 +150,7 @@ export class Scheduler {
   #overtakableAtUs(transaction: Transaction, { sinceUs, mayWrite, isUrgent }: Request, isRunning: boolean): number {
     const { lastActiveUs, overtakenBy, log } = transaction;
     if (transaction.hasCommitted || (mayWrite && this.#multiplexer.isFragile(transaction))) {
-      return Math.min(lastActiveUs + FRAGILE_STALL_US, sinceUs + FRAGILE_PATIENCE_US);
+      return Math.min(lastActiveUs + FRAGILE_STALL_US, sinceUs + FRAGILE_MAX_WAIT_US);
     }
     const urgentAtUs = Math.min(lastActiveUs, sinceUs) + STALL_US;
     if (overtakenBy === 'all' || (overtakenBy === 'urgent' && isUrgent)) {

@@ -49,7 +49,7 @@ const DEADLOCK_TIMEOUT_US = 1_000_000;
 const TERMINATED = fatal('57P01', 'terminating connection due to administrator command');
 const LOST = 'the transaction of a connection that is gone';
 const ONE_SESSION = 'the connections of the simulated PostgreSQL share one session';
-const REFUSED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
+const UNSUPPORTED_TAGS = /^(?:PREPARE|DEALLOCATE|DISCARD ALL|CREATE DATABASE)/;
 
 export class Server {
   readonly #host: Host;
@@ -385,7 +385,7 @@ export class Server {
   #examine(transaction: Transaction, { text }: Statement, answers: readonly Message[]): void {
     const database = this.#database;
     const tags = tagsIn(answers);
-    const refused = tags.find((tag) => REFUSED_TAGS.test(tag));
+    const refused = tags.find((tag) => UNSUPPORTED_TAGS.test(tag));
     if (refused !== undefined) this.#failNotSimulated(`\`${refused}\``, ONE_SESSION);
     if (database.engine.loadedLate) {
       this.#failNotSimulated(`The library that \`${text}\` needs`, 'it is not among the `extensions` of `postgres(…)`');

@@ -41,7 +41,7 @@ export function hidesSet(sql: string): boolean {
   );
 }
 
-/** Returns the names with a dot that a text sets. `pg_settings` does not list such settings. */
+/** Returns the names with a dot that the SQL sets. `pg_settings` does not list such settings. */
 export function customNamesIn(sql: string): string[] {
   return [...sql.matchAll(/\bset\s+(?:session\s+)?("?\w+"?(?:\."?\w+"?)+)/gi)].map(([, name = '']) =>
     name.replaceAll('"', ''),

@@ -24,12 +24,12 @@ export class Blocked {
   /** The reply inside a script or transaction, where commands never block. */
   readonly immediateReply: Reply;
 
-  constructor({ kind, keys, timeoutMs, retry, immediateReply: atOnce }: Blocked) {
+  constructor({ kind, keys, timeoutMs, retry, immediateReply }: Blocked) {
     this.kind = kind;
     this.keys = keys;
     this.timeoutMs = timeoutMs;
     this.retry = retry;
-    this.immediateReply = atOnce;
+    this.immediateReply = immediateReply;
   }
 }
 

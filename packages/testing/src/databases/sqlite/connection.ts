@@ -154,7 +154,7 @@ export class Connection implements Caller {
     this.engine.call('_wasm_db_config_ip', this.db, SETTINGS[setting], Number(isOn), 0);
   }
 
-  /** Compiles the first statement of a text. It is null if there are only comments. */
+  /** Compiles the first statement of a string. It is null if there are only comments. */
   prepare(sql: string): { readonly statement: Statement | null; readonly rest: string } {
     return this.engine.lend(ASKS_FOR_ENCODING.test(sql) ? "SELECT 'UTF-8' AS encoding" : sql, (text) => {
       const { statement, rest } = this.#compile(text);

@@ -7,7 +7,7 @@ import type { OwnFiles } from './own-files.ts';
 /** An operation that takes the disk's time and changes nothing. */
 const PAUSE: DiskOperation = { type: 'size', file: '' };
 
-/** Performs the calls of `node:fs` for one process: at once, or step by step in the time that the disk takes. */
+/** Performs the calls of `node:fs` for one process: synchronously, or step by step with the disk's latency. */
 export class Files {
   readonly kernel: Kernel;
   readonly host: Host;
@@ -19,7 +19,7 @@ export class Files {
     this.kernel = new Kernel(host, own, print);
   }
 
-  /** Performs a call in no time. */
+  /** Performs a call synchronously. */
   now(name: string, ...args: unknown[]): unknown {
     const did = this.host.here();
     const steps = (CALLS[name] as Call)(this, ...args);
@@ -34,7 +34,7 @@ export class Files {
     return this.kernel.isWritten(path) ? (this.now('readFile', path, 'utf8') as string) : null;
   }
 
-  /** Begins a call. It throws at once if an argument is wrong, as Node's functions with callbacks do. */
+  /** Begins a call. It throws synchronously if an argument is wrong, as Node's functions with callbacks do. */
   later(name: string, args: readonly unknown[], did = this.host.here()): Promise<unknown> {
     const steps = (CALLS[name] as Call)(this, ...args);
     try {
@@ -63,7 +63,7 @@ export class Files {
     return steps.next(result);
   }
 
-  /** Waits for the disk. Calls that wait at the same time go on in any order, as in Node's pool of threads. */
+  /** Waits for the disk. Calls that wait at the same time resume in any order, as in Node's thread pool. */
   #turn(): Promise<undefined> {
     void this.host.submit(PAUSE).then(() => {
       const at = this.#waiting.length === 1 ? 0 : this.host.draw(this.#waiting.length);

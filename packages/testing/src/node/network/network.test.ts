@@ -89,7 +89,7 @@ describe('a connection', () => {
     expect([...lines].sort()).toEqual(['1: closed by the client', '1: closed by the server']);
   });
 
-  it('tells when nothing has happened for a while', async () => {
+  it('emits timeout when it has been idle for a while', async () => {
     const { lines } = await linesOf(`${echo}
       const socket = connect(7).setTimeout(100, () => console.log(Math.round(performance.now() / 10)));
       setTimeout(() => socket.write('x'), 50);
@@ -135,7 +135,7 @@ describe('HTTP', () => {
     server.listen(80);
   `;
 
-  it('works with fetch and with node:http, and dates answers by the virtual clock', async () => {
+  it('works with fetch and with node:http, and dates responses by the virtual clock', async () => {
     const { lines } = await linesOf(`${server}
       const response = await fetch('http://localhost/path', { method: 'PUT', body: 'a'.repeat(3) });
       console.log(response.status, response.ok, response.headers.get('x-method'), await response.text(), response.url);

@@ -98,7 +98,7 @@ export class Socket extends Duplex {
     if (keepAlive === true) this.setKeepAlive(true, keepAliveInitialDelay);
     const onread: Partial<OnRead> | undefined = Reflect.get(options, 'onread');
     if (onread?.buffer !== undefined && typeof onread.callback === 'function') this.#readInto(onread as OnRead);
-    // A signal that has aborted destroys the socket at once, which needs its fields.
+    // A signal that has aborted destroys the socket synchronously, which needs its fields.
     const signal: AbortSignal | undefined = Reflect.get(options, 'signal');
     if (signal) addAbortSignal(signal, this);
   }

@@ -66,7 +66,7 @@ describe('in a rolling restart', () => {
     expect(await restarted(`process.on('SIGTERM', () => server.close());`)).toEqual({ exits: true, loses: false });
   });
 
-  it('a program that exits at once loses requests', async () => {
+  it('a program that exits immediately loses requests', async () => {
     expect(await restarted(`process.on('SIGTERM', () => process.exit());`)).toEqual({ exits: true, loses: true });
   });
 

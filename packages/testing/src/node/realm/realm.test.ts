@@ -138,7 +138,7 @@ it('reads the exposed state with the globals of its process', async () => {
   expect([...seen].at(-1)).toBe('["1","2"]');
 });
 
-it("tells subscribers and hooks only of their own process, also about Node's HTTP", async () => {
+it("shows subscribers and hooks only their own process, including Node's HTTP", async () => {
   const source = `
     import { createHook, AsyncResource } from 'node:async_hooks';
     import channels from 'node:diagnostics_channel';

@@ -43,8 +43,8 @@ export function labelOperation(operation: DrawnOperation, shortened = true): Ope
 
 /** Returns the whole sentence, for titles and lists. */
 export function sentenceOf(operation: DrawnOperation): string {
-  const { action: deed, ending } = labelOperation(operation, false);
-  return ending === '' ? deed : `${deed} ${ending}`;
+  const { action, ending } = labelOperation(operation, false);
+  return ending === '' ? action : `${action} ${ending}`;
 }
 
 /** Returns the label of an operation's client: `p3`, or its name. */

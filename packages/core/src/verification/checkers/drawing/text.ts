@@ -166,9 +166,9 @@ class TextPicture {
   }
 
   #label(operation: DrawnOperation): string {
-    const { action: deed, ending } = labelOperation(operation);
+    const { action, ending } = labelOperation(operation);
     const after = ending === '' ? '' : ` ${ending}`;
-    return pad(truncate(this.#plain(deed), this.#labelColumns - after.length) + after, this.#labelColumns);
+    return pad(truncate(this.#plain(action), this.#labelColumns - after.length) + after, this.#labelColumns);
   }
 
   #bar(operation: DrawnOperation, isViolation: boolean): string {

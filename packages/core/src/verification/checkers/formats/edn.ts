@@ -10,7 +10,7 @@ export class EdnError extends Error {
   }
 }
 
-/** Maximum depth of nesting. It is greater than any history needs, and protects the stack from malicious texts. */
+/** Maximum depth of nesting. It is greater than any history needs, and protects the stack from malicious input. */
 const MAX_DEPTH = 200;
 const CLOSING: Readonly<Record<string, string>> = { '(': ')', '[': ']', '{': '}' };
 const SPACE = /[\s,]*/y;

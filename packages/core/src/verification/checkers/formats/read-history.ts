@@ -42,8 +42,8 @@ export function readHistory(source: string | Uint8Array, format?: string): Recor
 }
 
 /**
- * An event in EDN or JSON at the start of a text, perhaps in a list and with tags. The captured character tells the
- * format.
+ * An event in EDN or JSON at the start of a text, perhaps in a list and with tags. The captured character identifies
+ * the format.
  */
 const MAP = /^(?:#[\w./]+\s*)?[[(]?\s*(?:#[\w./]+\s*)?\{\s*(.)/;
 /** The columns of Jepsen's log. `:type :ok` before `:f` means EDN. */

@@ -56,7 +56,7 @@ export const STEPS_PER_STATE = 1_000;
  *
  * Three reductions speed up the search without losing an answer:
  * - A read that is possible in the current state, or a write that a write placed now overwrites, is *covered*: when it
- *   returns, it may count as placed at this moment. It is not placed at once, because its effect may still be needed.
+ *   returns, it may count as placed at this moment. It is not placed eagerly, because its effect may still be needed.
  * - If the model allows it, operations are placed early only if others take what they give (`candidates.ts`).
  * - Operations of unknown outcome that do the same count as one kind. If two configurations differ only in what they
  *   used or cover, only the better one is kept (`configurations.ts`).
@@ -243,7 +243,7 @@ export class FrontierSearch {
     while (this.#words * 32 < slots) this.#widen();
   }
 
-  /** Begins the search for one return, which `enter` and `expand` continue. Several such searches can exist at once. */
+  /** Begins the search for one return, which `enter` and `expand` continue. Several such searches can coexist. */
   begin(target: Pending, entries: Configurations): Round {
     const round = this.#emptyRound(entries);
     return { ...round, target, pending: [...this.#pending], actions: [...this.#actions] };

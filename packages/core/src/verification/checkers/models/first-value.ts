@@ -41,7 +41,7 @@ export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<s
   for (const [key, operations] of byKey) {
     const changes = operations.filter(({ f }) => !READS.has(f));
     const answers = operations.filter(({ f, outcome }) => outcome === 'ok' && (READS.has(f) || f === 'cas'));
-    // A cas of unknown outcome can have left a value only if its old one was there, which then another answer tells.
+    // A cas of unknown outcome can have left a value only if its old one was there, which another response then shows.
     const certain = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
       answers.find((each) => tellsFirst(each, changes)) ?? answers.find((each) => tellsFirst(each, certain));

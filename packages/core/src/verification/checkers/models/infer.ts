@@ -60,7 +60,7 @@ export function otherModels(history: readonly HistoryEvent[], inferred: string):
   checkArgument(STRING, inferred, 'inferred', usage);
   const functions = [...new Set(history.map(({ f }) => STORE_WORDS.get(f) ?? f))];
   return MODELS.filter(({ name, functions: known }) => {
-    // A cas-register also covers a register, and a text that nobody appends to.
+    // A cas-register also covers a register, and a string that nobody appends to.
     const isCovered = name === 'register' || (name === 'text' && functions.includes('write'));
     return name !== inferred && !isCovered && functions.every((f) => Object.hasOwn(known, f));
   });

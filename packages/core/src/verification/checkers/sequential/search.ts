@@ -34,7 +34,7 @@ interface Frame {
  * to make a multiprocessor computer that correctly executes multiprocess programs", 1979). It goes depth first and
  * tries the earliest invocation first, so a history that real time almost explains needs no detours. It never enters a
  * state twice. Four reductions speed it up without losing an answer:
- * - A read of the current value is placed at once, because it changes nothing.
+ * - A read of the current value is placed immediately, because it changes nothing.
  * - A value is not overwritten while an operation must still see it and nobody is left to write it again.
  * - An optional step is placed only right before an operation that sees its value, because earlier is of no use.
  * - An optional step that would leave the current value is not placed.

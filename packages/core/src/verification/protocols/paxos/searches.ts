@@ -39,7 +39,8 @@ export function generalPaxos(
 }
 
 /**
- * Returns a campaign in which members join and leave all the time, several at once, while leaders die and are cut off.
+ * Returns a campaign in which members join and leave all the time, several at a time, while leaders die and are cut
+ * off.
  */
 export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return membershipStorm('paxos-membership-storm', membersOf(options));

@@ -55,7 +55,7 @@ const CHANGES_EVERY_US = 250_000;
 /** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
 const REMEMBERED = 24;
 const SUSPICION = PBFT_MESSAGE_TYPES.indexOf('suspicion');
-const CONCERN = { lie: 1, chance: 2 } as const;
+const CONCERN = { behaviour: 1, chance: 2 } as const;
 
 export class ByzantineMember extends Archived {
   readonly #options: ByzantineOptions;
@@ -86,14 +86,14 @@ export class ByzantineMember extends Archived {
   }
 
   /** The current behaviour, which all Byzantine members share and which changes from time to time. */
-  get lie(): Behaviour {
+  get behaviour(): Behaviour {
     const { collusionSeed, nowUs } = this.#options;
     const epoch = Math.floor(nowUs() / CHANGES_EVERY_US);
-    return BEHAVIOURS[scaled(draw(collusionSeed, CONCERN.lie, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
+    return BEHAVIOURS[scaled(draw(collusionSeed, CONCERN.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
   }
 
   hear(frame: Uint8Array): void {
-    if (this.#chance(4)) this.#heard = [...this.#heard.slice(1 - REMEMBERED), frame];
+    if (this.#oneIn(4)) this.#heard = [...this.#heard.slice(1 - REMEMBERED), frame];
     const message = frame[0] === SUSPICION ? readableIn(frame) : null;
     if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member)) this.#second(message);
   }
@@ -103,10 +103,10 @@ export class ByzantineMember extends Archived {
     const { member, members, send } = this.#options;
     if (!members.includes(heard.member)) return;
     const own = this.#sign({ ...heard, member });
-    const isInvented = this.#chance(2);
+    const isInvented = this.#oneIn(2);
     const proof = [heard, ...members.map((by) => (isInvented ? { ...own, member: by } : own))].slice(0, members.length);
     this.#lies++;
-    send(heard.member, encodedMessage(this.#chance(4) ? { type: 'suspected', proof } : own));
+    send(heard.member, encodedMessage(this.#oneIn(4) ? { type: 'suspected', proof } : own));
   }
 
   onTick(): void {
@@ -117,27 +117,27 @@ export class ByzantineMember extends Archived {
 
   send(to: number, frame: Uint8Array): void {
     const { byzantine, send, nowUs, delayUs } = this.#options;
-    const { lie } = this;
-    if (lie === 'honest' || byzantine.includes(to)) return send(to, frame);
+    const { behaviour } = this;
+    if (behaviour === 'honest' || byzantine.includes(to)) return send(to, frame);
     if (this.#newest?.frame !== frame) this.#newest = { frame, message: decoded(frame) };
     const { message } = this.#newest;
-    if (lie === 'slow' && (message.type === 'proposal' || message.type === 'newView')) {
+    if (behaviour === 'slow' && (message.type === 'proposal' || message.type === 'newView')) {
       this.#lies++;
       this.#held.push({ to, frame, atUs: nowUs() + delayUs });
       return;
     }
-    if (lie === 'noise' && this.#chance(4)) return this.#garble(to, frame);
-    if (lie === 'old news') this.#repeat(to);
-    const said = this.#say(lie, to, message);
+    if (behaviour === 'noise' && this.#oneIn(4)) return this.#garble(to, frame);
+    if (behaviour === 'old news') this.#repeat(to);
+    const said = this.#say(behaviour, to, message);
     if (said.length !== 1 || said[0] !== message) this.#lies++;
     for (const each of said) send(to, each === message ? frame : encodedMessage(each));
   }
 
   #say(behaviour: Behaviour, to: number, message: Outgoing): readonly Outgoing[] {
     // View changes are rare, so it tampers with them regardless of its current behaviour.
-    if (message.type === 'newView' && behaviour !== 'silent' && this.#chance(2)) return [this.#falseNewView(message)];
-    if (message.type === 'viewChange' && behaviour !== 'silent' && this.#chance(2))
-      return [this.#chance(2) ? this.#forgetful(message.view) : this.#forgedChange(message.view, message.stable)];
+    if (message.type === 'newView' && behaviour !== 'silent' && this.#oneIn(2)) return [this.#falseNewView(message)];
+    if (message.type === 'viewChange' && behaviour !== 'silent' && this.#oneIn(2))
+      return [this.#oneIn(2) ? this.#forgetful(message.view) : this.#forgedChange(message.view, message.stable)];
     switch (behaviour) {
       case 'silent':
         return [];
@@ -146,15 +146,15 @@ export class ByzantineMember extends Archived {
       case 'two proposals':
         return to % 2 === 0
           ? [this.#equivocate(message)]
-          : this.#chance(8)
+          : this.#oneIn(8)
             ? [message, this.#equivocate(message)]
             : [message];
       case 'other digests':
-        return this.#chance(2) ? [this.#misquoted(message)] : [message];
+        return this.#oneIn(2) ? [this.#misquoted(message)] : [message];
       case 'forgets in view changes':
         return message.type === 'status' ? [message, this.#forgetful(message.view + 1)] : [message];
       case 'forged proofs':
-        if (message.type !== 'status' || !this.#chance(6)) return [message];
+        if (message.type !== 'status' || !this.#oneIn(6)) return [message];
         return [message, this.#forgedChange(message.view + 1, message.stable), this.#forgedCommits(message)];
       case 'wrong answers':
         return [message.type === 'reply' ? this.#sign({ ...message, result: encodeBatch([]) }) : message];
@@ -202,7 +202,7 @@ export class ByzantineMember extends Archived {
     const { member, members, window } = this.#options;
     const primary = this.#proofs.primaryOf(view - 1);
     const others = members.filter((by) => by !== primary);
-    const isInvented = this.#chance(2);
+    const isInvented = this.#oneIn(2);
     const prepared = Array.from({ length: window }, (_, i) => ({
       prePrepare: this.#vote('prePrepare', primary, view - 1, stable + 1 + i, true),
       prepares: others.map((by) => this.#vote('prepare', by, view - 1, stable + 1 + i, isInvented)),
@@ -211,7 +211,7 @@ export class ByzantineMember extends Archived {
   }
 
   #forgedCommits({ view, executed }: Extract<Outgoing, { type: 'status' }>): Outgoing {
-    const isInvented = this.#chance(2);
+    const isInvented = this.#oneIn(2);
     const commits = this.#options.members.map((by) => this.#vote('commit', by, view, executed + 1, isInvented));
     return { type: 'committed', commits, batch: [] };
   }
@@ -268,8 +268,8 @@ export class ByzantineMember extends Archived {
     return this.#proofs.sign<S>(statement as unknown as Unsigned<S>);
   }
 
-  #chance(oneIn: number): boolean {
-    return this.#below(oneIn) === 0;
+  #oneIn(count: number): boolean {
+    return this.#below(count) === 0;
   }
 
   #below(bound: number): number {

@@ -219,7 +219,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return changes;
   }
 
-  /** Returns the messages that arrive at once: equal votes together, others alone. */
+  /** Returns the batches in which messages arrive: equal votes together, others alone. */
   #arrivals(messages: readonly number[]): (readonly number[])[] {
     if (this.#options.votes === 'singly') return messages.map((message) => [message]);
     const groups = new Map<string, number[]>();

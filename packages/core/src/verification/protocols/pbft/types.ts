@@ -22,7 +22,7 @@ export interface PbftSimulationOptions {
   readonly plot?: number;
   /** For the zoo: replaces the member's access to its disk. */
   readonly disk?: RaftSabotage['disk'];
-  /** For the zoo: members answer reads at once from their own state (zoo rule B11). */
+  /** For the zoo: members answer reads from their own state, without ordering them (zoo rule B11). */
   readonly readsUnordered?: boolean;
 }
 

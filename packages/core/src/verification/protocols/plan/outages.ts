@@ -22,10 +22,10 @@ export class Outages extends Agent<Due> {
   memberOutages = 0;
   cuts = 0;
 
-  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: PlanRandom) {
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
     super(simulation);
     this.#spec = spec;
-    this.#random = chance;
+    this.#random = random;
     const places = placesOf(spec);
     this.#members = spec.regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
   }

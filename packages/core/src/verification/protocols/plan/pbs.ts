@@ -76,14 +76,14 @@ export class WarsTrials {
       const acknowledgedUs = legs.map(({ w, a }) => w + a).sort(ascending);
       const answers = legs.map(({ w, r, s }) => ({ answeredUs: r + s, lateUs: w - r }));
       answers.sort((x, y) => x.answeredUs - y.answeredUs);
-      let leastLateUs = Number.POSITIVE_INFINITY;
+      let minLateUs = Number.POSITIVE_INFINITY;
       for (const [r, { answeredUs, lateUs }] of answers.entries()) {
         put(readsUs, r, trial, answeredUs);
         put(writesUs, r, trial, defined(acknowledgedUs[r], 'as many acknowledgements as answers'));
         // The first r answers contain the write if at least one of these replicas received the write before the read.
-        leastLateUs = Math.min(leastLateUs, lateUs);
+        minLateUs = Math.min(minLateUs, lateUs);
         for (const [w, us] of acknowledgedUs.entries()) {
-          put(visibleUs, r * n + w, trial, Math.max(0, leastLateUs - us));
+          put(visibleUs, r * n + w, trial, Math.max(0, minLateUs - us));
         }
       }
     }

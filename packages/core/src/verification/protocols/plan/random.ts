@@ -44,9 +44,9 @@ export class WeightedChoice {
     assert(sum > 0, 'there is something to choose from');
   }
 
-  draw(chance: PlanRandom): number {
+  draw(random: PlanRandom): number {
     const sums = this.#sums;
-    const drawn = (chance.below(WORDS) / WORDS) * (sums.at(-1) as number);
+    const drawn = (random.below(WORDS) / WORDS) * (sums.at(-1) as number);
     let [low, high] = [0, sums.length - 1];
     while (low < high) {
       const middle = (low + high) >> 1;

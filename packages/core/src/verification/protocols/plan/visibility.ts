@@ -8,7 +8,7 @@ import { type PlanRandom, WeightedChoice } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
 /**
- * How long after the acknowledgement reads start, in microseconds: at once, then from half a millisecond to ten
+ * How long after the acknowledgement reads start, in microseconds: immediately, then from half a millisecond to ten
  * seconds.
  */
 export const PROBED_US: readonly number[] = probedTimes();
@@ -69,10 +69,10 @@ export class Visibility extends Agent<Probe> {
   readonly #pairs: readonly Pair[];
   readonly #open = new Map<number, Probe>();
 
-  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, chance: PlanRandom) {
+  constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
     super(simulation);
     this.#spec = spec;
-    this.#random = chance;
+    this.#random = random;
     const { regions, writeLevels, readLevels } = spec;
     this.#readers = new WeightedChoice(regions.map(({ load }) => load));
     const places = placesOf(spec);

@@ -76,7 +76,7 @@ function noOp(term: number, index: number): Entry {
 }
 
 /**
- * Whether the message only tells of a later term: it rejects a vote or an older leader. Requests and appends tell of
+ * Whether the message only announces a later term: it rejects a vote or an older leader. Requests and appends announce
  * terms, too.
  */
 function isNotice(message: RaftMessage): boolean {
@@ -159,7 +159,7 @@ function of<T extends Fact['type']>(facts: readonly Fact[], type: T): FactOf<T>[
   return facts.filter((fact): fact is FactOf<T> => fact.type === type);
 }
 
-/** Creates a property from a function that returns a sentence about what is broken, or null. */
+/** Creates a property from a function that returns a description of the violation, or null. */
 function property(name: string, broken: (view: SystemView) => string | null): Property<SystemView> {
   return { name, sentence: (view) => broken(view) ?? name, holds: (view) => broken(view) === null };
 }

@@ -55,7 +55,8 @@ export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTy
 }
 
 /**
- * Returns a campaign in which members join and leave all the time, several at once, while leaders die and are cut off.
+ * Returns a campaign in which members join and leave all the time, several at a time, while leaders die and are cut
+ * off.
  */
 export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   return membershipStorm('raft-membership-storm', membersOf(options));

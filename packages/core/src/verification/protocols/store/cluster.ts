@@ -167,11 +167,14 @@ export class CheckedCluster<
   Rules,
   Invariants extends StoreInvariants<Message>,
 > extends StoreCluster<Message> {
-  constructor(study: StoreProtocolDefinition<Message, Rules, Invariants>, options: ClusterOptions<Message, Rules>) {
+  constructor(
+    definition: StoreProtocolDefinition<Message, Rules, Invariants>,
+    options: ClusterOptions<Message, Rules>,
+  ) {
     checkArgument(OPTIONS, options, 'options', 'cluster(5, { seed: 1 }), or new PaxosCluster({ members: 5, seed: 1 })');
     const { seed, members, diskSpeed, mayStop = false, ...others } = options;
-    const protocol = storeProtocol(study, members, others);
-    super({ protocol, seed, mayStop, ...omitUndefined({ diskSpeed }) }, study.protocol.codec);
+    const protocol = storeProtocol(definition, members, others);
+    super({ protocol, seed, mayStop, ...omitUndefined({ diskSpeed }) }, definition.protocol.codec);
   }
 
   get invariants(): Invariants {

@@ -55,7 +55,7 @@ export class Hosts {
   #unwatched<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
     seed: number,
     hosts: number,
-    study: StoreProtocolDefinition<Message, Rules, Invariants>,
+    definition: StoreProtocolDefinition<Message, Rules, Invariants>,
     options: StoreOptions<Message, Rules>,
   ): StoreCluster<Message> {
     const directories = new Map<number, number>();
@@ -68,7 +68,7 @@ export class Hosts {
           promises: new LeaseSafety(context),
           onResult: () => {},
         };
-        return new StoreProcess(environment, study.protocol, options, judges, (id) => directories.get(id) ?? 0);
+        return new StoreProcess(environment, definition.protocol, options, judges, (id) => directories.get(id) ?? 0);
       },
       lost,
       onAnswered: () => {},
@@ -81,8 +81,8 @@ export class Hosts {
       save: () => {},
       load: () => {},
     });
-    const protocol = { ...storeProtocol(study, hosts, options), begin };
-    return new StoreCluster({ seed, protocol }, study.protocol.codec);
+    const protocol = { ...storeProtocol(definition, hosts, options), begin };
+    return new StoreCluster({ seed, protocol }, definition.protocol.codec);
   }
 
   #observer<Message>(): Observer<Message> {

@@ -63,7 +63,7 @@ export interface StoreRequestsOptions {
   readonly environment: Environment<StoreOutcome>;
   readonly promises: LeaseSafety;
   readonly lessor: Lessor;
-  /** For the zoo: changes what clients are told. */
+  /** For the zoo: changes the outcomes that clients receive. */
   readonly outcome?: (outcome: StoreOutcome) => StoreOutcome;
 }
 

@@ -53,7 +53,7 @@ export interface Sabotage<Message, Rules> {
   readonly servesAtOnce: boolean;
   readonly disk: (path: DiskPath) => DiskPath;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;
-  /** Whether each proposal is made again under a new number: at once, or together with the next one. */
+  /** Whether each proposal is made again under a new ID: immediately, or together with the next one. */
   readonly proposesAgain: 'never' | 'at once' | 'later';
   /** Whether members accept damaged frames. */
   readonly readsDamagedFrames: boolean;

@@ -108,7 +108,8 @@ function drawnCluster(
 }
 
 /**
- * Returns a campaign in which members join and leave all the time, several at once, while leaders die and are cut off.
+ * Returns a campaign in which members join and leave all the time, several at a time, while leaders die and are cut
+ * off.
  */
 export function membershipStorm(name: string, create: Create): Scenario<StoreTypes> {
   const replicas = (_: number, members = 11): Protocol<StoreTypes> => create(members, { initial: 3 });

@@ -73,7 +73,7 @@ export class WatchHistory extends Archived {
     this.#told.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
   }
 
-  /** Number of changes that watches were told of. */
+  /** Number of changes that watches have received. */
   get events(): number {
     return this.#events;
   }
@@ -106,7 +106,7 @@ export class WatchHistory extends Archived {
     return revision >= (this.#before.get(member) ?? 0);
   }
 
-  /** Returns the last revision that the watch was told of. */
+  /** Returns the last revision that the watch has received. */
   notifiedThrough(watch: string): number {
     return this.#told.next(watch) - 1;
   }

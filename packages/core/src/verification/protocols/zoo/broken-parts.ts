@@ -50,7 +50,7 @@ export function wrappersOf<Message extends { readonly type: string }>() {
       effect.type === 'send' && effect.message.type === type ? change(effect.message as OneOf<T>, effect) : effect,
     );
 
-  /** Sends messages of one type at once, although they should wait for the disk. */
+  /** Sends messages of one type immediately, although they should wait for the disk. */
   const withoutMark = (type: Message['type']): Parts['outbox'] => sent(type, (_, effect) => ({ ...effect, after: 0 }));
 
   const events =

@@ -18,9 +18,9 @@ export function recorded<C extends Cluster>(cluster: C, recording: Recording | u
   const faultTimes: { atUs: number; fault: Fault }[] = [];
   const clients = new ScheduleClients(cluster);
   const run = { simulation: cluster, faultTimes, clients, isHealed: false, violation: null, spec: { checks: [] } };
-  const account = new StoryRecorder<StoreTypes>(run);
-  const flush = (): void => account.observe();
-  recording.steps = account.steps;
+  const recorder = new StoryRecorder<StoreTypes>(run);
+  const flush = (): void => recorder.observe();
+  recording.steps = recorder.steps;
   recording.flush = flush;
   // The clock may move on after an event, so the event's effects are noted immediately.
   cluster.trace = flush;

@@ -118,7 +118,7 @@ describe('crashes and blackouts of participants', () => {
     expect(share(blackout())).toBeGreaterThan(0.2);
   });
 
-  it('are repeated by a trace, and by a run that continues from its saved bytes', () => {
+  it('are reproduced by a trace, and by a run that continues from its saved bytes', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const tried = busy(crash(), blackout());
       const { trace, hashes, hash } = tried.record(seed);

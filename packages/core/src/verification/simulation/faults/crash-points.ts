@@ -118,7 +118,7 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
 
   #look(id: number): MemberSnapshot {
     const member = this.#simulation.member(id);
-    const life = member.alive ? member.world.epoch : -1;
-    return { incarnation: life, unsaved: member.world.unsaved, leads: member.status()?.leads === true };
+    const incarnation = member.alive ? member.world.epoch : -1;
+    return { incarnation, unsaved: member.world.unsaved, leads: member.status()?.leads === true };
   }
 }

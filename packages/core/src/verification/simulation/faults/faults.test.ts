@@ -143,7 +143,7 @@ describe('faults', () => {
     }
   });
 
-  it('affect messages, disks and members themselves; afterwards every member runs again, and every run can be repeated (S14)', () => {
+  it('affect messages, disks and members themselves; afterwards every member runs again, and every run is reproducible (S14)', () => {
     const list = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
     const play = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
@@ -207,7 +207,7 @@ describe('faults', () => {
     }
   });
 
-  it('let all members end at once, and with what they had written if they stopped by themselves', () => {
+  it('stop all members simultaneously, and keep their writes after a graceful stop', () => {
     const kept = (how: 'stop' | 'power', seed: number): boolean => {
       const world = new RecorderWorld(MEMBERS, seed);
       const { simulation } = world;
@@ -224,7 +224,7 @@ describe('faults', () => {
     expect(seeds.filter((seed) => !kept('power', seed))).not.toEqual([]);
   });
 
-  it('replace a member that gets SIGTERM at once, with what it had written', () => {
+  it('replace a member that gets SIGTERM immediately, and keep its writes', () => {
     const world = new RecorderWorld(MEMBERS, 1);
     const { simulation } = world;
     simulation.run(10 * MS);
@@ -235,7 +235,7 @@ describe('faults', () => {
     expect(world.state(1).found).toEqual({ a: 1 });
   });
 
-  it('each say what they put to the test and what they cost', () => {
+  it('each state the assumption that they test and their cost', () => {
     expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(BY_TYPE).sort());
     const costly = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
     expect(costly.map(([type]) => type).sort()).toEqual([

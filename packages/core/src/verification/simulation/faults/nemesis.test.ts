@@ -138,7 +138,7 @@ describe('the nemesis', () => {
     expect(nemesisOf({ members: 3, seed: 1, sources: [pause()] }).nemesis.sources).toEqual(['pause']);
   });
 
-  it('breaks nothing after it was stopped, not even the rest of a plan (D7)', () => {
+  it('injects nothing after it was stopped, not even the rest of a plan (D7)', () => {
     const { simulation, nemesis, broken } = nemesisOf({ members: 3, seed: 2, swarm: false });
     simulation.run(1_000 * MS);
     const before = broken.length;

@@ -1,6 +1,6 @@
 /**
  * Decides what breaks, and when. With swarm testing (Groce and others, 2012), each seed has only some of the scenario's
- * fault sources, because some bugs hide where everything breaks at once.
+ * fault sources, because some bugs hide when all faults are enabled.
  */
 
 import { assert, defined } from '../../../base/assert.ts';

@@ -78,7 +78,7 @@ describe("a participant's timers", () => {
     expect(world.heard(1)).toEqual(['timer first']);
   });
 
-  it('end with the life that set them', () => {
+  it('end with the incarnation that set them', () => {
     const world = started();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
@@ -178,7 +178,7 @@ describe('a participant', () => {
     expect(world.ask(1, 'time')).toBe(0);
   });
 
-  it('stops when its disk fails, and repeats nothing', () => {
+  it('stops when its disk fails, and retries nothing', () => {
     const world = new RecorderWorld(1, 1, { mayStop: true });
     world.simulation.run(10 * MS);
     applyFault(world.simulation, { type: 'diskError', member: 1, operation: 'sync', code: 'EIO' });

@@ -51,7 +51,7 @@ describe('a simulated run', () => {
     }
   });
 
-  it('does not change elsewhere when one place draws once more (D1)', () => {
+  it('keeps the other random streams unchanged when one takes an extra value (D1)', () => {
     const events = (extra: boolean): string[] => {
       const cluster = new SimulatedCluster({ seed: 5, members: 3 });
       const seen: string[] = [];

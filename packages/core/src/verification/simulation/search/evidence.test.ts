@@ -51,7 +51,7 @@ describe('a campaign whose seeds give another run each time', () => {
     expect(traceable(report)).toEqual([]);
   });
 
-  it('fails if only the answers differ, and lists usual causes if it calls nothing suspicious', () => {
+  it('fails if only the responses differ, and lists usual causes if it calls nothing suspicious', () => {
     let shared = 0;
     const counting = recorders(1, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++shared) }),
@@ -79,13 +79,13 @@ describe('a campaign that checks nothing', () => {
     expect(violations[0]?.sentence).toContain('checks nothing');
   });
 
-  it('is one whose checks know no rule for the workload, or have no workload', () => {
+  it('includes one whose checks have no model for the workload, or that has no workload', () => {
     expect(starting().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
     const idle = scenario({ replicas: recorders(2) }).check(anything);
     expect(idle.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
   });
 
-  it('is none with a check, an invariant or a promise, whose names it reports', () => {
+  it('is accepted with a check, an invariant or a liveness property, whose names it reports', () => {
     const always = [{ name: 'One', holds: () => true as const }];
     const judged = scenario({ replicas: recorders(2, { always }) })
       .workload(tells)
@@ -101,7 +101,7 @@ describe('a campaign that checks nothing', () => {
   });
 });
 
-describe('checks that are tested with altered answers', () => {
+describe('checks that are tested with mutated responses', () => {
   const register = direct('register', 'register', ({ draw: drawn, fresh }) =>
     drawn(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
   );
@@ -131,7 +131,7 @@ describe('checks that are tested with altered answers', () => {
 });
 
 describe('a check that keeps what it has seen', () => {
-  it('keeps the real history, although altered ones are judged, too', () => {
+  it('keeps the real history, although mutated ones are checked, too', () => {
     const kept: unknown[] = [];
     const keeping = check('Keeping', (history) => {
       kept.push(history);

@@ -149,9 +149,9 @@ const NONDETERMINISTIC: readonly (readonly [object: string, names: readonly stri
  * temporarily, which is safe because `body` is synchronous.
  */
 export function findNondeterministicCalls(body: () => void): readonly string[] {
-  const places = new Map<string, string>();
+  const locations = new Map<string, string>();
   const note = (name: string): void => {
-    if (!places.has(name)) places.set(name, findCallSite(new Error().stack ?? ''));
+    if (!locations.has(name)) locations.set(name, findCallSite(new Error().stack ?? ''));
   };
   const restore: (() => void)[] = [];
   for (const [object, names] of NONDETERMINISTIC) {
@@ -178,7 +178,7 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
   } finally {
     for (const undo of restore.reverse()) undo();
   }
-  return [...places].map(([name, place]) => `${name}${place}`);
+  return [...locations].map(([name, location]) => `${name}${location}`);
 }
 
 function noting(original: Callable, note: () => void): Callable {

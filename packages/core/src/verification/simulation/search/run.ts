@@ -405,10 +405,10 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /** Returns an unanswered operation that began at least this number of paces after the end of the faults. */
-  #unanswered(calmPaces: number): GivenUp | null {
+  #unanswered(healedPaces: number): GivenUp | null {
     const { calmSinceUs, givenUp } = this.#notes;
     if (calmSinceUs === null || givenUp.length === 0) return null;
-    return unansweredOf(this.simulation, givenUp, calmSinceUs + calmPaces * this.#settings.paceUs);
+    return unansweredOf(this.simulation, givenUp, calmSinceUs + healedPaces * this.#settings.paceUs);
   }
 
   #lastReason(): string | null {

@@ -97,7 +97,7 @@ describe('shrinking', () => {
     }
   });
 
-  it('keeps to the broken rule, even if a smaller trace breaks another one', () => {
+  it('preserves the violated invariant, even if a smaller trace violates another one', () => {
     const broken = promising('Not both', (view) => happened(view, 'pause') && happened(view, 'crash')).always({
       name: 'Never paused alone',
       holds: (view) => !happened(view, 'pause') || happened(view, 'crash') || 'paused alone',
@@ -123,7 +123,7 @@ describe('shrinking', () => {
     expect(sizes).toEqual(sizes.toSorted((a, b) => b - a));
   });
 
-  it('rejects a trace that breaks nothing', () => {
+  it('rejects a trace without a violation', () => {
     const broken = promising('Nobody is paused', (view) => happened(view, 'pause'));
     const trace = { ...found(broken), script: [] };
     expect(() => broken.shrink(trace)).toThrow(expect.objectContaining({ code: 'NothingToShrink' }));

@@ -26,7 +26,7 @@ function dropping(drops: (member: number, nowUs: number) => boolean): Scenario<P
 }
 
 describe('an operation that nobody answers', () => {
-  it('breaks Liveness if nothing is broken, with the name of the member and of the operation', () => {
+  it('violates Liveness in the absence of faults, with the name of the member and of the operation', () => {
     const [found] = dropping((member) => member === 4).run({ seeds: 5 }).violations;
     expect(found?.rule).toBe('Liveness');
     expect(found?.sentence).toContain('member 4 never answered the operation "time x". Answer every operation');

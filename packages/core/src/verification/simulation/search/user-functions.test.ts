@@ -57,7 +57,7 @@ describe('a function that a scenario is given', () => {
     for (const answer of answers) expect(() => give(answer as never).run({ seeds: 1 })).not.toThrow();
   });
 
-  it('cannot say by a sentence that something has come true, or by false that a rule is broken', () => {
+  it('cannot return a string for a liveness property, or false for an invariant', () => {
     const sentence = quick().eventually('Mine', { withinUs: 1_000, holds: () => 'not yet' as never });
     expect(() => sentence.run({ seeds: 1 })).toThrow('returned "not yet": it must return true or false');
     const no = quick().always({ name: 'Mine', holds: () => false as never });

@@ -38,7 +38,7 @@ describe('a replay with variations', () => {
     expect(late.replay(varied as Trace).violation).toEqual(violation);
   });
 
-  it('reports the trace itself if no variation breaks its rule', () => {
+  it('reports the trace itself if no variation reproduces its violation', () => {
     const other = { ...trace, violation: { rule: 'Another rule', sentence: '', atUs: 1 } };
     expect(late.replay(other, { variations: 30 })).toEqual(late.replay(other));
   });

@@ -129,7 +129,7 @@ function ownText(steps: readonly StoryStep[], formatDelay: (us: number) => strin
       return first === undefined ? describeChanges(event.changes, jsonText) : `has the state ${jsonText(first.after)}`;
     }
     if (event.type !== 'did') return [];
-    // A request that is answered at once is named only once, and so is a line that does several things.
+    // A request that is answered immediately is named only once, and so is a line that does several things.
     if (event.deed.type === 'request' && event.deed.action === 'receive') received = event.deed.line;
     const lines = linesText(event.lines);
     const isNew = lines !== lastLines;
@@ -292,10 +292,10 @@ function messageText(
 
 /** Returns ` (store.js:8, called in line 30, called in service.js:21)`. */
 function linesText(lines: readonly SourceLine[]): string {
-  const places = lines.map((line, i) =>
+  const locations = lines.map((line, i) =>
     line.file === lines[i - 1]?.file ? `line ${line.line}` : formatLocation(line),
   );
-  return lines.length === 0 ? '' : ` (${places.join(', called in ')})`;
+  return lines.length === 0 ? '' : ` (${locations.join(', called in ')})`;
 }
 
 /** Quotes data so that line ends and the bytes of a torn write show. */

@@ -65,11 +65,11 @@ function momentText(steps: readonly StoryStep[], lateUs: number): string {
   const [first, ...rest] = steps as [StoryStep, ...StoryStep[]];
   if (first.event.type === 'healed') return healedText(rest);
   const effects = isEffect(first.event.type) ? steps : rest;
-  const deeds = EFFECTS.flatMap((type) => effectPhrases(effects.filter(({ event }) => event.type === type)));
+  const phrases = EFFECTS.flatMap((type) => effectPhrases(effects.filter(({ event }) => event.type === type)));
   const opening = openingOf(first, lateUs);
-  if (deeds.length === 0) return `${opening}.`;
+  if (phrases.length === 0) return `${opening}.`;
   const subject = opening === '' || first.event.type === 'asked' ? `Member ${first.member}` : 'It';
-  return `${opening === '' ? '' : `${opening}. `}${subject} ${formatList(deeds)}.`;
+  return `${opening === '' ? '' : `${opening}. `}${subject} ${formatList(phrases)}.`;
 }
 
 function healedText(repairs: readonly StoryStep[]): string {
@@ -120,14 +120,14 @@ function openingOf({ atUs, member, event }: StoryStep, lateUs: number): string {
 
 /** Returns what a member does, to follow its name. All steps have the same type. */
 function effectPhrases(steps: readonly StoryStep[]): string[] {
-  const deeds = new Map<string, number[]>();
+  const phrases = new Map<string, number[]>();
   for (const step of steps) {
     const { event } = step;
     if (event.type === 'changed') return describeChanges(event.changes);
-    const deed = effectPhrase(step);
-    deeds.set(deed, [...(deeds.get(deed) ?? []), event.type === 'sent' ? event.to : 0]);
+    const phrase = effectPhrase(step);
+    phrases.set(phrase, [...(phrases.get(phrase) ?? []), event.type === 'sent' ? event.to : 0]);
   }
-  return [...deeds].map(([deed, to]) => deed.replace('\u0000', () => membersText(to)));
+  return [...phrases].map(([phrase, to]) => phrase.replace('\u0000', () => membersText(to)));
 }
 
 function effectPhrase({ atUs, event }: StoryStep): string {

@@ -63,7 +63,7 @@ function isAboutAnswers(steps: readonly StoryStep[], violation: StoryStep): bool
  * crash loses.
  */
 function isRoutine(event: StoryEvent): boolean {
-  // The crash itself is told when it comes.
+  // The crash itself appears in the story when it strikes.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
   const { action, path } = event.deed;

@@ -85,7 +85,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
   readonly #actionSteps = new Map<number, number>();
   /** The step in which a client asked, by the ID of its request. */
   readonly #requests = new Map<number, number>();
-  /** What the latest crash of each member has done to its files. It is told after the fault. */
+  /** What the latest crash of each member has done to its files. The story shows it after the fault. */
   readonly #losses = new Map<number, readonly StoryEvent[]>();
 
   constructor(run: ObservedRun<Types>) {
@@ -145,7 +145,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     this.#catchUp();
     if (activity === null) return this.#compare(member);
     const lane = this.#lane(member);
-    if (activity.type === 'did') return this.#onDeed(member, lane, activity);
+    if (activity.type === 'did') return this.#onAction(member, lane, activity);
     if (activity.type === 'attributed') return this.#reattribute(activity);
     if (activity.type === 'storing') {
       const { name } = activity;
@@ -164,7 +164,7 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
     else this.#actions.beforeCrash(member, contents);
   }
 
-  #onDeed(member: number, lane: MemberTrack, report: ActionReport): void {
+  #onAction(member: number, lane: MemberTrack, report: ActionReport): void {
     // The state has changed before the action, and the story keeps that order.
     this.#compare(member);
     const { name, lines, byClient, isFollowed } = report;

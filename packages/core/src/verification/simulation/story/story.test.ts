@@ -82,7 +82,7 @@ function traceOf(script: readonly ScriptStep[], frames: readonly TracedFrame[] =
   return { ...head, troubleUs: 60_000, violation: null, hashes: [], script, frames };
 }
 
-function accountOf<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
+function storyOf<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
   const run = new Run(spec, seed, options);
   const account = new StoryRecorder(run);
   const report = run.play();
@@ -92,9 +92,9 @@ function accountOf<Types extends ProtocolTypes>({ spec }: Scenario<Types>, optio
 
 const told = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
 
-describe('an account', () => {
-  it('tells how a request travels: who was asked, messages, states, durable values and the answer', () => {
-    const { steps } = accountOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', 7)]) });
+describe('a story', () => {
+  it('follows a request through its member, messages, states and durable values to the response', () => {
+    const { steps } = storyOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', 7)]) });
     const asked = steps.findIndex(({ event }) => event.type === 'asked');
     const ofOperation = steps.filter((step) => step.asked === asked);
     expect(ofOperation.map(({ member, event }) => [member, event.type])).toEqual([
@@ -116,10 +116,10 @@ describe('an account', () => {
     expect(ofOperation[7]).toMatchObject({ causes: [asked, ofOperation[6]?.id], event: { client: 0, value: 7 } });
   });
 
-  it('tells what a crash lost, and which operations and messages it left unanswered', () => {
+  it('shows what a crash lost, and which operations and messages it left unanswered', () => {
     const crash = { atUs: 5_020, do: 'fault', fault: { type: 'crash', member: 1, power: true } } as const;
     const script = [operation(5_000, 0, 1, 'write', 7), crash, operation(6_000, 1, 2, 'read', null)];
-    const { steps } = accountOf(register, { trace: traceOf(script) });
+    const { steps } = storyOf(register, { trace: traceOf(script) });
     expect(steps.find(({ event }) => event.type === 'missed')).toMatchObject({ member: 1, event: { from: 2 } });
     const restarted = steps.findLast(({ member, event }) => member === 1 && event.type === 'started');
     expect(restarted?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
@@ -127,7 +127,7 @@ describe('an account', () => {
 
   it('is cut to what the violation depends on, and explains it', () => {
     const twice = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
-    const { steps, report } = accountOf(register, {
+    const { steps, report } = storyOf(register, {
       trace: traceOf(
         [
           operation(1_000, 0, 2, 'write', 1),
@@ -139,14 +139,14 @@ describe('an account', () => {
       ),
     });
     expect(checkLinearizable(report.history).result).toBe('invalid');
-    const essence = causalSlice(steps);
-    const operations = essence.flatMap(({ event }) => (event.type === 'asked' ? [event.operation] : []));
+    const slice = causalSlice(steps);
+    const operations = slice.flatMap(({ event }) => (event.type === 'asked' ? [event.operation] : []));
     expect(operations.map(({ f, value }) => [f, value])).toEqual([
       ['write', 1],
       ['write', 2],
       ['read', null],
     ]);
-    const text = told(essence).replace(/\s+/g, ' ');
+    const text = told(slice).replace(/\s+/g, ' ');
     expect(text).toContain(
       'sends ask {id: 1, f: write, value: 1} to member 1 (it arrives 2 times, after 300 µs and 20 ms)',
     );
@@ -162,7 +162,7 @@ describe('an account', () => {
 
   it('fits into its width, and keeps control characters of users from the terminal', () => {
     const nasty = `\u001b[31m${'long '.repeat(100)}\u202e`;
-    const { steps } = accountOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', nasty)]) });
+    const { steps } = storyOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', nasty)]) });
     const text = told(steps);
     expect(text).toContain('\\u{1b}[31m');
     expect(text).not.toContain('\u001b');
@@ -170,9 +170,9 @@ describe('an account', () => {
     expect(Math.max(...text.split('\n').map((line) => line.length))).toBeLessThanOrEqual(120);
   });
 
-  it('leaves out the beginning of a long story, and counts what repeats itself', () => {
+  it('leaves out the beginning of a long story, and collapses recurring moments', () => {
     const script = Array.from({ length: 60 }, (_, i) => operation(5_000 + i * 500, 0, 1, 'read', null));
-    const text = told(accountOf(register, { trace: traceOf(script) }).steps);
+    const text = told(storyOf(register, { trace: traceOf(script) }).steps);
     expect(text).toMatch(/Until here, \d+ more moments like those before\./);
   });
 });
@@ -182,11 +182,11 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
   ['Paxos', generalPaxos() as never, 'term'],
   ['PBFT', generalPbft() as never, 'executed'],
   ['registers', generalRegisters() as never, 'seen'],
-])('an account of %s', (_, { spec }, field) => {
+])('the story of %s', (_, { spec }, field) => {
   const short = { spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } } } as Scenario<ProtocolTypes>;
 
   it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
-    const { steps, report } = accountOf(short, {}, 4);
+    const { steps, report } = storyOf(short, {}, 4);
     expect(report.hash).toBe(new Run(short.spec, 4).play().hash);
     const messages = steps.flatMap(({ event }) => (event.type === 'received' ? [event.message] : []));
     expect(messages.filter(({ content }) => content !== null).length).toBeGreaterThan(messages.length / 4);

@@ -22,7 +22,7 @@ function run(refer: (member: number) => number | null): RunReport {
     .record(1);
 }
 
-it('clients ask the member that a refusal names, as the same operation', () => {
+it('clients follow a redirect, as the same operation', () => {
   const { operations, history } = run((member) => (member === 2 ? null : 2));
   expect(operations.ok).toBeGreaterThan(50);
   // Only members that are still starting reject without a name.

@@ -190,7 +190,7 @@ describe('what happened to frames', () => {
 });
 
 describe('a network from its bytes', () => {
-  it('continues like the saved one, with its weather, cuts, queues and held frames', () => {
+  it('continues like the saved one, with its conditions, cuts, queues and held frames', () => {
     const wire = new Wire({ type: 'uniform', minUs: 100, maxUs: 600 });
     // So narrow that frames wait for one another beyond the moment of the save.
     wire.network.setWeather({ ...WILD, bytesPerSecond: 2_000 });

@@ -255,11 +255,11 @@ export class SimulatedNetwork extends Archived {
   /** Applies the network conditions to a frame. Returns the delay of each copy that arrives. */
   #applyConditions(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
     const weather = this.#conditions;
-    if (this.#chance(CONCERN.networkLoss, stream, nth, weather.lossPerMillion)) {
+    if (this.#happens(CONCERN.networkLoss, stream, nth, weather.lossPerMillion)) {
       this.#lost++;
       return [];
     }
-    if (this.#chance(CONCERN.networkCorrupt, stream, nth, weather.corruptPerMillion)) {
+    if (this.#happens(CONCERN.networkCorrupt, stream, nth, weather.corruptPerMillion)) {
       this.#damaged++;
       const damaged = this.#options.damage(frame, this.#random.word(CONCERN.networkCorrupt, stream, -1 - nth));
       if (damaged === null) {
@@ -271,7 +271,7 @@ export class SimulatedNetwork extends Archived {
       return [delayUs];
     }
     const delaysUs = [this.#delayUs(nowUs, from, to, frame, CONCERN.networkLatency, stream, nth)];
-    if (this.#chance(CONCERN.networkDuplicate, stream, nth, weather.duplicatePerMillion)) {
+    if (this.#happens(CONCERN.networkDuplicate, stream, nth, weather.duplicatePerMillion)) {
       this.#duplicated++;
       delaysUs.push(this.#delayUs(nowUs, from, to, frame, CONCERN.networkCopy, stream, nth));
     }
@@ -290,7 +290,7 @@ export class SimulatedNetwork extends Archived {
   ): number {
     const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
     let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.word(concern, stream, nth));
-    if (this.#chance(CONCERN.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
+    if (this.#happens(CONCERN.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
     if (bytesPerSecond === 0) return delayUs;
     const link = this.#link(from, to);
     const carriedUs = Math.ceil((frame.length * 1_000_000) / bytesPerSecond);
@@ -304,7 +304,7 @@ export class SimulatedNetwork extends Archived {
     this.#queue.push(atUs, { type: 'frame', from, member: to, frame });
   }
 
-  #chance(concern: number, stream: number, nth: number, perMillion: number): boolean {
+  #happens(concern: number, stream: number, nth: number, perMillion: number): boolean {
     return perMillion > 0 && scaled(this.#random.word(concern, stream, nth), 1_000_000) < perMillion;
   }
 

@@ -36,7 +36,7 @@ describe('the simulated network', () => {
     expect(arrivals()).toEqual([2]);
   });
 
-  it('loses and duplicates about as many frames as the weather says', () => {
+  it('loses and duplicates about as many frames as the conditions specify', () => {
     const { network, arrivals } = makeNetwork();
     network.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 200_000, duplicatePerMillion: 100_000 });
     for (let i = 0; i < 5_000; i++) network.send(0, 1, 2, FRAME);

@@ -171,8 +171,8 @@ export const REPLICATION_BUGS = defineRaftBugs({
 });
 
 /**
- * Holds the writes of clients back until the next heartbeat. Copies that left at once would arrive even if the leader
- * stopped.
+ * Holds the writes of clients back until the next heartbeat. Copies that were sent immediately would arrive even if the
+ * leader stopped.
  */
 function copyWithHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMessage>): Replica<RaftMessage> {
   const codec = map(varint, raftCodec);

@@ -10,7 +10,7 @@ import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
 
 type Change = Partial<SeedBugSwitches>;
 
-const EVERY_MISTAKE = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
+const ALL_BUGS = Object.fromEntries(Object.keys(NO_BUGS).map((name) => [name, true])) as Change;
 
 /**
  * Returns the bugs of a system. Its search cannot find bugs in the production code, so it does not count as general.
@@ -66,7 +66,7 @@ const STORE_BUGS = inSystem(seedStore, {
     also: ['S2', 'S3', 'S4', 'S5', 'S6', 'S7'],
     breaks: 'all bugs of the store together',
     source: 'the sources of the individual bugs',
-    change: EVERY_MISTAKE,
+    change: ALL_BUGS,
   },
 });
 
@@ -80,7 +80,7 @@ const RAFT_BUGS = inSystem(seedRaft, {
     also: ['S9'],
     breaks: 'members vote at random, also twice in a term',
     source: 'Raft paper §5.2, §5.4.1',
-    change: { votesByChance: true },
+    change: { votesRandomly: true },
   },
   's8-seed-races-through-terms': {
     breaks: 'a candidate that reaches nobody raises its term in a loop',
@@ -106,7 +106,7 @@ const RAFT_BUGS = inSystem(seedRaft, {
     also: ['S9'],
     breaks: 'all bugs of the Raft together',
     source: 'the sources of the individual bugs',
-    change: EVERY_MISTAKE,
+    change: ALL_BUGS,
   },
 });
 

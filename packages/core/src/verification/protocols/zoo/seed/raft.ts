@@ -54,12 +54,12 @@ export const ELECTION_US = 150_000;
 export class SeedRaft implements Participant<RaftMessage> {
   state: RaftState;
   readonly #self: Self<RaftMessage>;
-  readonly #mistakes: SeedBugSwitches;
+  readonly #bugs: SeedBugSwitches;
 
-  constructor(self: Self<RaftMessage>, mistakes: SeedBugSwitches) {
+  constructor(self: Self<RaftMessage>, bugs: SeedBugSwitches) {
     this.#self = self;
-    this.#mistakes = mistakes;
-    const first = mistakes.skipsFirstEntry ? 1 : 0;
+    this.#bugs = bugs;
+    const first = bugs.skipsFirstEntry ? 1 : 0;
     const log = { term: 0, votedFor: 0, log: [], committed: first, applied: first, machine: {} };
     const leading = { votes: [], next: {}, matched: {}, waiting: [], writes: 0, durable: 0, outbox: [] };
     this.state = { role: 'follower', ...log, ...leading };
@@ -89,7 +89,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     if (state.role !== 'leader') return this.#self.fail(id, 'not the leader');
     state.log.push({ term: state.term, id, f, key, value });
     state.waiting.push(id);
-    // An entry that counts as committed from the start is answered at once.
+    // An entry that counts as committed from the start is answered immediately.
     if (state.log.length <= state.committed) this.#self.ok(id, value);
     this.#persist();
     this.#replicate();
@@ -98,7 +98,7 @@ export class SeedRaft implements Participant<RaftMessage> {
   onMessage(from: number, message: RaftMessage): void {
     const { state } = this;
     if (message.term > state.term) {
-      if (state.role === 'leader' && this.#mistakes.neverStepsDown) return;
+      if (state.role === 'leader' && this.#bugs.neverStepsDown) return;
       this.#becomeFollower(message.term);
     }
     const isCurrent = message.term === state.term;
@@ -123,7 +123,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     const upToDate =
       message.lastTerm > lastTerm || (message.lastTerm === lastTerm && message.length >= state.log.length);
     const isFree = state.role === 'follower' && (state.votedFor === 0 || state.votedFor === from);
-    const granted = this.#mistakes.votesByChance ? this.#self.draw(10) < 7 : isFree && upToDate;
+    const granted = this.#bugs.votesRandomly ? this.#self.draw(10) < 7 : isFree && upToDate;
     if (isCurrent && granted) {
       state.votedFor = from;
       this.#persist();
@@ -156,7 +156,7 @@ export class SeedRaft implements Participant<RaftMessage> {
 
   #onAppended(from: number, success: boolean, matched: number): void {
     const { state } = this;
-    if (this.#mistakes.sendsNoEntries && from !== this.#self.member) return;
+    if (this.#bugs.sendsNoEntries && from !== this.#self.member) return;
     const known = state.matched[from] ?? 0;
     state.next[from] = Math.max(known, matched);
     // The next heartbeat continues from there.
@@ -198,7 +198,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     const request: RaftMessage = { type: 'requestVote', term, lastTerm: log.at(-1)?.term ?? 0, length: log.length };
     for (const peer of this.#others()) this.#say(peer, request);
     this.#awaitLeader();
-    if (this.#mistakes.racesThroughTerms) this.#self.setTimer('election', TURN_US);
+    if (this.#bugs.racesThroughTerms) this.#self.setTimer('election', TURN_US);
   }
 
   #becomeLeader(): void {
@@ -230,8 +230,8 @@ export class SeedRaft implements Participant<RaftMessage> {
     const { term, log, next, matched, committed } = this.state;
     const after = next[peer] ?? 0;
     const afterTerm = log[after - 1]?.term ?? 0;
-    const entries = this.#mistakes.sendsNoEntries ? [] : log.slice(after);
-    if (this.#mistakes.sendsNoEntries) next[peer] = matched[peer] = log.length;
+    const entries = this.#bugs.sendsNoEntries ? [] : log.slice(after);
+    if (this.#bugs.sendsNoEntries) next[peer] = matched[peer] = log.length;
     this.#say(peer, { type: 'append', term, after, afterTerm, entries, committed });
   }
 
@@ -240,7 +240,7 @@ export class SeedRaft implements Participant<RaftMessage> {
   }
 
   #persist(): void {
-    if (this.#mistakes.keepsNothing) return;
+    if (this.#bugs.keepsNothing) return;
     const { term, votedFor, log } = this.state;
     this.state.writes++;
     this.#self.store('state', { term, votedFor, log } as unknown as Json);

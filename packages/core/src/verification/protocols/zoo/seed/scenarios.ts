@@ -25,8 +25,8 @@ const LEVELS = ['strong', 'strong', 'eventual', 'weak'] as const;
  * The store under faults. Each consistency level promises something else and therefore has its own keys. Only `strong`
  * keys are checked for linearizability.
  */
-export function seedStore(mistakes: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
-  const all = { ...NO_BUGS, ...mistakes };
+export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
+  const all = { ...NO_BUGS, ...bugs };
   const strong = check('Linearizability', (history) => {
     const { result, violation, reason } = checkLinearizable(history.filter(({ key }) => key.startsWith('strong')));
     return { result, sentence: violation?.sentence ?? reason ?? '' };
@@ -55,8 +55,8 @@ export function seedStore(mistakes: Partial<SeedBugSwitches> = {}): Scenario<Par
 }
 
 /** The simple Raft under faults. */
-export function seedRaft(mistakes: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
-  const all = { ...NO_BUGS, ...mistakes };
+export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<ParticipantTypes> {
+  const all = { ...NO_BUGS, ...bugs };
   return scenario({
     replicas: participants<RaftMessage, RaftState>({
       name: 'seed-raft',

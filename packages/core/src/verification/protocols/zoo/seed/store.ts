@@ -54,11 +54,11 @@ const TIMEOUT_US = 400_000;
 export class SeedStore implements Participant<StoreMessage> {
   state: StoreState = { data: {}, operations: [], owed: {}, reached: [], queue: [] };
   readonly #self: Self<StoreMessage>;
-  readonly #mistakes: SeedBugSwitches;
+  readonly #bugs: SeedBugSwitches;
 
-  constructor(self: Self<StoreMessage>, mistakes: SeedBugSwitches) {
+  constructor(self: Self<StoreMessage>, bugs: SeedBugSwitches) {
     this.#self = self;
-    this.#mistakes = mistakes;
+    this.#bugs = bugs;
   }
 
   onStart(): void {
@@ -120,12 +120,12 @@ export class SeedStore implements Participant<StoreMessage> {
       if (key.startsWith('eventual')) this.#propagate(key);
       return this.#self.ok(id, value);
     }
-    const counted = this.#mistakes.countsOnlyReachable ? this.state.reached.length + 1 : this.#self.members.length;
+    const counted = this.#bugs.countsOnlyReachable ? this.state.reached.length + 1 : this.#self.members.length;
     const required = Math.floor(counted / 2) + 1;
     const operation: Operation = { id, intent, required, heard: [], newest: null, writes: null };
     this.state.operations.push(operation);
-    if (!this.#mistakes.locksWhileWaiting) this.#self.setTimer(`operation ${id}`, TIMEOUT_US);
-    if (f === 'write' && this.#mistakes.ordersByWallClock) return this.#write(operation);
+    if (!this.#bugs.locksWhileWaiting) this.#self.setTimer(`operation ${id}`, TIMEOUT_US);
+    if (f === 'write' && this.#bugs.ordersByWallClock) return this.#write(operation);
     for (const peer of this.#peers()) this.#self.send(peer, { type: 'ask', id, key });
     this.#heard(operation, this.#self.member, this.#get(key));
   }
@@ -135,10 +135,10 @@ export class SeedStore implements Participant<StoreMessage> {
     const asks = operation.writes === null;
     if (this.#isNewer(record, operation.newest)) operation.newest = record;
     const { f } = operation.intent;
-    if (asks && f === 'read' && this.#mistakes.readsOnlyHolders && record === null) return;
+    if (asks && f === 'read' && this.#bugs.readsOnlyHolders && record === null) return;
     if (!operation.heard.includes(from)) operation.heard.push(from);
     if (operation.heard.length < operation.required) return;
-    const isDone = f === 'read' && (this.#mistakes.readsOnlyHolders || operation.newest === null);
+    const isDone = f === 'read' && (this.#bugs.readsOnlyHolders || operation.newest === null);
     if (asks && !isDone) return this.#write(operation);
     this.#self.ok(operation.id, f === 'read' ? (operation.newest?.value ?? null) : operation.intent.value);
     this.#finish(operation);
@@ -162,7 +162,7 @@ export class SeedStore implements Participant<StoreMessage> {
     const { id, intent, writes } = operation;
     this.#finish(operation);
     if (intent.f === 'read' || writes === null) return this.#self.fail(id, 'no majority');
-    if (!this.#mistakes.rollsBackByDeleting) return this.#self.answer(id, { completion: 'info', value: 'no majority' });
+    if (!this.#bugs.rollsBackByDeleting) return this.#self.answer(id, { completion: 'info', value: 'no majority' });
     const own = this.#get(intent.key);
     if (own?.member === writes.member && own.version === writes.version) delete this.state.data[intent.key];
     this.#self.fail(id, 'rolled back');
@@ -184,7 +184,7 @@ export class SeedStore implements Participant<StoreMessage> {
   #tick(): void {
     this.#self.setTimer('tick', TICK_US);
     this.#self.broadcast({ type: 'ping' });
-    if (this.#mistakes.sendsOnce) return;
+    if (this.#bugs.sendsOnce) return;
     for (const peer of this.#peers()) {
       for (const key of this.state.owed[peer] ?? []) this.#sendRecord(peer, key);
       for (const { id, intent, writes, heard } of this.state.operations)
@@ -216,7 +216,7 @@ export class SeedStore implements Participant<StoreMessage> {
 
   #outOfReach(peer: number): void {
     this.state.reached = this.state.reached.filter((other) => other !== peer);
-    if (this.#mistakes.healsWithoutExchange) this.state.owed[peer] = [];
+    if (this.#bugs.healsWithoutExchange) this.state.owed[peer] = [];
   }
 
   #apply(key: string, record: DataRecord): void {
@@ -230,7 +230,7 @@ export class SeedStore implements Participant<StoreMessage> {
 
   #isNewer(record: DataRecord | null, than: DataRecord | null): boolean {
     if (record === null || than === null) return record !== null;
-    if (this.#mistakes.ordersByWallClock) return record.wallMs > than.wallMs;
+    if (this.#bugs.ordersByWallClock) return record.wallMs > than.wallMs;
     return record.version !== than.version ? record.version > than.version : record.member > than.member;
   }
 
@@ -243,11 +243,11 @@ export class SeedStore implements Participant<StoreMessage> {
   }
 
   #peers(): readonly number[] {
-    return this.#mistakes.healsWithoutExchange ? this.state.reached : this.#others();
+    return this.#bugs.healsWithoutExchange ? this.state.reached : this.#others();
   }
 
   #locked(): boolean {
-    return this.#mistakes.locksWhileWaiting && this.state.operations.length > 0;
+    return this.#bugs.locksWhileWaiting && this.state.operations.length > 0;
   }
 }
 

@@ -17,7 +17,7 @@ export interface SeedBugSwitches {
   /** S8: term, vote and log are kept in memory only. */
   readonly keepsNothing: boolean;
   /** S8: seven of ten votes are granted, whatever the member voted before and whatever the logs contain. */
-  readonly votesByChance: boolean;
+  readonly votesRandomly: boolean;
   /** S8: a candidate begins another term at each turn of its loop. */
   readonly racesThroughTerms: boolean;
   /** S9: a leader never becomes a follower. */
@@ -37,7 +37,7 @@ export const NO_BUGS: SeedBugSwitches = {
   locksWhileWaiting: false,
   sendsOnce: false,
   keepsNothing: false,
-  votesByChance: false,
+  votesRandomly: false,
   racesThroughTerms: false,
   neverStepsDown: false,
   sendsNoEntries: false,
