@@ -15,7 +15,7 @@ import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
 
 /** Options of members that report to the tap. */
-export const optionsOf = ({ tap, bug: bug }: Instrumentation): RaftSimulationOptions => {
+export const optionsOf = ({ tap, bug }: Instrumentation): RaftSimulationOptions => {
   const isVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
   return tapOptions(tap, isVote, bug);

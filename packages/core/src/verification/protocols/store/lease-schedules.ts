@@ -44,9 +44,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     return cluster;
   };
 
-  /**
-   * Member 3 has just heard leader 1 and restarts. Member 2, which is cut off from the leader, asks it for its support.
-   */
+  /** Member 3 restarts just after hearing leader 1. Member 2, which is cut off from the leader, asks for its vote. */
   const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = leased(sabotage, seed, recording);
     cluster.partition([1], [2]);
@@ -76,9 +74,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  /**
-   * The last answer that leader 1 gets from member 3 is in flight so long that member 3 no longer waits for its leader.
-   */
+  /** Member 3's last response to leader 1 is delayed until member 3 no longer waits for its leader. */
   const lateAnswer: Schedule<Sabotage> = (sabotage, seed, recording) => {
     const cluster = leased(sabotage, seed, recording);
     cluster.partition([1], [2]);
