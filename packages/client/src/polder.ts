@@ -144,8 +144,8 @@ export class PolderMember {
         // The proof is computed right after the handshake, so the connection must be new.
         ...(sendsProof ? { agent: false } : {}),
       });
-      sent.on('response', (answer) => {
-        resolve(new Response(Readable.toWeb(answer) as ReadableStream, { status: answer.statusCode ?? 500 }));
+      sent.on('response', (response) => {
+        resolve(new Response(Readable.toWeb(response) as ReadableStream, { status: response.statusCode ?? 500 }));
       });
       sent.on('error', reject);
       if (!sendsProof) return void sent.end(json);

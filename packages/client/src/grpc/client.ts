@@ -180,7 +180,7 @@ export class GrpcClient {
     method: string,
     message: Uint8Array,
     { timeoutMs, signal, metadata }: CallOptions,
-    resolve: (answer: Uint8Array) => void,
+    resolve: (response: Uint8Array) => void,
     reject: (error: GrpcError) => void,
   ): void {
     const stream = this.#session.request({
@@ -226,8 +226,7 @@ export class GrpcClient {
       try {
         reader.push(chunk);
       } catch (cause) {
-        // The reader's status code is replaced, because it would suggest that the request was rejected, although it was
-        // executed.
+        // The reader's status code would suggest that the request was rejected, but it was executed.
         cancel(new GrpcError(GrpcCode.internal, 'the response is malformed or too large', { cause }));
       }
       tickBytes += chunk.length;
@@ -279,7 +278,7 @@ function refusedStreamError(): GrpcError {
   return new GrpcError(GrpcCode.unavailable, 'the server is closing, and did nothing', { neverSent: true });
 }
 
-function outcomeOf(status: IncomingHttpHeaders | null, answer: Uint8Array | null): Uint8Array | GrpcError {
+function outcomeOf(status: IncomingHttpHeaders | null, response: Uint8Array | null): Uint8Array | GrpcError {
   if (status === null) return new GrpcError(GrpcCode.unavailable, 'the connection was lost before a response arrived');
   const code = Number(status['grpc-status']);
   const text = decodeGrpcMessage(String(status['grpc-message'] ?? ''));
@@ -287,5 +286,5 @@ function outcomeOf(status: IncomingHttpHeaders | null, answer: Uint8Array | null
   if (code !== GrpcCode.ok) {
     return new GrpcError(code, text, { details: decodeDetails(String(status[DETAILS_TRAILER] ?? '')) });
   }
-  return answer ?? new GrpcError(GrpcCode.internal, 'the response carries no message');
+  return response ?? new GrpcError(GrpcCode.internal, 'the response carries no message');
 }

@@ -77,8 +77,8 @@ export function takeDecoded(
   const rest = new Uint8Array(message.length - (found.end - found.start));
   rest.set(message.subarray(0, found.start));
   rest.set(message.subarray(found.end), found.start);
-  const answer = decoder.decode(rest);
-  for (const pair of answer.kvs) found.pairs.push(pair);
-  answer.kvs = found.pairs;
-  return answer;
+  const response = decoder.decode(rest);
+  for (const pair of response.kvs) found.pairs.push(pair);
+  response.kvs = found.pairs;
+  return response;
 }

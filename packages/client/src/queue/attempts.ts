@@ -161,7 +161,7 @@ export class Attempts<T> {
     const timeoutMs = this.#timeoutMs;
     if (timeoutMs === null) return void (await working);
     const ended = new AbortController();
-    const late = this.#context.clock.sleep(timeoutMs, ended.signal).then(() => {
+    const timedOut = this.#context.clock.sleep(timeoutMs, ended.signal).then(() => {
       if (ended.signal.aborted) return;
       const text = `The job did not finish within ${timeoutMs} ms, so this attempt has failed. If it needs longer, raise the option timeout of work.`;
       const error = new ClientError('Timeout', 'unknown', text);
@@ -169,7 +169,7 @@ export class Attempts<T> {
       throw error;
     });
     try {
-      await Promise.race([working, late]);
+      await Promise.race([working, timedOut]);
     } finally {
       ended.abort(null);
       // A rejection after the timeout is ignored.

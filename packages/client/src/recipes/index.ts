@@ -56,10 +56,10 @@ export function withRecipes(store: BasicStore, clock: Clock = systemClock): Stor
   const close = async (): Promise<void> => {
     if (!closing.signal.aborted) {
       closing.abort(storeClosed());
-      const late = new AbortController();
+      const timer = new AbortController();
       const ended = drainPendingWork(context).then(() => markers.close());
-      await Promise.race([ended, clock.sleep(CLOSE_TIMEOUT_MS, late.signal)]);
-      late.abort();
+      await Promise.race([ended, clock.sleep(CLOSE_TIMEOUT_MS, timer.signal)]);
+      timer.abort();
     }
     await store.close();
   };

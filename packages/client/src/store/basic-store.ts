@@ -177,7 +177,7 @@ export class TransportStore implements BasicStore {
       ...options
     }: NonNullable<Parameters<BasicStore['get']>[1]> & { readonly limit?: number | undefined },
   ): Promise<RangeResult> {
-    const answer = await this.#transport.call(
+    const response = await this.#transport.call(
       {
         type: 'range',
         ...this.#keyspace.range(span),
@@ -186,7 +186,7 @@ export class TransportStore implements BasicStore {
       },
       options,
     );
-    const { kvs, more, count } = answer;
+    const { kvs, more, count } = response;
     const entries = this.#entries(kvs.length <= ENTRIES_PER_TICK ? kvs : kvs.slice(0, ENTRIES_PER_TICK));
     // Converting a million entries takes half a second, so other tasks get to run in between.
     while (entries.length < kvs.length) {
@@ -194,7 +194,7 @@ export class TransportStore implements BasicStore {
       for (const entry of this.#entries(kvs.slice(entries.length, entries.length + ENTRIES_PER_TICK)))
         entries.push(entry);
     }
-    return { entries, more, count: Number(count), revision: answer.revision };
+    return { entries, more, count: Number(count), revision: response.revision };
   }
 
   #entries(kvs: readonly WireEntry[]): Entry[] {

@@ -51,8 +51,8 @@ export async function transact<T>(
       const outcome = await attempt.run(work);
       if (outcome !== null && (await attempt.commit(waiting, once ? markers : null))) return outcome.result;
     } catch (error) {
-      const isLate = error instanceof ClientError && error.code === 'Timeout' && leftMs() === 0;
-      if (!isLate) throw error;
+      const isTimeout = error instanceof ClientError && error.code === 'Timeout' && leftMs() === 0;
+      if (!isTimeout) throw error;
       throw attempts > 0 && error.outcome === 'notApplied' ? conflictError(limitMs) : timeoutError(limitMs, error);
     }
     slowestMs = Math.max(slowestMs, startedMs - leftMs());
@@ -165,11 +165,11 @@ class Attempt implements Transaction {
     // A read-only transaction needs no commit, because all its reads saw one revision.
     if (writes.length + this.#included.length === 0) return true;
     const conditions = [...this.#conditions.values(), ...this.#included];
-    const answer = await (markers === null
+    const result = await (markers === null
       ? this.#store.txn(conditions, writes, [], waiting()).catch(nullIfLeaseLost)
       : markers.commit(conditions, writes, waiting));
-    if (answer?.succeeded === true) return true;
-    if (answer === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
+    if (result?.succeeded === true) return true;
+    if (result === null) for (const step of writes) if (step.type === 'put') step.onLeaseLost?.();
     if (this.#included.length === 0) return false;
     // A lost lock or job does not come back, so a retry would be pointless.
     const included = await this.#store.txn(this.#included, [], [], waiting()).catch(() => null);

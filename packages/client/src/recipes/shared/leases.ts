@@ -20,7 +20,7 @@ export function grantLease(context: RecipeContext, { signal, ttlMs, isRenewed = 
     try {
       return await unlessAborted(lease, signal);
     } catch (error) {
-      lease.then((late) => revokeInBackground(context, late)).catch(() => undefined);
+      lease.then((unwanted) => revokeInBackground(context, unwanted)).catch(() => undefined);
       throw error;
     }
   });

@@ -69,8 +69,8 @@ export class Batcher {
       };
       const outcome = (): Outcome => (call.isSent && isWrite(call) ? 'unknown' : 'notApplied');
       const onAbort = (): void => call.reject(abortError(signal, outcome()));
-      const onLate = (): void => call.reject(this.#calls.lateError(timeoutMs, outcome()));
-      const timer = setTimeout(() => afterReading(onLate), timeoutMs);
+      const onTimeout = (): void => call.reject(this.#calls.timeoutError(timeoutMs, outcome()));
+      const timer = setTimeout(() => afterReading(onTimeout), timeoutMs);
       if (signal?.aborted === true) return onAbort();
       signal?.addEventListener('abort', onAbort, { once: true });
       if (this.#queue.length === 0) setImmediate(() => this.#sendAll());

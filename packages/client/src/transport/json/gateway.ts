@@ -118,17 +118,17 @@ export class Gateway implements Connection {
         this.isLost = true;
         ended.abort(new GrpcError(code, text));
       }, ms);
-    const late = endAfter(timeoutMs, GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`);
-    const silent = endAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
+    const deadline = endAfter(timeoutMs, GrpcCode.deadlineExceeded, `no response within ${Math.round(timeoutMs)} ms`);
+    const headersDeadline = endAfter(headersTimeoutMs, GrpcCode.unavailable, 'the member is unresponsive');
     try {
       const response = await this.#fetch(path, message, headers, ended.signal);
-      clearTimeout(silent);
+      clearTimeout(headersDeadline);
       return new Uint8Array(await response.arrayBuffer());
     } catch (error) {
       throw this.#errorOf(error);
     } finally {
-      clearTimeout(late);
-      clearTimeout(silent);
+      clearTimeout(deadline);
+      clearTimeout(headersDeadline);
       ended.release();
     }
   }

@@ -44,8 +44,8 @@ export class Calls {
   }
 
   /** Creates the error for a request that timed out. */
-  lateError(timeoutMs: number, outcome: Outcome): ClientError {
-    return timeoutError(this.#members, timeoutMs, outcome, null);
+  timeoutError(timeoutMs: number, outcome: Outcome): ClientError {
+    return createTimeoutError(this.#members, timeoutMs, outcome, null);
   }
 
   call(type: CallType, method: string, message: Uint8Array, waiting: RequestOptions): Promise<Uint8Array> {
@@ -161,7 +161,7 @@ class Call {
   }
 
   #timeoutError(outcome: Outcome): ClientError {
-    return timeoutError(this.#members, this.#timeoutMs, outcome, this.#lastFailure);
+    return createTimeoutError(this.#members, this.#timeoutMs, outcome, this.#lastFailure);
   }
 
   #remainingMs(): number {
@@ -169,7 +169,12 @@ class Call {
   }
 }
 
-function timeoutError(members: Connections, timeoutMs: number, outcome: Outcome, own: Failure | null): ClientError {
+function createTimeoutError(
+  members: Connections,
+  timeoutMs: number,
+  outcome: Outcome,
+  own: Failure | null,
+): ClientError {
   const problem = members.ready === null ? members.problem : null;
   // A member's rejection is more informative than a failure to connect to another member.
   const last = own === null || (problem !== null && problem.code !== 'NoAnswer') ? problem : own;
