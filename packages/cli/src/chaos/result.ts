@@ -35,10 +35,10 @@ export function checkRun(record: ChaosRecord): ChaosResult {
 function checkLoad(load: LoadResult): LoadVerdict {
   if ('workload' in load) {
     const { name, summary, isEnough: enough } = load.workload;
-    const praise = `The check of the workload ${name} found nothing wrong`;
+    const successHeadline = `The check of the workload ${name} found nothing wrong`;
     return {
       result: enough ? 'valid' : 'unknown',
-      successHeadline: praise,
+      successHeadline,
       lines: summary,
       json: { enough, workload: name, summary },
     };

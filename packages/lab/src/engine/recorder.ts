@@ -162,13 +162,13 @@ export class Recorder implements Watcher {
     );
     if (due === undefined) return;
     const share = (atUs - due.sentUs) / Math.max(1, timeUs - due.sentUs);
-    const turned = { atUs, share };
+    const redirectedAt = { atUs, share };
     const copies = [...due.arrivesUs.filter((each) => each !== timeUs), ...arrivesUs];
     this.#part.redirected.push({
       ...due,
-      redirectedAt: turned,
+      redirectedAt,
       arrivesUs: copies,
-      lost: copies.length === 0 ? turned : null,
+      lost: copies.length === 0 ? redirectedAt : null,
     });
   }
 

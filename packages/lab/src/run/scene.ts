@@ -232,8 +232,8 @@ function timeoutLeftAt(recording: Recording, member: number, atUs: number): numb
 }
 
 function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
-  const { sentUs, arrivesUs, lost, redirectedAt: turned } = flight;
-  const start = turned !== null && atUs >= turned.atUs ? turned : { atUs: sentUs, share: 0 };
+  const { sentUs, arrivesUs, lost, redirectedAt } = flight;
+  const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, share: 0 };
   const shareBy = (end: { readonly atUs: number; readonly share: number }): number => {
     const done = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
     return start.share + (end.share - start.share) * Math.min(1, done);

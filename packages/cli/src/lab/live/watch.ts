@@ -127,7 +127,7 @@ export class ClusterWatch {
     if (url === undefined) return;
     this.#isBreakable = await isBreakable(url);
     const isOpen = await isAuthorized(anonymousClientFor(url), AbortSignal.timeout(TIMEOUT_MS));
-    if (!isOpen) for (const { onLoginRequired: onLocked } of this.#watchers) onLocked();
+    if (!isOpen) for (const { onLoginRequired } of this.#watchers) onLoginRequired();
   }
 }
 

@@ -78,8 +78,8 @@ class Hunt {
     this.#source = source;
     this.#terminal = terminal;
     this.#signal = signal;
-    const { out: directory, keepGoing: ofEachRule = false, shrinkFor: shrinkForMs } = flags;
-    this.#findings = new Findings({ source, directory, perRule: ofEachRule, shrinkForMs, terminal, signal });
+    const { out: directory, keepGoing: perRule = false, shrinkFor: shrinkForMs } = flags;
+    this.#findings = new Findings({ source, directory, perRule, shrinkForMs, terminal, signal });
   }
 
   async run(threads: readonly WorkerThread[]): Promise<HuntResult> {

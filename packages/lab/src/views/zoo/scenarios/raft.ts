@@ -30,8 +30,8 @@ const AS_IN_THE_PAPER: Partial<RaftRules> = {
 };
 
 /** Returns an invariant whose violation the picture can show. Stale reads are found by the history checker. */
-function ruleOf({ guarantee: promised }: ZooBug): { readonly rule: string } {
-  return promised === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
+function ruleOf({ guarantee }: ZooBug): { readonly rule: string } {
+  return guarantee === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
 }
 
 function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean): Scenario<RaftTypes> {
