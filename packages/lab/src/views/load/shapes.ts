@@ -92,14 +92,14 @@ export function chartShapes(input: ChartInput): ChartShapes {
   };
 }
 
-function sentPanel(place: PanelBounds, { samples, maxSent: mostSent }: ChartInput): PanelShape {
-  const max = mostSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
-  const { y, line, area } = new Plot(place, max);
+function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): PanelShape {
+  const max = maxSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
+  const { y, line, area } = new Plot(bounds, max);
   const first: Curve = ({ load, retries }) => load - retries;
   const all: Curve = ({ load }) => load;
   return {
     id: 'sent',
-    ...place,
+    ...bounds,
     marks: [max / 2, max].map((value) => ({ y: y(value), text: countText(value) })),
     areas: [
       { tone: 'first', path: area(samples, first) },
@@ -112,14 +112,14 @@ function sentPanel(place: PanelBounds, { samples, maxSent: mostSent }: ChartInpu
   };
 }
 
-function donePanel(place: PanelBounds, { samples, before, settings, width }: ChartInput): PanelShape {
-  const { y, line, area } = new Plot(place, CAPACITY * 1.15);
+function donePanel(bounds: PanelBounds, { samples, before, settings, width }: ChartInput): PanelShape {
+  const { y, line, area } = new Plot(bounds, CAPACITY * 1.15);
   const useful: Curve = ({ goodput }) => goodput;
   const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageS * 1_000].map((atMs) => xOf(atMs, width));
   const full = y(CAPACITY);
   return {
     id: 'done',
-    ...place,
+    ...bounds,
     marks: [],
     full,
     areas: [
@@ -133,16 +133,16 @@ function donePanel(place: PanelBounds, { samples, before, settings, width }: Cha
   };
 }
 
-function latencyPanel(place: PanelBounds, samples: readonly FleetSample[]): PanelShape {
+function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): PanelShape {
   const max = roundAbove(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
-  const { y, line } = new Plot(place, max);
+  const { y, line } = new Plot(bounds, max);
   return {
     id: 'latency',
-    ...place,
+    ...bounds,
     marks: [{ y: y(max), text: secondsText(max) }],
     areas: [],
     lines: [
-      { tone: 'limit', path: `M0 ${y(timeoutMs)}H${place.width}` },
+      { tone: 'limit', path: `M0 ${y(timeoutMs)}H${bounds.width}` },
       { tone: 'latency', path: line(samples, ({ latencyMs }) => latencyMs) },
     ],
   };
@@ -153,8 +153,8 @@ class Plot {
   readonly #bounds: PanelBounds;
   readonly #most: number;
 
-  constructor(place: PanelBounds, max: number) {
-    this.#bounds = place;
+  constructor(bounds: PanelBounds, max: number) {
+    this.#bounds = bounds;
     this.#most = max;
   }
 

@@ -32,7 +32,7 @@ function expectProtest({ seed, recording, story, drawn, last }: Failing): void {
   );
 }
 
-describe.each(ZOO_BUGS)('$id', ({ id, guarantee: promised, protocol }) => {
+describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   let found: Promise<Failing> | null = null;
   const first = (): Promise<Failing> => (found ??= failing(id));
 
@@ -63,7 +63,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee: promised, protocol }) => {
     expect(drawn(recording.endUs).withRule.clients?.map(({ mood }) => mood) ?? []).not.toContain('protests');
   });
 
-  if (promised !== 'saved writes stay') return;
+  if (guarantee !== 'saved writes stay') return;
   test('each of its first two runs ends with a read that misses an acknowledged write, and a protest', async () => {
     const run = await first();
     expectProtest(run);

@@ -53,7 +53,7 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean)
     .check(consistent()) as unknown as AnyScenario;
 }
 
-function isSeen(_: unknown, report: RunReport, written: Written): boolean {
+function isVisible(_: unknown, report: RunReport, written: Written): boolean {
   if (report.violation?.rule !== RULE.rule) return true;
   // A violation without a ballot was found by the final sweep, so it has no moment that the view could show.
   if (report.violation.details?.term === undefined) return false;
@@ -66,4 +66,4 @@ function lostWrites(report: RunReport, written: Written): unknown[] {
   return lostValues(report, written, (index) => index === lost);
 }
 
-export const bugScenario: BugScenario = { scenarioOf, isVisible: isSeen, lostWrites };
+export const bugScenario: BugScenario = { scenarioOf, isVisible, lostWrites };

@@ -77,7 +77,7 @@ function forgetful(replica: Replica<RaftMessage>): Replica<RaftMessage> {
 }
 
 /** Two leaders are only visible if both still lead. */
-function isSeen({ simulation }: AnyRun, report: RunReport, written: Written): boolean {
+function isVisible({ simulation }: AnyRun, report: RunReport, written: Written): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {
     return (violation.details?.members ?? []).every((id) => simulation.member(id).status()?.leads === true);
@@ -92,6 +92,6 @@ function lostWrites(report: RunReport, written: Written): unknown[] {
 
 export const bugScenario: BugScenario = {
   scenarioOf: (...parts) => scenarioOf(...parts) as unknown as AnyScenario,
-  isVisible: isSeen,
+  isVisible,
   lostWrites,
 };
