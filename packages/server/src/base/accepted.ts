@@ -1,7 +1,6 @@
 /**
- * Checks the arguments of public functions. The compiler does not check JavaScript programs or objects that are spread
- * into others. Unknown names and wrong types are refused, because ignoring them could mean no TLS, no lease or no time
- * limit.
+ * Validates the arguments of public functions, because the compiler checks neither JavaScript callers nor spread
+ * objects. Unknown names and wrong types are rejected: ignoring them could silently disable TLS, a lease or a timeout.
  */
 import { argumentChecks, type Kind, type KindsOf } from '@polder/core';
 import { OperationError } from './errors.ts';
@@ -24,7 +23,7 @@ export const {
   orNull,
 } = argumentChecks;
 
-const WELL_FORMED = kind(isText, 'a string, with no half of a surrogate pair');
+const WELL_FORMED = kind(isText, 'a string without lone surrogates');
 export const TEXT: Kind = (value, name) => argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
 export const BYTE_COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a number of bytes');
 export const PORT = kind((value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535, 'a port');
@@ -37,7 +36,10 @@ export const WAITING = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 
 export const PROPOSING = { ...WAITING, forward: FLAG };
 
-/** Throws `InvalidRequest` if the value is wrong. `name`: the name of the argument. `usage`: a correct call. */
+/**
+ * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as a correct
+ * example.
+ */
 export function accept(of: Kind, value: unknown, name: string, usage?: string): void {
   const wrong = of(value, name);
   if (wrong === null) return;
@@ -45,7 +47,7 @@ export function accept(of: Kind, value: unknown, name: string, usage?: string): 
   throw new OperationError('InvalidRequest', 'notApplied', `${wrong}. Nothing was changed.${example}`);
 }
 
-/** Refuses text with half of a surrogate pair. It has no UTF-8 encoding, so different names could become equal. */
+/** Rejects strings with a lone surrogate. They have no UTF-8 encoding, so different names could collide. */
 function isText(value: unknown): boolean {
   return typeof value === 'string' && isUnicode(value);
 }
@@ -54,7 +56,7 @@ function isNumber(value: unknown): boolean {
   return typeof value === 'number' && !Number.isNaN(value);
 }
 
-/** Checks its methods, because a signal may come from another realm. */
+/** Duck-types the value, because a signal may come from another realm. */
 function isSignal(value: unknown): boolean {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
   return typeof aborted === 'boolean' && typeof addEventListener === 'function';

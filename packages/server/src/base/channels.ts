@@ -11,19 +11,19 @@ export const CHANNELS = {
   /** Membership requests that are relayed to the leader. */
   relay: 4,
   /**
-   * Greetings, which host/membership/admission.ts writes. A hello says whether one follows it immediately. A greeting also
-   * answers a process that asks who is here.
+   * Greetings, exchanged by host/membership/admission.ts. A hello says whether a greeting follows immediately. A
+   * greeting is also the response to a process that probes who listens at this address.
    */
   greetings: 5,
   alarms: 6,
-  /** Comparisons of the members' states: by the store, or by a replicated state machine. A member runs only one of them. */
+  /** State hashes, exchanged by the store or by a replicated state machine. A member runs only one of the two. */
   hashes: 7,
-  /** The store's question whether authentication is off. */
+  /** The store's query whether authentication is disabled. */
   authState: 8,
-  /** Calls and the write lock of a replicated SQLite. Its members used 8 under version 0 of their rules. */
+  /** Forwarded calls and the write lock of replicated SQLite. Under rules version 0 its members used channel 8. */
   sqlite: 9,
 
-  // The transport reserves the numbers from here on for itself.
+  // The remaining numbers are reserved for the transport.
   /** Keep-alives on an idle connection. */
   keepAlive: 0xfd,
   /** The accepting side's rejection of a handshake. */

@@ -15,7 +15,7 @@ export class OperationError extends PolderError {
   }
 }
 
-/** This member does not lead, and nothing was changed (code `NotLeader`). Ask `leader`, if it is known. */
+/** This member is not the leader, and nothing was changed (code `NotLeader`). Retry at `leader`, if it is known. */
 export class NotLeaderError extends OperationError {
   override readonly name: string = 'NotLeaderError';
   readonly leader: MemberAddresses | null;
@@ -41,7 +41,7 @@ export function rejected(reason: Rejection, leader: MemberAddresses | null): Ope
       return new OperationError(
         'TooManyRequests',
         'notApplied',
-        'Too many requests are waiting, so this one was refused. Try again later, with fewer at a time.',
+        'Too many requests are waiting, so this one was rejected. Try again later, with lower concurrency.',
       );
     case 'NotLeader':
       return new NotLeaderError(leader);
@@ -79,7 +79,7 @@ export function timedOut(): OperationError {
   );
 }
 
-/** `begun`: whether the operation had started. */
+/** `begun` says whether the operation had already started, and so may have taken effect. */
 export function aborted(signal: AbortSignal, begun: boolean): OperationError {
   const message = begun
     ? 'The operation was aborted. It may or may not take effect. Read the data before you try again.'
@@ -88,17 +88,17 @@ export function aborted(signal: AbortSignal, begun: boolean): OperationError {
   return new OperationError('Aborted', begun ? 'unknown' : 'notApplied', message, { cause: signal.reason as unknown });
 }
 
-/** `why`: the error that stopped the member; null: it was closed. */
+/** `why` is the error that stopped the member, or null if it was closed. */
 export function stoppedMeanwhile(why: Error | null): OperationError {
   const reason = why === null ? '' : ` (${why.message})`;
   const message = `This member stopped${reason}. The operation may or may not take effect. Read the data at another member before you try again.`;
   return new OperationError('Unknown', 'unknown', message, why === null ? undefined : { cause: why });
 }
 
-/** Converts the error of a read, which never changes anything. */
+/** Converts an error for a read. A read has no effect, so its outcome is never `unknown`. */
 export function unread(error: OperationError): OperationError {
   if (error.outcome === 'notApplied') return error;
-  const message = 'The read got no answer. Try again, or ask another member.';
+  const message = 'The read got no response. Try again, or ask another member.';
   return new OperationError(error.code, 'notApplied', message, { cause: error.cause });
 }
 
@@ -110,7 +110,7 @@ export function stopped(): OperationError {
   );
 }
 
-/** The named member, or the one to be chosen, cannot do this. */
+/** Returns the error for a member that cannot be the target of an operation. */
 export function unfit(code: string, what: string): OperationError {
   return new OperationError(code, 'notApplied', `${what}. Name another member that is running.`);
 }

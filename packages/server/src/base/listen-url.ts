@@ -7,14 +7,14 @@ export interface ListenAddress {
   readonly port: number;
 }
 
-/** Returns null if the text is no such URL. */
+/** Returns null if the string is not such a URL. */
 export function listenAddress(url: string): ListenAddress | null {
   const [, scheme = '', host = '', port] = /^(https?):\/\/(\[[\da-fA-F:.]+\]|[^/?#@:]+):(\d{1,5})\/?$/.exec(url) ?? [];
   if (port === undefined || Number(port) > 65_535) return null;
   return { scheme: scheme as ListenAddress['scheme'], host: host.replace(/^\[|\]$/g, ''), port: Number(port) };
 }
 
-/** Accepts a list of one URL, because a port of a member has one address. */
+/** Accepts exactly one URL, because each port of a member binds to one address. */
 export const LISTEN_URLS: Kind = kind(
   (value) =>
     Array.isArray(value) && value.length === 1 && typeof value[0] === 'string' && listenAddress(value[0]) !== null,

@@ -1,7 +1,7 @@
 /** Name, number and addresses of a member. */
 export interface MemberAddresses {
   readonly name: string;
-  /** Number of the member from 1 on, the same in the options of all members. */
+  /** The member's number, starting at 1. It must be the same in the options of all members. */
   readonly id: number;
   /** Default: 127.0.0.1. */
   readonly peerHost?: string;

@@ -1,6 +1,6 @@
 /**
- * Copies values that callers exchange with a member in the same process. Otherwise a caller that changes such a value
- * would change the state of this member and of no other.
+ * Clones the values that callers exchange with an in-process member. Otherwise a caller that mutates such a value would
+ * change this member's state, and it would diverge from the others.
  */
 import { types } from 'node:util';
 
@@ -15,7 +15,7 @@ export function ownCopy<Value>(value: Value): Value {
   return copyOf(value, new Map()) as Value;
 }
 
-/** `copies`: what was copied already, for objects that contain themselves. */
+/** `copies` maps visited objects to their clones, which handles cycles. */
 function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (ArrayBuffer.isView(value)) return copyOfView(value);

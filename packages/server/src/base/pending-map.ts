@@ -1,12 +1,12 @@
-/** Copying the map then costs little for each deletion. */
+/** Minimum deletions between two copies of the map, so that the amortized cost stays low. */
 const RENEWED_AFTER = 128;
 
 /**
- * A map for calls in progress, which lives long while its entries come and go.
+ * A long-lived map of short-lived entries, such as in-flight calls.
  *
- * With a plain `Map`, ended calls survive the collections of young garbage. V8 replaces a map's table again and again,
- * and links each table to its successor. Once one table is old, it keeps all later ones alive, with their entries. Copying
- * them stopped a member for 20 ms at a time. A new map from time to time ends that chain.
+ * With a plain `Map`, finished calls survive minor garbage collections. V8 replaces a map's table repeatedly and links
+ * each table to its successor. Once one table is in the old generation, it keeps all later tables and their entries
+ * alive. Promoting them paused a member for 20 ms at a time. Replacing the map periodically breaks that chain.
  */
 export class PendingMap<Key, Value> {
   #entries = new Map<Key, Value>();
@@ -30,7 +30,7 @@ export class PendingMap<Key, Value> {
     this.#deleted = 0;
   }
 
-  /** Visits the entries that it has now, oldest first. Leaves out those that are deleted meanwhile. */
+  /** Iterates over the current entries, oldest first. Skips those that are deleted during the iteration. */
   *entries(): Generator<[Key, Value]> {
     for (const entry of [...this.#entries]) if (this.#entries.has(entry[0])) yield entry;
   }

@@ -10,11 +10,8 @@ export function unicode(bytes: Uint8Array): string | null {
   }
 }
 
-/**
- * Returns whether a string has an exact encoding in UTF-8. JavaScript strings may contain half characters, which have
- * none.
- */
+/** Returns whether a string has an exact UTF-8 encoding, that is, contains no lone surrogate. */
 export function isUnicode(text: string): boolean {
-  // Every Node that runs this has it; the types of this language level do not.
+  // All supported Node versions have this method, but the configured type library does not.
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }

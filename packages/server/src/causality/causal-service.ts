@@ -31,14 +31,14 @@ export interface CausalServiceOptions {
   readonly process: string;
   /** Path of a new ShiViz file, which `polder trace` can read. */
   readonly file: string;
-  /** How outgoing requests carry the clock. Incoming ones may use either way. Default: `header`. */
+  /** How outgoing requests carry the clock. Incoming requests may use either format. Default: `header`. */
   readonly propagation?: Propagation;
 }
 
 export interface CausalCounters {
-  /** Number of received clocks that could not be read. Their messages count as messages without a clock. */
+  /** Number of received clocks that could not be parsed. Their messages are logged as having no clock. */
   readonly malformedClocks: number;
-  /** Number of received clocks with events of this process from before its start. These are also ignored. */
+  /** Number of received clocks that refer to an earlier incarnation of this process. These are also ignored. */
   readonly forgottenPasts: number;
 }
 
@@ -89,7 +89,7 @@ export class CausalService {
     return this.#record(() => this.#recorder.local(text, details));
   }
 
-  /** Runs code that no request has caused, such as a timer, so that `logEvent` and `causalFetch` use this service. */
+  /** Runs code outside any request, such as a timer callback, so that `logEvent` and `causalFetch` use this service. */
   run<Result>(action: () => Result): Result {
     accept(FUNCTION, action, 'action', "service.run(() => logEvent('starts'))");
     return current.run(this, action);
@@ -111,7 +111,7 @@ export class CausalService {
     };
   }
 
-  /** Works like the global `fetch`. The clock of the answer is received with its headers. */
+  /** Works like the global `fetch`, and merges the clock in the response headers. */
   async fetch(input: string | URL | Request, init: RequestInit = {}): Promise<Response> {
     const request = new Request(input, init);
     const { host, pathname } = new URL(request.url);
@@ -143,10 +143,7 @@ export class CausalService {
     });
   }
 
-  /**
-   * Sets the header when `writeHead` is called, which Node does itself if nobody else has. That is the last possible
-   * moment.
-   */
+  /** Adds the clock header as late as possible: in `writeHead`, which Node calls implicitly if the handler does not. */
   #sendWithHead(response: ServerResponse, name: string): void {
     const writeHead = response.writeHead.bind(response) as (...parameters: unknown[]) => ServerResponse;
     let recorded = false;
@@ -165,7 +162,10 @@ export class CausalService {
     };
   }
 
-  /** Returns no header if the clock is too large for one. The receiver then learns less, but nothing wrong. */
+  /**
+   * Returns no header if the clock is too large for one. The receiver then misses causal edges, but records no false
+   * ones.
+   */
   #headersOf(clock: VectorClock, present: Headers): [string, string][] {
     const headers: Record<string, string> = {};
     const baggage = present.get('baggage');

@@ -3,20 +3,17 @@ import { PolderError } from '@polder/core';
 import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clocks';
 
 /**
- * Writes the event log of one process as a ShiViz file. Each call passes its event to the operating system before it
- * returns, which takes a few microseconds. Otherwise others could count a message whose event died with this process.
+ * Writes the event log of one process as a ShiViz file. Writes are synchronous and take a few microseconds. Otherwise a
+ * peer's clock could refer to an event that was lost when this process crashed.
  */
 export class EventFile {
   readonly #descriptor: number;
   #open = true;
 
-  /**
-   * Throws `EventLogExists`. A restarted process counts from the beginning, and two counts in one file would contradict
-   * each other.
-   */
+  /** Throws `EventLogExists`. A restarted process resets its clock, so it cannot append to its old file. */
   constructor(path: string) {
     try {
-      // Events name keys, which not everybody may know.
+      // Events contain key names, which may be confidential.
       this.#descriptor = openSync(path, 'wx', 0o600);
     } catch (cause) {
       if (!(cause instanceof Error && 'code' in cause && cause.code === 'EEXIST')) throw cause;
@@ -41,7 +38,7 @@ export class EventFile {
   }
 
   #write(text: string): number {
-    // The number of a closed file may belong to another file by now.
+    // The descriptor of a closed file may have been reused by now.
     if (!this.#open)
       throw new PolderError('EventLogClosed', 'The event log is closed. Log events before you call `close`.');
     const bytes = Buffer.from(text);

@@ -8,7 +8,7 @@ export function describeFrame(protocol: MemberProtocol, channel: number, frame: 
     if (channel === CHANNELS.replica) return protocol.wordsOf(frame);
     if (channel === CHANNELS.registers) return describeRegisters(registerMessageOf(frame));
   } catch (error) {
-    // The receiver will refuse the frame and report it.
+    // The receiver will reject the frame and report it.
     if (!(error instanceof PolderError)) throw error;
   }
   return `frame on channel ${channel}`;

@@ -1,7 +1,7 @@
 /**
- * Logs a member's messages and important events. The member's clock is sent in a separate frame before each message, on
- * a channel that members without a log ignore. This is correct even if one of the two frames is lost: an earlier clock
- * contains less, but nothing wrong.
+ * Logs a member's messages and important events. The member's vector clock is sent in a separate frame before each
+ * message, on a channel that members without a log ignore. Losing either frame is harmless: an older clock misses
+ * causal edges, but adds no false ones.
  */
 import { existsSync } from 'node:fs';
 import { extname } from 'node:path';
@@ -23,17 +23,17 @@ const FLUSH_MS = 100;
 
 export interface EventLogOptions {
   /**
-   * If the file exists, FILE-2, FILE-3 and so on are used. Each start counts from the beginning, so it needs its own
-   * file and process name.
+   * If the file exists, FILE-2, FILE-3 and so on are used. Each incarnation resets its clock, so it needs its own file
+   * and process name.
    */
   readonly file: string;
-  /** Maximum size of the log. The member continues without it. Default: 64 MiB. */
+  /** Maximum size of the log. When it is reached, logging stops and the member continues. Default: 64 MiB. */
   readonly maxBytes?: number;
 }
 
 export interface MemberEventLogOptions extends EventLogOptions {
   readonly member: string;
-  /** The protocol that has sent the frames of the log's replicas. Default: Raft. */
+  /** The consensus protocol, for decoding its frames. Default: Raft. */
   readonly protocol?: MemberProtocol;
   readonly nameOf: (member: number) => string;
   readonly status: () => Pick<DriverStatus, 'role' | 'term' | 'commitIndex'>;
@@ -70,7 +70,7 @@ export class MemberEventLog {
     this.#local(start === 1 ? 'started' : `started again: start ${start} by this log`);
   }
 
-  /** Returns the same links with logging. */
+  /** Wraps the links so that each sent frame is logged. */
   over(links: Links): Links {
     return {
       send: (to, frame, channel = CHANNELS.replica) => {
@@ -95,7 +95,7 @@ export class MemberEventLog {
     );
   }
 
-  /** Logs changes after a turn, before the turn's messages are sent. */
+  /** Logs status changes after a tick, before the tick's messages are sent. */
   observe(): void {
     if (this.#ended) return;
     const { role, term, commitIndex } = this.#options.status();
@@ -114,7 +114,7 @@ export class MemberEventLog {
     if (this.#ended) return null;
     const text = `${describeFrame(this.#protocol, channel, frame)} to ${this.#options.nameOf(to)}`;
     const event = this.#record(() => this.#recorder.send(text));
-    // Events that others will count must not be lost with this process.
+    // Flush first, because the peer's clock will refer to these events even if this process crashes.
     this.#flush();
     return event === null || this.#ended ? null : encodeVectorClock(event.clock);
   }
@@ -137,7 +137,8 @@ export class MemberEventLog {
       if (this.#timer === null) this.#timer = setTimeout(() => this.#flush(), FLUSH_MS).unref();
       return event;
     } catch (error) {
-      // The clock may have too many processes, or contain a past from another file. The log must not break the member.
+      // The clock may have too many processes, or refer to another file's incarnation. Logging must not break the
+      // member.
       this.#break(error);
       return null;
     }

@@ -1,4 +1,4 @@
-/** Lets callers wait until the member's status fulfils a condition. */
+/** Lets callers wait until the member's status satisfies a condition. */
 import type { DriverStatus } from '@polder/core';
 import { aborted, stoppedMeanwhile, timedOut } from '../base/errors.ts';
 import { type CallOptions, timerMs } from './calls.ts';
@@ -7,7 +7,7 @@ type Condition = (status: DriverStatus) => boolean;
 
 interface Watcher {
   readonly isOver: Condition;
-  /** `isStopped`: the member stopped before. */
+  /** `isStopped` is true if the member stopped before the condition held. */
   readonly settle: (isStopped: boolean) => void;
 }
 

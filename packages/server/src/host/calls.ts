@@ -5,14 +5,17 @@ import type { CallWatch } from '../metrics/requests.ts';
 
 /** Options of every operation that waits. */
 export interface CallOptions {
-  /** Ends the waiting with `Aborted`, but not the operation. */
+  /** Stops waiting and fails with `Aborted`. It does not cancel the operation. */
   readonly signal?: AbortSignal;
-  /** Ends the waiting with `Timeout`, but not the operation. The member's own time limit (`timing`) also applies. */
+  /**
+   * Stops waiting and fails with `Timeout`. It does not cancel the operation. The member's own limit (`timing`) also
+   * applies.
+   */
   readonly timeoutMs?: number;
 }
 
 export interface ProposeOptions extends CallOptions {
-  /** false: fail with `NotLeader` if this member does not lead, instead of forwarding the command to the leader. */
+  /** If false, a follower fails with `NotLeader` instead of forwarding the command to the leader. */
   readonly forward?: boolean;
 }
 
@@ -23,7 +26,7 @@ export interface Placed<Value> {
   readonly value: Value;
 }
 
-/** The longest time that a Node timer supports, 24 days. Longer ones would fire immediately. */
+/** Node's maximum timer delay, 24 days. Longer timers would fire immediately. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 export function timerMs(timeoutMs: number): number {
@@ -33,30 +36,29 @@ export function timerMs(timeoutMs: number): number {
 interface Waiting<Value> {
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** Makes the caller's result of the outcome; undefined: the caller gets the outcome. */
+  /** Maps the outcome to the caller's result. Without it, the caller gets the outcome itself. */
   readonly convert: ((value: Value) => unknown) | undefined;
   /** Removes the timer and the signal's listener. */
   readonly release: (() => void) | null;
 }
 
 /**
- * Maps the driver's outcomes to promises. Each promise also ends when its signal fires, its time is up or the member
- * stops.
+ * Maps the driver's outcomes to promises. A promise is also rejected on abort, on timeout, or when the member stops.
  */
 export class Calls<Value> {
   readonly #waiting = new PendingMap<number, Waiting<Value>>();
   readonly #watch: CallWatch<Value>;
   readonly #convertError: (error: OperationError) => OperationError;
 
-  /** `convertError`: converts errors before the caller gets them. */
+  /** `convertError` maps each error before the caller gets it. */
   constructor(watch: CallWatch<Value>, convertError: (error: OperationError) => OperationError = (error) => error) {
     this.#watch = watch;
     this.#convertError = convertError;
   }
 
   /**
-   * Waits for the outcome with this id. The caller has checked that the signal is not aborted yet. `convert`: makes the
-   * caller's result of the outcome, which takes less time than another promise.
+   * Waits for the outcome with this id. The caller has checked that the signal is not aborted yet. `convert` maps the
+   * outcome to the caller's result, which is cheaper than chaining another promise.
    */
   wait<Answer = Value>(
     id: number,
@@ -117,7 +119,7 @@ export class Calls<Value> {
   }
 }
 
-/** Tries again while the attempt is refused with this code, until the time is over. `attempt` gets the time that is left. */
+/** Retries `attempt` while it fails with this code, until the timeout. `attempt` gets the remaining time. */
 export async function whileRefused<Value>(
   { code, timeoutMs, everyMs }: { readonly code: string; readonly timeoutMs: number; readonly everyMs: number },
   attempt: (leftMs: number) => Promise<Value>,

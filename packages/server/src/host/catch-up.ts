@@ -1,11 +1,11 @@
 /**
- * Keeps callers from a state that is older than this member's start. A member opens with the state that it has stored, and
+ * Hides stale state from callers after a restart. A member opens with the state that it has stored, and
  * only a majority knows what else was committed. Until it has applied that, acknowledged keys are missing, and old writes
  * look new.
  *
  *   catching up ──► current: a majority has confirmed a read, and everything before it is applied
  *        │
- *        └────────► alone: no leader is found for longer than an election takes. Whoever accepts old state gets it
+ *        └────────► alone: no leader is found for longer than an election takes. Stale reads are then served
  *
  * A member that repairs its state begins again.
  */
@@ -15,15 +15,17 @@ import { aborted, cutOff, stopped, timedOut, unread } from '../base/errors.ts';
 import type { CallOptions } from './calls.ts';
 
 const LOOK_MS = 20;
-/** Enough to connect to members that are running. */
+/** Grace period for connecting to running members. */
 const CONNECT_MS = 250;
-/** A program that starts a member of a cluster goes on after this time, for example to stop a member that has much to fetch. */
+/**
+ * Startup resolves after this time even if the member is still behind, so that the program can, for example, stop it.
+ */
 const START_MS = 10_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /**
- * `underWay`: nobody is served yet. `alone`: reads that accept old state are answered. `done`: everything that was committed
- * when this member started is applied.
+ * `underWay`: no reads are served yet. `alone`: stale reads are served. `done`: everything that was committed when this
+ * member started is applied.
  */
 export type CatchUpState = 'underWay' | 'alone' | 'done';
 
@@ -44,13 +46,13 @@ interface Means {
 export class CatchUp {
   readonly #host: StartedHost;
   readonly #means: Means;
-  /** The read that shows that this member has caught up; 0 until the log is read. */
+  /** Id of the read that proves that this member has caught up. It is 0 until the log is loaded. */
   #asked = 0;
   #startedMs = NEVER;
   #hadEntries = false;
   #isDone = false;
   #isStopped = false;
-  /** Resolves at the next look, which all who wait share. */
+  /** Resolves at the next poll. All waiters share it. */
   #next: Promise<void> | null = null;
   #wake: () => void = () => undefined;
 
@@ -68,7 +70,7 @@ export class CatchUp {
     return this.#isDone;
   }
 
-  /** Whether no leader was found for longer than an election takes, so that waiting makes no sense. */
+  /** Whether no leader was found for longer than an election takes, so that waiting is pointless. */
   get isAlone(): boolean {
     return !this.#isDone && this.#means.isAlone();
   }
@@ -81,22 +83,22 @@ export class CatchUp {
   }
 
   /**
-   * An empty member would deny that keys exist. So would one that was just added to the cluster: it votes once it has the
-   * data.
+   * An empty member would wrongly report keys as missing. So would a newly added one, which becomes a voter once it has
+   * the data.
    */
   get #hasState(): boolean {
     const { appliedIndex, configuration, isRepairing } = this.#host.status();
     return !isRepairing && appliedIndex > 0 && mayVote(configuration, this.#host.options.self.id);
   }
 
-  /** Called when the log is read. */
+  /** Called when the log is loaded. */
   start(): void {
     this.#startedMs = performance.now();
     this.#hadEntries = this.#host.status().lastIndex > 0;
     this.#asked = this.#means.ask();
   }
 
-  /** Called when the state is found damaged. `askAgain` must follow the repair. */
+  /** Called when the state is found corrupt. `retryRead` must follow the repair. */
   reset(): void {
     this.#isDone = false;
     this.#hadEntries = true;
@@ -106,12 +108,12 @@ export class CatchUp {
     return read === this.#asked;
   }
 
-  /** Called when the read has failed, or when a member is connected: the question to the leader may have been lost before. */
+  /** Called when the read has failed, or when a peer connects, because the request to the leader may have been lost. */
   askAgain(): void {
     if (this.#asked !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#asked = this.#means.ask();
   }
 
-  /** Called when a read or a proposal that began after the start is done here: all that was committed before is applied. */
+  /** Called when a read or proposal issued after the start completes. Everything committed earlier is then applied. */
   done(): void {
     if (this.#isDone || this.#host.status().isRepairing) return;
     this.#isDone = true;
@@ -123,7 +125,7 @@ export class CatchUp {
     this.#wake();
   }
 
-  /** Resolves when old state may be read. Throws `NoLeader`, `Stopped`, `Aborted` or `Timeout`. */
+  /** Resolves when stale reads may be served. Throws `NoLeader`, `Stopped`, `Aborted` or `Timeout`. */
   async wait({ signal, timeoutMs = NEVER }: CallOptions = {}): Promise<void> {
     const untilMs = performance.now() + timeoutMs;
     while (this.state === 'underWay') {
@@ -136,11 +138,11 @@ export class CatchUp {
   }
 
   /**
-   * Resolves when this member is current, or if others are missing for that. The caller may be the one who has to start
-   * them.
+   * Resolves when this member has caught up, or cannot because too few peers are up. The caller may be about to start
+   * those.
    */
   async whileExpected(timeoutMs?: number): Promise<void> {
-    // A single member only applies its own log, and that ends.
+    // A single member only replays its own log, which always finishes.
     const isSingle = this.#host.status().configuration.members.length === 1;
     const untilMs = performance.now() + (timeoutMs ?? (isSingle ? NEVER : START_MS));
     while (this.#isExpected && performance.now() < untilMs) await this.look();
@@ -148,7 +150,7 @@ export class CatchUp {
 
   get #isExpected(): boolean {
     const { registered, lastIndex, configuration } = this.#host.status();
-    // A new member has no state that could be old.
+    // A new member has no state that could be stale.
     if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isAlone) return false;
     if (performance.now() < this.#startedMs + CONNECT_MS) return true;
     const here = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];

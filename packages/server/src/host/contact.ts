@@ -22,9 +22,9 @@ export interface ContactOptions {
   readonly member: number;
   readonly timing: Partial<RaftTiming>;
   readonly status: () => DriverStatus;
-  /** Asks a member for a sign of life. */
+  /** Sends a liveness probe to a peer. */
   readonly ask: (peer: number) => void;
-  /** `silent`: the other voters that this member does not hear. `why`: a message for the log. */
+  /** `silent` lists the voters that this member does not hear from. `why` is a message for the log. */
   readonly onCutOff: (silent: readonly number[], why: string) => void;
   readonly nowMs?: () => number;
 }
@@ -35,7 +35,7 @@ export class Contact {
   readonly #silenceMs: number;
   readonly #patienceMs: number;
   readonly #heardMs = new Map<number, number>();
-  /** Silence counts from here. A member that has just started may wait longer for the others. */
+  /** Silence is measured from this time. It is in the future during the grace period after startup. */
   #sinceMs: number;
   #startedMs: number;
   #configurationIndex = 0;
@@ -63,8 +63,8 @@ export class Contact {
   }
 
   /**
-   * Whether no leader was found for as long as an election takes. Unlike `isCutOff`, this gives a member that has just started no more
-   * time than others.
+   * Whether no leader was found for as long as an election takes. Unlike `isCutOff`, this has no grace period after
+   * startup.
    */
   get isAlone(): boolean {
     if (this.#options.status().leader !== 0) return false;
@@ -79,7 +79,7 @@ export class Contact {
     return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
   }
 
-  /** Called when the log is read, which may take long. `hasPeers`: whether there is anybody to watch until `stop` is called. */
+  /** Called when the log is loaded, which may take long. If `hasPeers`, it polls until `stop` is called. */
   start(hasPeers: boolean): void {
     this.#lookedMs = this.#nowMs();
     this.#startedMs = this.#lookedMs;
@@ -92,20 +92,20 @@ export class Contact {
     if (this.#timer !== null) clearInterval(this.#timer);
   }
 
-  /** Called for each frame of a peer. */
+  /** Called for each frame from a peer. */
   heard(peer: number): void {
     this.#heardMs.set(peer, this.#nowMs());
   }
 
-  /** Must be called several times in an election time-out. */
+  /** Must be called several times per election timeout. */
   look(): void {
     const nowMs = this.#nowMs();
-    // This process was paused or busy. It reads only now what the others have sent meanwhile.
+    // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
     const wasBusy = nowMs - this.#lookedMs > (2 * this.#silenceMs) / LOOKS_PER_TIMEOUT;
     if (wasBusy && !this.#isCutOff) this.#sinceMs = Math.max(this.#sinceMs, nowMs);
     this.#lookedMs = nowMs;
     this.#judge();
-    // Followers hear only their leader unless they ask.
+    // Followers hear only from their leader unless they probe the others.
     if (this.#hearsMajority(nowMs - this.#silenceMs / 2)) return;
     for (const peer of new Set(this.#voters.flat())) {
       if (peer !== this.#options.member) this.#options.ask(peer);
@@ -115,7 +115,7 @@ export class Contact {
   #judge(): void {
     const nowMs = this.#nowMs();
     const { leader, configurationIndex } = this.#options.status();
-    // The majority may now need members that this one had no reason to ask.
+    // The quorum may now include members that this one has not probed yet.
     if (configurationIndex !== this.#configurationIndex) this.#sinceMs = Math.max(this.#sinceMs, nowMs);
     this.#configurationIndex = configurationIndex;
     // A majority has just elected this leader, or still follows it.

@@ -1,4 +1,4 @@
-/** Executes reads of the state machine once a majority has confirmed that it is current. */
+/** Executes linearizable reads once a quorum has confirmed that the state machine is up to date. */
 import { performance } from 'node:perf_hooks';
 import { isCorruptStore } from '@polder/core/kv';
 import { OperationError, unread } from '../base/errors.ts';
@@ -7,8 +7,8 @@ import { type CallOptions, Calls, type Placed } from './calls.ts';
 import { repairing } from './not-serving.ts';
 
 /**
- * Time for reads before the member gets its next turn. One confirmation can allow thousands of reads. Their answers are
- * sent after the turn, so it also limits how many of them are in memory.
+ * Time budget for reads per tick. One confirmation can release thousands of reads. Their responses are sent after the
+ * tick, so the budget also limits how many are in memory.
  */
 const TURN_MS = 2;
 
@@ -61,7 +61,7 @@ export class CurrentReads {
     let done = 0;
     for (const { id, read } of reads) {
       done++;
-      // Nobody waits any more for a read that was aborted or has timed out.
+      // Skip reads that were aborted or have timed out.
       if (this.#calls.has(id)) this.#execute(id, read, place);
       if (performance.now() >= untilMs) break;
     }

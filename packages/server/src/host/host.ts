@@ -69,7 +69,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 {
   readonly options: HostOptions;
   readonly telemetry: MemberTelemetry;
-  /** null: the member has no peers, or they run in this process. */
+  /** The TCP transport, or null if the member has no peers or they run in this process. */
   readonly tcp: PeerTransport | null;
   /** The members in the newest configuration. */
   readonly clusterMembers: ClusterMembers;
@@ -87,13 +87,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly #disk: FileDisk | MemoryDisk;
   readonly #transport: MemberTransport;
   readonly #recovery: Recovery;
-  /** null: no event log is written. */
+  /** The event log, or null if it is disabled. */
   readonly #eventLog: MemberEventLog | null;
   /** Sends frames, through the event log if there is one. */
   readonly #links: Pick<MemberTransport, 'send'>;
   readonly #world: RealWorld;
   readonly #driver: AnyDriver<Result, Query, Answer>;
-  /** Status after the last turn. null during a turn and before the first one. */
+  /** Status after the last tick. It is null during a tick and before the first one. */
   #status: DriverStatus | null = null;
   readonly #hosted: Hosted<Result, Query, Answer, Machine>;
   readonly #emitter: MemberEventEmitter;
@@ -265,7 +265,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#channels.get(channel)?.(from, directory, frame);
   }
 
-  /** Opens a channel for other components on the links between members. Frames that arrive earlier are lost. */
+  /** Opens a channel on the peer connections for another component. Frames that arrive earlier are dropped. */
   openChannel(channel: number, onFrame: (from: number, directory: number, frame: Uint8Array) => void): Network {
     assert(channel !== CHANNELS.replica && !this.#channels.has(channel), 'each has a channel of its own');
     this.#channels.set(channel, onFrame);
@@ -296,7 +296,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#world.clock.monotonicUs();
   }
 
-  /** null: the state machine uses no files. */
+  /** Returns null if the state machine uses no files. */
   usage(): StorageUsage | null {
     return this.#hosted.usage?.() ?? null;
   }
@@ -305,7 +305,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#emitter.events;
   }
 
-  /** The same events for listeners of this program, which users cannot remove. */
+  /** The same events for internal listeners, which users cannot remove. */
   get notifications(): MemberEvents {
     return this.#emitter.notifications;
   }
@@ -314,7 +314,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#emitter.leaderChanges;
   }
 
-  /** Called last by the functions that start members. */
+  /** Waits for the catch-up and starts emitting events. It is the last step of starting a member. */
   begin(): Promise<void> {
     return this.catchUp.whileExpected().then(() => {
       this.#recovery.done(this.status());
@@ -322,12 +322,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     });
   }
 
-  /** Read for every answer, so it is cached between turns. */
+  /** Every response reads the status, so it is cached between ticks. */
   status(): DriverStatus {
     return this.#status ?? this.#driver.status();
   }
 
-  /** null: no leader is known. */
+  /** Returns null if no leader is known. */
   leader(): MemberAddresses | null {
     return this.addressesOf(this.status().leader);
   }
@@ -339,7 +339,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return given === undefined ? null : { ...given };
   }
 
-  /** Whether requests are refused because this member does not reach the majority. */
+  /** Whether requests are rejected because this member cannot reach a quorum. */
   get isCutOff(): boolean {
     return this.#contact.isCutOff;
   }
@@ -348,7 +348,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.#transport.reachable().flatMap((id) => this.addressesOf(id) ?? []);
   }
 
-  /** `convert`: makes the caller's result of the outcome. */
+  /** `convert` maps the outcome to the caller's result. */
   propose<Value = Placed<Result>>(
     command: Uint8Array,
     options: ProposeOptions = {},
@@ -365,7 +365,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return outcome;
   }
 
-  /** Proposes a command for which the state machine has no result, so that there is no outcome to wait for. It may be lost. */
+  /** Proposes a command without waiting for an outcome (fire and forget). It may be lost. */
   submit(command: Uint8Array): void {
     if (this.#refusal(undefined) !== null || this.isCutOff) return;
     this.#driver.propose(command);
@@ -377,7 +377,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return this.whenCurrent(() => this.#driver.query(query), options);
   }
 
-  /** Calls `read` once a majority has confirmed that this member's state is current. */
+  /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
   whenCurrent<Value>(read: () => Value, options: CallOptions = {}): Promise<Placed<Value>> {
     const refusal = this.#refusal(options.signal) ?? (this.isCutOff ? this.clusterMembers.explained(cutOff()) : null);
     if (refusal !== null) return Promise.reject(refusal);
@@ -417,7 +417,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#world.schedule();
   }
 
-  /** As `transferLeadership` of a member. The new leader may be a third member. Throws `Unknown` if this member stops meanwhile. */
+  /**
+   * Implements `HostedMember.transferLeadership`. A third member may win the election. Throws `Unknown` if this member
+   * stops meanwhile.
+   */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     const refusal = this.#refusal(options.signal);
     if (refusal !== null) throw refusal;
@@ -441,7 +444,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /**
-   * Resolves after the first turn in which the condition holds. Throws `Timeout`, `Aborted`, `Stopped`, or `Unknown` if
+   * Resolves after the first tick in which the condition holds. Throws `Timeout`, `Aborted`, `Stopped`, or `Unknown` if
    * the member stops meanwhile.
    */
   async until(isOver: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
@@ -505,7 +508,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.adviseToAdd(told, number));
   }
 
-  /** Also called by components that use this member and find an error after which it must stop. */
+  /** Stops the member. Other components also call this on a fatal error. */
   onStopped(error: Error): void {
     this.#fail(error);
   }
@@ -533,9 +536,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   // ── closing ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Registers a function that closes a component before the member closes. If the member is closing already, it is
-   * called immediately. `servesClients`: it is also called before, while the member still works, so that clients can
-   * finish.
+   * Registers a shutdown hook. If the member is already closing, the hook runs immediately. With `servesClients`, it
+   * also runs earlier, while the member still works, so that clients can drain.
    */
   onClose(close: () => Promise<void>, servesClients = false): void {
     if (servesClients) this.#beforeClose.push(close);
@@ -544,8 +546,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /**
-   * Lets clients finish, hands leadership over, fails waiting requests with `Unknown`, and releases everything. Further
-   * calls have no effect.
+   * Drains clients, transfers leadership, fails pending requests with `Unknown`, and releases all resources. It is
+   * idempotent.
    */
   close({ handOver: handsOver = true }: CloseOptions = {}): Promise<void> {
     this.#ending ??= this.#close(handsOver);

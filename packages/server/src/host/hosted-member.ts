@@ -15,7 +15,7 @@ type AnyHost = Pick<
   'options' | 'events' | 'stopped' | 'leader' | 'membership' | 'transferLeadership' | 'close'
 >;
 
-/** What all members in the caller's process have in common, whatever they replicate. */
+/** Base class of all in-process members, whatever they replicate. */
 export abstract class HostedMember implements AsyncDisposable {
   readonly #host: AnyHost;
 
@@ -39,7 +39,7 @@ export abstract class HostedMember implements AsyncDisposable {
     return this.#host.stopped;
   }
 
-  /** The leader as far as this member knows; null: none is known. */
+  /** Returns the leader as far as this member knows, or null. */
   leader(): MemberAddresses | null {
     return this.#host.leader();
   }
@@ -50,7 +50,7 @@ export abstract class HostedMember implements AsyncDisposable {
   }
 
   /**
-   * Makes `to` lead, or the first voter that is reachable. Resolves with the new leader. Throws `NotLeader`,
+   * Transfers leadership to `to`, or to the first reachable voter. Resolves with the new leader. Throws `NotLeader`,
    * `UnknownMember` or `NotReachable`. Throws `Timeout` after at most five seconds; leadership may still change then.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
@@ -59,7 +59,7 @@ export abstract class HostedMember implements AsyncDisposable {
     return this.#host.transferLeadership(to, options);
   }
 
-  /** Hands leadership over, fails waiting requests with `Unknown`, and releases everything. */
+  /** Transfers leadership, fails pending requests with `Unknown`, and releases all resources. */
   async close(options: CloseOptions = {}): Promise<void> {
     accept(CLOSES, options, 'options');
     return this.#host.close(options);

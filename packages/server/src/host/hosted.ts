@@ -6,19 +6,22 @@ export type HostedMachine<Result, Query, Answer> =
   | StateMachine<Result, Query, Answer>
   | DiskBackedStateMachine<Result, Query, Answer>;
 
-/** The state machine, with what the host needs besides. */
+/** A state machine and the hooks that its host needs. */
 export interface Hosted<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>> {
   readonly machine: Machine;
   /** The same state machine, if its state survives the process. */
   readonly durable?: DiskBackedStateMachine<Result, Query, Answer>;
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
-  /** Revision that events report. */
+  /** Returns the revision that `applied` events report. */
   readonly revision: () => number;
   /** Disk usage of the machine's files. */
   readonly usage?: () => StorageUsage;
-  /** Releases what the machine uses. */
+  /** Releases the machine's resources. */
   readonly close?: () => Promise<void>;
 }
 
-/** Where the state machine may store its state; null: only in memory. PBFT keeps it in its log. `onDamage` starts the repair. */
+/**
+ * Where the state machine may store its state, or null if it must stay in memory (PBFT keeps it in its log). `onDamage`
+ * starts a repair.
+ */
 export type Place = (LmdbStorageOptions & { readonly onDamage: () => void }) | null;

@@ -1,7 +1,4 @@
-/**
- * Hands leadership to another member. Raft abandons a transfer after an election time-out, so it is repeated until it
- * succeeds.
- */
+/** Transfers leadership to another member. Raft abandons a transfer after an election timeout, so it is retried. */
 import { type DriverStatus, mayVote, protocolOf } from '@polder/core';
 import { NotLeaderError, OperationError, unfit } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -18,7 +15,7 @@ const FIXED_PRIMARY =
   'PBFT changes its primary only when that one is too slow, because a single member must not decide it. Stop the primary to replace it.';
 
 export interface CloseOptions {
-  /** false: do not hand leadership over first. The other members then react as after a crash. */
+  /** If false, a leader does not transfer leadership first. The other members then react as after a crash. */
   readonly handOver?: boolean;
 }
 
@@ -36,8 +33,8 @@ export interface LeadershipHost {
 }
 
 /**
- * `to`: name of the new leader; undefined: the first voter that is reachable. Throws the errors of
- * `Host.transferLeadership`.
+ * `to` is the new leader's name. Default: the first reachable voter. Throws the errors of
+ * `HostedMember.transferLeadership`.
  */
 export async function transferLeadership(
   host: LeadershipHost,
@@ -58,7 +55,7 @@ export async function transferLeadership(
   return host.leader() ?? host.addressesOf(successor) ?? self;
 }
 
-/** Hands leadership over when a leader closes. It gives up after a second. */
+/** Transfers leadership before a leader closes. It gives up after a second. */
 export async function handOver(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
   if (host.status().role !== 'leader' || successorOf(host, null) === undefined) return;
@@ -80,7 +77,7 @@ async function asking(host: LeadershipHost, named: number | null, wait: () => Pr
   }
 }
 
-/** Returns a voter that could lead now. `named`: accept only this one. */
+/** Returns a reachable voter. If `named` is set, only that member qualifies. */
 function successorOf(host: LeadershipHost, named: number | null): number | undefined {
   const { configuration } = host.status();
   return host.reachable().find((id) => mayVote(configuration, id) && (named === null || id === named));

@@ -4,7 +4,7 @@ import type { Faults, LinkFault, LinkRule } from '../transport/link-faults.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 
-/** Place of a lie in the list of faults, beside the links. */
+/** Key of the Byzantine fault in the map of link faults. */
 const LIES = 'all out';
 
 export function linkFaults(

@@ -42,7 +42,7 @@ interface Sent {
 
 const NAMES = listOf(TEXT);
 
-/** Connects the members of one cluster that were started with this network. Frames arrive in order, in a later turn. */
+/** An in-process network for the members of one cluster. Frames arrive asynchronously and in order. */
 export class LocalNetwork {
   readonly #ports = new Map<number, Port>();
   readonly #names = new Map<string, number>();
@@ -76,7 +76,7 @@ export class LocalNetwork {
     this.#sides = sides;
   }
 
-  /** Ends the partition and all cuts. With a name, it only undoes `cut` for that member. */
+  /** Removes the partition and all cuts. With a name, it only undoes `cut` for that member. */
   heal(name?: string): void {
     if (name === undefined) {
       this.#cut.clear();

@@ -17,7 +17,7 @@ export class DiskMeter {
     this.#nowUs = nowUs;
   }
 
-  /** Returns the same file system with measurements. */
+  /** Returns an instrumented wrapper of the file system. */
   measured(fileSystem: FileSystem): FileSystem {
     return {
       ...fileSystem,

@@ -3,9 +3,7 @@ import type { PolderError, Role } from '@polder/core';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { MemberView } from './membership-client.ts';
 
-/**
- * Events of a member. Each describes the current state, so a listener that missed some is right again after the next.
- */
+/** Events of a member. Each carries the current state, so a listener that missed some is up to date after the next. */
 export interface MemberEventMap {
   /** The leader has changed, or none is known. */
   readonly leader: readonly [{ readonly leader: MemberAddresses | null; readonly term: number }];
@@ -25,7 +23,7 @@ export interface MemberEventMap {
   readonly diverged: readonly [
     { readonly index: number; readonly members: readonly string[]; readonly error: PolderError },
   ];
-  /** The last event. `error` null: the member was closed. */
+  /** The last event. `error` is null if the member was closed normally. */
   readonly stopped: readonly [{ readonly error: Error | null }];
 }
 
@@ -47,7 +45,7 @@ interface Observed {
 export class MemberEventEmitter {
   /** For users. Removing all listeners here does not affect this member's own listeners. */
   readonly events: MemberEvents = new EventEmitter();
-  /** For this program. */
+  /** For internal listeners. */
   readonly notifications: MemberEvents = new EventEmitter();
   readonly #addressesOf: (id: number) => MemberAddresses | null;
   readonly #revision: () => number;
@@ -67,14 +65,17 @@ export class MemberEventEmitter {
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
-    // The state is empty during a repair, and may have its former index afterwards.
+    // The state is empty during a repair. Afterwards it may have the same index as before, so emit then too.
     const isNews = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
     if (!isNews || !this.#hasListener('applied')) return;
     const revision = this.#revision();
     this.#emit('applied', () => ({ index: appliedIndex, revision }));
   }
 
-  /** Called when the program gets its member. It could not listen earlier, so it hears the last event of each kind now. */
+  /**
+   * Called just before the caller gets its member. The caller could not subscribe earlier, so the latest event of each
+   * type is replayed.
+   */
   begin(): void {
     const { role, term, leader, appliedIndex: index } = this.#last;
     process.nextTick(() => {
@@ -88,7 +89,7 @@ export class MemberEventEmitter {
     this.#emit('members', () => ({ members: list() }));
   }
 
-  /** Emits the event, or a process warning if nobody listens, because somebody must learn of it. */
+  /** Emits the event, or a process warning if there is no listener, so that a divergence never goes unnoticed. */
   diverged(event: MemberEventMap['diverged'][0]): void {
     if (!this.#hasListener('diverged'))
       process.emitWarning(event.error.message, { type: 'PolderWarning', code: event.error.code });
@@ -103,7 +104,7 @@ export class MemberEventEmitter {
     return this.events.listenerCount(name) > 0 || this.notifications.listenerCount(name) > 0;
   }
 
-  /** Emits later, so that no listener runs inside a turn of the member. */
+  /** Emits asynchronously, so that no listener runs inside a tick of the member. */
   #emit<Name extends keyof MemberEventMap>(name: Name, make: () => MemberEventMap[Name][0]): void {
     process.nextTick(() => {
       for (const listener of this.notifications.rawListeners(name))

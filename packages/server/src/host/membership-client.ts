@@ -10,11 +10,11 @@ import { ADDRESSES } from './options.ts';
 
 /** A member in the configuration. */
 export interface MemberView extends MemberAddresses {
-  /** false: the member is a learner. It receives all data but does not vote. */
+  /** False for a learner, which receives all data but does not vote. */
   readonly votes: boolean;
 }
 
-/** A new member's process: the address at which it listens for peers, or its name on a `LocalNetwork`. */
+/** Identifies a joining process by its peer address, or by its name on a `LocalNetwork`. */
 export type Joiner = { readonly peerHost?: string; readonly peerPort: number } | { readonly name: string };
 
 interface MembershipHost {
@@ -28,7 +28,7 @@ interface MembershipHost {
 const JOINER = fields(ADDRESSES);
 const OPTIONS = fields<CallOptions>(WAITING);
 const TIMEOUT_MS_DEFAULT = 10_000;
-/** How long a member may take to learn from the leader of a change that it has asked for. */
+/** How long to wait until a change that this member requested appears in its own configuration. */
 const NEWS_MS = 2_000;
 const LOCAL_HOST = '127.0.0.1';
 const UNKNOWN_CODES: readonly string[] = ['Unknown', 'Timeout'];
@@ -112,8 +112,8 @@ export class MembershipClient {
   }
 
   /**
-   * The caller may look at the list next, or name a new member. The leader has made the change, so it has succeeded even
-   * if this member learns of it later.
+   * Waits until this member's own list shows the change, because the caller may use it next. The change is already
+   * committed, so a timeout here is not an error.
    */
   async #untilKnown(isKnown: () => boolean): Promise<void> {
     await this.#host.until(isKnown, { timeoutMs: NEWS_MS }).catch(() => undefined);

@@ -17,7 +17,7 @@ import { RealRandom } from './world/real-world.ts';
 export interface DriverParts<Result, Query, Answer> {
   readonly directory: number;
   readonly world: World;
-  /** Whether a new member waits for this peer's answer without a time limit before it founds a cluster. */
+  /** Whether a new member waits indefinitely for this peer's response before it founds a cluster. */
   readonly awaits: (member: number) => boolean;
   readonly admission: Admission;
   readonly recovery: Recovery;
@@ -45,7 +45,8 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // A compacted log does not show that its member is alone. One without links would wait for a leader in vain.
+    // A compacted log does not show whether the member is alone. One without a transport would wait for a leader
+    // forever.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,
     ...sizes,

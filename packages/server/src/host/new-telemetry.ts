@@ -16,7 +16,7 @@ export function newTelemetry(
       return (host()?.options.self ?? self).id;
     },
     status: () => defined(host(), 'it is asked once there is a member').status(),
-    // The telemetry may ask before the host exists, because a slow disk takes long to open.
+    // Telemetry may call this before the host exists, while a slow disk is still opening.
     peers: () => {
       const { tcp = null, clusterMembers } = host() ?? {};
       return tcp === null ? [] : (clusterMembers?.peers() ?? []);

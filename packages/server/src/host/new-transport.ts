@@ -1,4 +1,4 @@
-/** Creates the connections between members for a member's options. */
+/** Creates the peer transport from a member's options. */
 import { CLEAR, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport, type PeerTransportOptions } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';

@@ -40,7 +40,7 @@ import type { NumberedMember, Scheme } from './membership/cluster-members.ts';
 import { type SigningKeys, sealsOf } from './signatures.ts';
 
 export interface EmbeddedOptions {
-  /** Name of the cluster. Members of other clusters are refused. Default: "polder". */
+  /** Name of the cluster. Members of other clusters are rejected. Default: "polder". */
   readonly cluster?: string;
   /** Directory for log and snapshots. Default: they are in memory and lost when the member stops. */
   readonly dataDirectory?: string;
@@ -54,12 +54,15 @@ export interface EmbeddedOptions {
    * name and address (docs/MEMBERSHIP.md). The first start of a cluster then needs all listed members. Default: off.
    */
   readonly autoReplace?: boolean;
-  /** Like `autoReplace`, for a member that is known to have a cluster: on an empty directory it never founds one. */
+  /**
+   * Like `autoReplace`, for a member that is known to belong to a cluster: it never founds a new one on an empty
+   * directory.
+   */
   readonly replace?: boolean;
   /**
-   * Protocol that replicates the log. It must be the same at all members and cannot change later. With "pbft" the
-   * membership is fixed and there are no lease reads. "pbft" needs `signing`, and four members to tolerate
-   * one that lies (docs/PBFT.md). Default: "raft".
+   * The consensus protocol. It must be the same on all members and cannot change later. With "pbft" the membership is
+   * fixed and there are no lease reads. "pbft" needs `signing`, and four members to tolerate one Byzantine member
+   * (docs/PBFT.md). Default: "raft".
    */
   readonly consensus?: ProtocolName;
   /**
@@ -81,11 +84,11 @@ export interface EmbeddedOptions {
    * `peerPort` that they connect to: behind NAT, in a container, or with several networks. With `peerTls` write https.
    */
   readonly listenPeerUrls?: readonly string[];
-  /** Timing of elections and heartbeats, and how long an operation is tried. */
+  /** Election and heartbeat timing, and the timeout of proposals. */
   readonly timing?: Partial<RaftTiming>;
   /**
-   * Let the leader answer linearizable reads without asking a majority (see RaftOptions). All members need the same
-   * setting. A crashed leader is then replaced only after a whole election time-out. Default: off.
+   * Lets the leader serve linearizable reads without a quorum round trip (see RaftOptions). All members need the same
+   * setting. A crashed leader is then replaced only after a full election timeout. Default: off.
    */
   readonly leaseReads?: boolean;
   /** Log requests that take longer than this, with the time that each phase took. Default: 500; null: log none. */
@@ -97,27 +100,30 @@ export interface EmbeddedOptions {
   readonly eventLog?: EventLogOptions;
   /** Log level of pino, which writes to stdout. Default: "silent". */
   readonly logLevel?: string;
-  /** Receives the log instead of stdout: a line of JSON for each message, as `write` of a stream does. */
+  /** Receives the log instead of stdout, one line of JSON per call. A writable stream works. */
   readonly logTo?: { write(line: string): void };
 }
 
-/** A member of a cluster needs the list and its own name. Without a list it is alone. */
+/** A cluster member needs the member list and its own name. Without a list it runs as a single member. */
 export type Placement =
   | { readonly name: string; readonly members: readonly MemberAddresses[] }
   | { readonly name?: string; readonly members?: undefined };
 
 type AnyDriverOptions = DriverOptions<unknown, unknown, unknown, unknown>;
 
-/** Replacements for parts of the machine, for tests. */
+/** Dependencies and settings that tests override. */
 export interface MemberEnvironment {
   readonly fileSystem?: FileSystem;
   readonly createStorage?: (options: LmdbStorageOptions) => MemberStorage;
   readonly space?: Pick<SpaceMonitorOptions, 'spaceOf' | 'everyMs'>;
   /** Minimum time between two replacements of one member. The leader's value counts. Default: an hour. */
   readonly replacementIntervalMs?: number;
-  /** Closes a member whose start still waits for its peers. `startMember` then throws `Stopped`, or returns the closed member. */
+  /**
+   * Closes a member whose startup is still waiting for peers. `startMember` then throws `Stopped`, or returns the
+   * closed member.
+   */
   readonly signal?: AbortSignal;
-  /** Small sizes, so that tests need to write little. */
+  /** Thresholds that tests lower, so that they need to write little data. */
   readonly sizes?: Pick<
     AnyDriverOptions,
     'snapshotEntries' | 'snapshotBytes' | 'trailingEntries' | 'trailingBytes' | 'segmentBytes' | 'checkpoints'
@@ -129,13 +135,13 @@ export interface ResolvedOptions extends EmbeddedOptions {
   readonly self: MemberAddresses;
   readonly members: readonly MemberAddresses[];
   readonly logger: Logger;
-  /** null: the port does not use TLS. */
+  /** The certificates of each port, or null if it does not use TLS. */
   readonly certificates: Readonly<Record<'clients' | 'peers', Certificates | null>>;
-  /** null: the protocol needs no signatures. */
+  /** The signing functions, or null if the protocol needs none. */
   readonly seals: Signer | null;
 }
 
-/** Members must replicate the same kind of state and skip the same entries. Others are refused. */
+/** Members must replicate the same kind of state and skip the same entries. Other peers are rejected. */
 export type HostOptions = ResolvedOptions & {
   readonly state: StateKind;
   readonly skips?: readonly number[];
@@ -206,9 +212,9 @@ const ALONE = 'm1';
 const TIMING_ALONE: Partial<RaftTiming> = { electionTimeoutUs: 100_000, electionSpreadUs: 0 };
 
 /**
- * Checks the options and fills in defaults. Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`,
- * `NoPeerAddress`, `NeedsRaft` or `InvalidCertificate`. `more`: options that only this kind of member has. `needed`:
- * those that it requires.
+ * Validates the options and fills in defaults. `more` describes the options of this kind of member, and `needed` lists
+ * the required ones. Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `NoPeerAddress`, `NeedsRaft` or
+ * `InvalidCertificate`.
  */
 export function resolveOptions(
   options: EmbeddedOptions & Placement,
@@ -236,7 +242,7 @@ export function resolveOptions(
   }
   const { signs } = protocolOf(options.consensus);
   if (signs && (options.join === true || options.leaseReads === true)) {
-    const what = options.join === true ? 'who its members are never changes' : 'it has no lease reads';
+    const what = options.join === true ? 'its membership is fixed' : 'it has no lease reads';
     throw new PolderError('NeedsRaft', `A cluster that runs PBFT does not support this: ${what}. Omit the option.`);
   }
   const seals = signs ? pbftSeals(options, self, members) : null;
@@ -287,7 +293,7 @@ export function schemeOf(certificates: Certificates | null): Scheme {
   return certificates === null ? 'http' : 'https';
 }
 
-/** Returns where a port listens; undefined: on the address that the others use. Throws `InvalidOptions`. */
+/** Returns the bind address of a port, or undefined if it is the advertised address. Throws `InvalidOptions`. */
 export function listenOn(
   option: string,
   urls: readonly string[] | undefined,
@@ -303,7 +309,7 @@ export function listenOn(
   );
 }
 
-/** Checks its methods, because it may come from another copy of this package. */
+/** Duck-types the value, because it may come from another copy of this package. */
 function isNetwork(value: unknown): boolean {
   const { join, cut } = (value ?? {}) as Partial<LocalNetwork>;
   return typeof join === 'function' && typeof cut === 'function';
@@ -314,7 +320,7 @@ function isAlone({ network, join }: EmbeddedOptions, members: readonly MemberAdd
   return members.length === 1 && members[0]?.peerPort === undefined && network === undefined && join !== true;
 }
 
-/** Fills in what the configuration stores about a member. Port 0: the member has none. */
+/** Fills in the default addresses, as the configuration stores them. Port 0 means that the member does not listen. */
 export function whole(member: MemberAddresses): NumberedMember {
   const { id, name, peerPort = 0, clientPort = 0 } = member;
   return { id, name, peerHost: peerHost(member), peerPort, clientHost: clientHost(member), clientPort };

@@ -1,6 +1,6 @@
 /**
- * Lets a member go on alone when the majority is lost for good. Each recovery has a name and happens once in a data
- * directory, so an option that stays in a start script does nothing later.
+ * Forces a new single-member cluster after the permanent loss of a majority. Each recovery has a name and happens once
+ * per data directory, so an option that is left in a start script is harmless.
  */
 import { randomInt } from 'node:crypto';
 import { type DriverStatus, PolderError } from '@polder/core';
@@ -8,12 +8,12 @@ import { FileDisk } from '../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../storage/memory-disk.ts';
 import type { HostOptions } from './options.ts';
 
-/** Ids of clusters are below this number. */
+/** Exclusive upper bound of cluster ids. */
 const MAX_CLUSTER = 2 ** 48 - 2;
 
 export class Recovery {
   readonly #disk: FileDisk | null;
-  /** null: none is wanted, or it was done before. */
+  /** Name of the pending recovery, or null if none was requested or it is already done. */
   readonly #name: string | null;
 
   /** Throws `InvalidOptions`. */
@@ -22,7 +22,7 @@ export class Recovery {
     disk: FileDisk | MemoryDisk,
   ) {
     if (recover !== false && consensus !== 'raft') {
-      const message = 'recover needs consensus "raft": this cluster can only begin anew. The member was not started.';
+      const message = 'recover needs consensus "raft". With another protocol, restore a backup instead. The member was not started.';
       throw new PolderError('InvalidOptions', message);
     }
     this.#disk = disk instanceof FileDisk ? disk : null;
@@ -35,7 +35,7 @@ export class Recovery {
     return this.#name === null ? {} : { goesOnAs: randomInt(1, MAX_CLUSTER) };
   }
 
-  /** Called when the member has started. Unless it leads, another attempt will continue this one. */
+  /** Records the recovery as done if the member has become leader. Otherwise the next start resumes it. */
   done({ role }: Pick<DriverStatus, 'role'>): void {
     if (this.#name !== null && role === 'leader') this.#disk?.keep({ recovered: this.#name });
   }

@@ -3,7 +3,7 @@ import { asError } from '../base/errors.ts';
 
 /** Time limit for closing one component. */
 const STEP_MS = 10_000;
-/** The limit once the disk is known to hang. Every component that writes would use up the longer one. */
+/** The shorter limit once the disk has stalled. Otherwise every component that writes would use up the longer one. */
 const STALLED_STEP_MS = 1_000;
 
 /**

@@ -1,4 +1,4 @@
-/** The part of a session that its holder keeps, so that each operation is executed exactly once. */
+/** The holder's side of a session: sequence numbers and retries, so that each operation is executed exactly once. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { accept, FLAG, fields, type Kind, kind, WAITING } from '../base/accepted.ts';
@@ -8,21 +8,21 @@ import { type CallOptions, timerMs } from './calls.ts';
 /** What another process needs to continue the session. It can be stored as JSON. */
 export interface SessionToken {
   readonly id: string;
-  /** All operations up to this number have an outcome. The next operation has the next number. */
+  /** Sequence number of the last operation whose outcome is known. */
   readonly settled: number;
 }
 
 export interface SessionOptions extends CallOptions {
   /**
-   * Repeat the previous operation, whose outcome is `unknown`. Pass the same operation again; it is still executed only
-   * once. The first operation after a token may be such a repeat, with or without this option.
+   * Retries the previous operation, whose outcome is `unknown`. Pass the same operation again; it is still executed
+   * only once. The first operation of a resumed session may be such a retry, with or without this option.
    */
   readonly retry?: boolean;
 }
 
 /**
- * Which earlier execution of an operation an attempt accepts. `any`: by any holder, for a deliberate repeat. `own`: by
- * this holder, after an attempt without an answer. `none`: for the first attempt.
+ * Whose earlier execution an attempt accepts as its own duplicate. `any`: any holder's, for an explicit retry. `own`:
+ * this holder's, after an attempt without a response. `none`: nobody's, for the first attempt.
  */
 export type Claim = 'any' | 'own' | 'none';
 
@@ -30,10 +30,7 @@ type Attempt<Value> = (sequence: number, options: CallOptions, claim: Claim) => 
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const PAUSE_MS = 20;
-/**
- * A new holder of a session continues with much higher numbers, so that late operations of the earlier holder are
- * refused.
- */
+/** A new holder skips this many sequence numbers, which fences off late operations of the previous holder. */
 const HANDOVER_STRIDE = 2 ** 20;
 
 const CALL_OPTIONS = fields<CallOptions>(WAITING);
@@ -43,12 +40,12 @@ const isToken = (value: unknown, id: RegExp): boolean => {
   return typeof given === 'string' && id.test(given) && Number.isSafeInteger(settled) && Number(settled) >= 0;
 };
 
-/** `id`: pattern of the ids of this kind of session. */
+/** Returns the validator for tokens whose id matches the pattern `id`. */
 export function tokenOf(id: RegExp): Kind {
   return kind((value) => isToken(value, id), 'the `token` of such a session');
 }
 
-/** Numbers the operations of a session and repeats each until its outcome is known. It runs one operation at a time. */
+/** Numbers the operations of a session and retries each until its outcome is known. It runs one operation at a time. */
 export class Sequence {
   readonly id: string;
   #settled: number;
@@ -60,7 +57,7 @@ export class Sequence {
   #isTakenOver: boolean;
   #isLost = false;
 
-  /** `opened`: whether the session is new. Otherwise it had another holder. */
+  /** `opened` is true for a new session, and false for one that is resumed from another holder. */
   constructor(token: SessionToken, opened: boolean) {
     this.#isTakenOver = !opened;
     this.id = token.id;
@@ -72,7 +69,7 @@ export class Sequence {
     return { id: this.id, settled: this.#settled };
   }
 
-  /** Runs `attempt`, repeatedly if needed. Attempts with the same number are the same operation. */
+  /** Runs `attempt`, with retries. All attempts of one operation have the same sequence number. */
   async run<Value>(attempt: Attempt<Value>, options: SessionOptions = {}): Promise<Value> {
     accept(OPTIONS, options, 'options');
     if (this.#ended) {
@@ -88,8 +85,8 @@ export class Sequence {
   }
 
   /**
-   * Ends the session after its current operations. Further calls have no effect, unless this one fails. `next`: a
-   * number that this holder has not used.
+   * Ends the session after its pending operations. It is idempotent, unless it fails. `last` gets an unused sequence
+   * number.
    */
   end(last: (next: number) => Promise<unknown>): Promise<void> {
     this.#ended = true;
@@ -131,7 +128,7 @@ export class Sequence {
 
 /**
  * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`; the operation was then not
- * started, unless it is a repeat.
+ * started, unless it is a retry.
  */
 function turnAfter(
   before: Promise<unknown>,
@@ -156,8 +153,8 @@ function turnAfter(
 }
 
 /**
- * Repeats `attempt` until the outcome is known or the time is up. `isRepeat`: an earlier call may have taken effect.
- * `attempt` learns whether an earlier one may have.
+ * Retries `attempt` until the outcome is known or the timeout expires. `isRetry` says that an earlier call may have
+ * taken effect, and `attempt` is told the same about earlier attempts.
  */
 export async function settled<Value>(
   attempt: (options: CallOptions, mayBeDone: boolean) => Promise<Value>,
@@ -208,7 +205,7 @@ export function misused(): OperationError {
   return new OperationError('SessionMisused', 'notApplied', message);
 }
 
-/** Only the last operation of a session is stored. */
+/** The outcome is unknown, because only the last operation of a session is recorded. */
 export function overtaken(): OperationError {
   const message =
     'Another holder has continued this session, but only one may use it at a time. It is unknown whether this operation was ' +

@@ -19,7 +19,10 @@ const HOW =
   'Create one with: openssl genpkey -algorithm ed25519 -out m1.key; its public half: openssl pkey -in m1.key -pubout';
 const PROOF = Buffer.from('polder');
 const SIGNATURE_BYTES = 64;
-/** A view change repeats the votes on each batch since the last checkpoint, which are fewer than this. */
+/**
+ * Size of the signature cache. A view change resends the votes on each batch since the last checkpoint, which are
+ * fewer.
+ */
 const VERIFIED_MAX = 16_384;
 
 /** Throws `InvalidKey`. */
@@ -45,9 +48,9 @@ export function sealsOf(
 }
 
 /**
- * Remembers valid signatures, because a check takes a hundred times as long as a hash. Without this, members would spend
- * more than the time-out on the votes in a view change, and leave one view after another. The signatures that
- * member `self` makes need no check at all.
+ * Caches valid signatures, because verifying one takes a hundred times as long as a hash. Otherwise verifying the votes
+ * of a view change would exceed the timeout, and trigger the next view change. Signatures of member `self` need no
+ * verification.
  */
 export function verifiedOnce(self: number, keys: Signing, max = VERIFIED_MAX): Signing {
   const valid = new Set<string>();
@@ -65,7 +68,7 @@ export function verifiedOnce(self: number, keys: Signing, max = VERIFIED_MAX): S
       return signature;
     },
     verify: (member, bytes, signature) => {
-      // The length shows where the signature ends in what is hashed.
+      // A fixed length keeps the cache key unambiguous, because it hashes the signature and the bytes together.
       if (signature.length !== SIGNATURE_BYTES) return false;
       const name = nameOf(member, bytes, signature);
       if (valid.has(name)) return true;

@@ -40,7 +40,7 @@ export class MemberTelemetry {
   /** Provides the measured file system for the disk. */
   readonly disk: DiskMeter;
   readonly #options: MemberTelemetryOptions;
-  /** null: the store is in memory and commits nothing. */
+  /** Durations of the store's commits, or null if the store is in memory. */
   #commitSeconds: Histogram | null = null;
   readonly #probe: PeerProbe;
 
@@ -63,7 +63,7 @@ export class MemberTelemetry {
     this.#probe = new PeerProbe(peers, monotonicUs);
   }
 
-  /** Called if the store is on disk, which then reports how long its commits take. */
+  /** Enables the commit histogram, for a store on disk. */
   watchStore(): void {
     this.#commitSeconds = new Histogram(DISK_SECONDS);
   }
@@ -117,7 +117,7 @@ export class MemberTelemetry {
     processMetrics(out);
   }
 
-  /** `transport` null: there are no peers over TCP. */
+  /** `transport` is null if there are no peers over TCP. */
   writePeers(out: Exposition, transport: Pick<PeerTransport, 'counters' | 'traffic'> | null): void {
     if (transport === null) return;
     const { counters } = transport;
@@ -154,7 +154,7 @@ export class MemberTelemetry {
     out.counter('polder_peer_connections_lost_total', 'Connections to peers that broke.', counters.connectionsLost);
     out.counter(
       'polder_peer_frames_refused_total',
-      'Refused frames and handshakes, by reason.',
+      'Rejected frames and handshakes, by reason.',
       REFUSALS.map((reason) => [{ reason }, counters[reason]] as const),
     );
   }

@@ -13,7 +13,7 @@ interface Transfer {
 
 type EventOf<Type> = Extract<DriverEvent, { type: Type }>;
 
-/** Logs and counts what a driver reports: stalls of the disk, damage, repairs and transfers of snapshots. */
+/** Logs and counts what a driver reports: disk stalls, corruption, repairs and snapshot transfers. */
 export class DriverEvents {
   readonly #logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   readonly #counts = {
@@ -26,7 +26,7 @@ export class DriverEvents {
     sentBytes: 0,
     receivedBytes: 0,
   };
-  /** By peer. */
+  /** Outgoing transfers, by peer. */
   readonly #sending = new Map<number, Transfer>();
   #receiving: Transfer | null = null;
 
@@ -71,7 +71,8 @@ export class DriverEvents {
 
   #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
     this.#counts.damages++;
-    // Otherwise the member stops, and logs the error then. The messages of the other codes advise steps that a repair makes needless.
+    // Without a repair the member stops and logs the error then. Messages of the other codes are omitted, because their
+    // advice does not apply during a repair.
     if (repairs)
       this.#logger.error(
         { code, ...(code === 'CorruptStore' && { cause: message }) },

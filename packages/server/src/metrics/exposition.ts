@@ -1,4 +1,6 @@
-/** Writes metrics in Prometheus' format. The other files of this folder measure requests, the log and the process. */
+/**
+ * Collects a member's metrics for Prometheus. The other files in this folder measure requests, the log and the process.
+ */
 import { type PrometheusLabels, PrometheusWriter } from '@polder/resilience/prometheus';
 import type { Histogram } from './histogram.ts';
 
@@ -7,7 +9,7 @@ export type Labels = PrometheusLabels;
 /** Writes its metrics when they are requested. */
 export type MetricSource = (out: Exposition) => void;
 
-/** Builds an answer in Prometheus' text format 0.0.4. All series with the same name are written together. */
+/** Builds a response in Prometheus's text format. All series of a metric are passed in one call. */
 export class Exposition {
   readonly #writer = new PrometheusWriter();
 
@@ -47,7 +49,7 @@ export class Exposition {
   }
 }
 
-/** Returns the whole answer to `GET /metrics`. */
+/** Returns the body of the response to `GET /metrics`. */
 export function formatMetrics(sources: readonly MetricSource[]): string {
   const out = new Exposition();
   for (const source of sources) source(out);

@@ -63,7 +63,7 @@ export class MethodMetrics {
   }
 }
 
-/** Counts calls by method. Calls of unknown methods are counted together, so that clients cannot create series. */
+/** Counts calls by method. Unknown methods share one counter, so that clients cannot inflate the number of series. */
 export class GrpcMetrics {
   readonly #methods: ReadonlyMap<string, MethodMetrics>;
   readonly #unknown = new MethodMetrics('unary');

@@ -1,8 +1,6 @@
 import { assert } from '@polder/core';
 
-/**
- * Counts observations at or below each bound, as Prometheus does. An observation takes a short search and no memory.
- */
+/** A Prometheus histogram. An observation costs a short linear search and allocates nothing. */
 export class Histogram {
   readonly bounds: readonly number[];
   sum = 0;

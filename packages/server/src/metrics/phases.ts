@@ -13,7 +13,7 @@ export interface Life {
   /** The driver's id of the proposal. */
   readonly id: number;
   readonly receivedUs: number;
-  /** Log index of the proposal; 0: this member does not know one. */
+  /** Log index of the proposal, or 0 if this member does not know it. */
   readonly index: number;
   readonly appliedUs: number;
   readonly answeredUs: number;
@@ -37,7 +37,7 @@ export function momentsOf(life: Life, progress: Progress): Moment[] {
   const moments: Moment[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
-    // Positions reached shortly after each other share the time of the first one.
+    // Clamp the time, because a watermark merges steps that follow each other closely.
     if (timeUs !== null) moments.push({ phase, timeUs: Math.min(Math.max(timeUs, receivedUs), answeredUs) });
   }
   return moments.sort((a, b) => a.timeUs - b.timeUs);

@@ -42,7 +42,7 @@ function openFiles(): number | null {
   }
 }
 
-/** Returns null if the system does not tell. */
+/** Returns null if the system does not report the limit. */
 export function openFilesLimit(): number | null {
   try {
     const match = /^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'));

@@ -15,11 +15,11 @@ export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
   /** Proposals by the driver's id. The other phases use the log index. */
   readonly proposed = new Watermark();
   readonly durable = new Watermark();
-  /** On the leader: positions that a majority has, including this member's own copy even before it is durable. */
+  /** On the leader, the index that a quorum has stored. Its own copy counts even before it is durable. */
   readonly replicated = new Watermark();
   readonly committed = new Watermark();
   readonly applied = new Watermark();
-  /** Number of consecutive runs of entries that took longer than 100 ms to apply. */
+  /** Number of batches of entries that took longer than 100 ms to apply. */
   slowApplies = 0;
   readonly #options: ProgressOptions;
   /** Highest index that each peer has acknowledged in `#term`. */

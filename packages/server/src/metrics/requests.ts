@@ -23,7 +23,7 @@ export interface RequestsOptions {
   readonly wallMs: () => number;
   readonly status: () => { readonly term: number; readonly role: string };
   readonly logger: Pick<Logger, 'warn'>;
-  /** Slower requests are logged; Infinity: none. */
+  /** Threshold for logging slow requests. Infinity disables the log. */
   readonly slowRequestMs: number;
 }
 
@@ -38,7 +38,7 @@ interface Outcome {
   readonly reason: string | null;
 }
 
-/** Measures every request from its arrival to its answer. */
+/** Measures every request from its arrival to its response. */
 export class Requests {
   readonly seconds: Readonly<Record<RequestKind, Histogram>> = {
     proposal: new Histogram(REQUEST_SECONDS),
@@ -57,7 +57,7 @@ export class Requests {
     this.#slowLog = new SlowLog(options.logger, options.nowUs);
   }
 
-  /** Returns an observer for a `Calls` object. */
+  /** Returns an observer for a `PendingCalls` object. */
   watch(kind: RequestKind): CallWatch<{ readonly index: number }> {
     return {
       asked: (id) => this.asked(id, kind),
@@ -66,7 +66,10 @@ export class Requests {
     };
   }
 
-  /** Called immediately after the driver was asked, in the caller's context. `id`: the driver's. */
+  /**
+   * Called right after the request was passed to the driver, in the caller's async context. `id` is the driver's
+   * request id.
+   */
   asked(id: number, kind: RequestKind): void {
     const span = kind === 'proposal' ? startProposalSpan(this.#options.wallMs) : null;
     this.#pending.set(id, { kind, receivedUs: this.#options.nowUs(), span });
@@ -93,7 +96,7 @@ export class Requests {
     if (outcome.reason !== null) this.failed[kind]++;
     this.seconds[kind].observe((endedUs - receivedUs) / 1e6);
     if (span === null && endedUs - receivedUs < this.#slowUs) return;
-    // The answer is sent after the driver's turn, so measure when the turn is over.
+    // The response is sent after the driver's tick, so measure when the tick is over.
     queueMicrotask(() => this.#report(id, pending, outcome, endedUs));
   }
 

@@ -1,7 +1,7 @@
 /**
- * Creates OpenTelemetry spans. An SDK registers itself under a global symbol that all copies of `@opentelemetry/api` 1.x
- * share. This module reads it there, because a member without an SDK would load the package for nothing. Then a request
- * costs only one check.
+ * Creates OpenTelemetry spans. An SDK registers itself under a global symbol that all copies of `@opentelemetry/api`
+ * 1.x share. This module reads that symbol, so that a member without an SDK need not load the package, and pays only
+ * one check per request.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type {
@@ -73,7 +73,7 @@ export interface ProposalEnd {
   readonly index: number;
   readonly term: number;
   readonly leads: boolean;
-  /** null: the proposal was applied. */
+  /** Why the proposal failed, or null if it was applied. */
   readonly reason: string | null;
   /** Phases in order, from `received` to `answered`. */
   readonly moments: readonly Moment[];

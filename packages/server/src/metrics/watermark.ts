@@ -1,6 +1,6 @@
-/** Number of remembered steps. */
+/** Size of the ring buffer of steps. */
 const CAPACITY = 8192;
-/** Steps with less time between them belong to the same turn and are merged. */
+/** Steps that are closer together than this belong to the same tick and are merged. */
 const MERGED_US = 20;
 
 /**
@@ -33,7 +33,7 @@ export class Watermark {
     if (this.#next - this.#oldest > CAPACITY) this.#oldest++;
   }
 
-  /** Withdraws higher positions, which can be reached again. */
+  /** Moves back to `position`, for example after the log was truncated. */
   rewind(position: number): void {
     while (this.#next > this.#oldest && this.position > position) {
       const before = this.#next - 1 > this.#oldest ? (this.#positions[(this.#next - 2) % CAPACITY] as number) : 0;
@@ -42,7 +42,7 @@ export class Watermark {
     }
   }
 
-  /** Returns null if the position was not reached, or so long ago that it is forgotten. */
+  /** Returns null if the position was not reached yet, or has left the ring buffer. */
   timeOf(position: number): number | null {
     if (position > this.position) return null;
     let [low, high] = [this.#oldest, this.#next - 1];

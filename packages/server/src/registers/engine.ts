@@ -20,8 +20,8 @@ import { initialData, type RegistersSettings } from './settings.ts';
 
 const DIRECTORY = 'registers';
 /**
- * An idle store should cost little. Writes that hints have not delivered are fetched within a second, and everything is
- * compared once a minute.
+ * Anti-entropy intervals, long enough that an idle store costs little. Writes that hinted handoff missed are fetched
+ * within a second, and a full comparison runs once a minute.
  */
 const TIMING: RegisterTiming = { ...REGISTER_TIMING, exchangeUs: 1_000_000, auditUs: 60_000_000 };
 
@@ -33,7 +33,7 @@ export interface EngineOptions extends RegistersSettings, Pick<MemberEnvironment
   readonly first: readonly number[];
   readonly network: Network;
   readonly onAnswer: (id: number, outcome: RegisterOutcome) => void;
-  /** Called when the engine can no longer be trusted and must be stopped. */
+  /** Called after a fatal error. The engine must then be stopped. */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -116,13 +116,13 @@ export class RegistersEngine {
     this.#world.onFrame(from, directory, frame);
   }
 
-  /** Starts a request. Its answer comes once, through `onAnswer` with the same id, unless the engine fails before. */
+  /** Starts a request. `onAnswer` is called once with the same id, unless the engine fails first. */
   request(id: number, request: RegisterRequest): void {
     this.#host.request(id, request);
     this.#world.schedule();
   }
 
-  /** Tells the registers who their members are. */
+  /** Moves the registers to a new membership epoch. */
   move(membership: Membership): void {
     this.#host.move(membership);
     this.#world.schedule();
@@ -133,7 +133,7 @@ export class RegistersEngine {
     this.#world.schedule();
   }
 
-  /** Cancels requests. They are answered before this returns, with what is known about them. */
+  /** Cancels requests, and reports their outcomes before returning. */
   cancelNow(ids: Iterable<number>): void {
     for (const id of ids) this.#host.cancel(id);
     this.#turn();

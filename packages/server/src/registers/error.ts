@@ -2,19 +2,19 @@
 import type { FailureCode } from '@polder/core/registers';
 import { type ErrorOutcome, OperationError } from '../base/errors.ts';
 
-/** `Stopped`: the member is closing. `NotServed`: it has no registers. `NoSpace`: its quota. */
+/** `Stopped`: the member is closing. `NotServed`: it has no registers. `NoSpace`: its quota is exhausted. */
 export type RegisterErrorCode = FailureCode | 'Stopped' | 'NotServed' | 'NoSpace';
 
 /**
  * If `outcome` is `notApplied`, nothing was changed. If it is `unknown`, the operation may have taken effect, or may do
- * so later. A strong write can be repeated with its `tag`, which does not overwrite later writes.
+ * so later. Retrying a strong write with its `tag` is idempotent, and does not overwrite later writes.
  */
 export class RegisterError extends OperationError {
   declare readonly code: RegisterErrorCode;
   override readonly name: string = 'RegisterError';
   /** The IDs of the members that took part. */
   readonly reached: readonly number[];
-  /** The tag to repeat a write whose outcome is unknown. null if the write cannot be repeated with a tag. */
+  /** The tag with which to retry a write whose outcome is unknown, or null if it cannot be retried that way. */
   readonly tag: string | null;
 
   constructor(
@@ -24,7 +24,7 @@ export class RegisterError extends OperationError {
   ) {
     const known = outcome === 'notApplied' ? 'Nothing was changed.' : 'The request may or may not take effect.';
     const repeat =
-      tag === null ? '' : ` To repeat the write without applying it twice, send it as a strong write with tag ${tag}.`;
+      tag === null ? '' : ` To retry the write without applying it twice, send it as a strong write with tag ${tag}.`;
     super(code, outcome, `${describe(code, message)} ${known}${repeat}`);
     this.reached = reached;
     this.tag = tag;
@@ -43,7 +43,7 @@ function describe(code: RegisterErrorCode, detail: string | undefined): string {
 function adviceFor(code: RegisterErrorCode): string {
   switch (code) {
     case 'NoMajority':
-      return 'Too few members answered in time. Ask another member, or accept a weaker level (degradeTo).';
+      return 'Too few members responded in time. Ask another member, or accept a weaker level (degradeTo).';
     case 'Contended':
       return 'Other writes of the key interfered. Try again.';
     case 'BehindToken':
@@ -75,7 +75,7 @@ function adviceFor(code: RegisterErrorCode): string {
     case 'Starting':
       return 'This member is still reading its log. Try again soon.';
     case 'TooLate':
-      return 'The write to repeat was deleted in the meantime. Read the key before you write again.';
+      return 'The retried write was deleted in the meantime. Read the key before you write again.';
     case 'Stopped':
       return 'This member is stopping. Ask another one.';
     case 'NotServed':

@@ -1,6 +1,6 @@
 /**
- * Lets the registers follow the cluster's members. The cluster's log decides each change (core's consensus/epochs.ts). A
- * member proposes one when it sees that the registers can bear it.
+ * Keeps the registers' membership in step with the cluster's. The cluster's log decides each change (core's
+ * consensus/epochs.ts). A member proposes a change once it is safe for the registers.
  */
 import {
   type DriverStatus,
@@ -18,7 +18,7 @@ const AGAIN_MS = 2_000;
 const OTHERS_AFTER_MS = 5_000;
 /** Time that a live voter may need to be heard in a new epoch. */
 const SILENT_AFTER_MS = 3_000;
-/** For this long, a change of the cluster's members waits until the registers have followed the last one. */
+/** Maximum time for which a membership change waits until the registers have caught up with the previous one. */
 const PATIENCE_MS = 60_000;
 /** From this version of the rules on, the cluster's state includes the members of the registers. */
 const RULES = 2;
@@ -32,7 +32,7 @@ export interface FollowedCluster {
 
 /** This member's registers. */
 export interface Follower {
-  /** null: they do not run. */
+  /** Returns null if the registers are not running. */
   status(): HostStatus | null;
   move(membership: Membership): void;
   /** Starts the registers if they do not run yet. */
@@ -94,7 +94,10 @@ export class Following {
     return false;
   }
 
-  /** The leader proposes. If its registers do not work, the others do a little later; only the first proposal counts. */
+  /**
+   * Whether this member should propose now. The leader goes first, and the others follow later in case its registers
+   * have failed. Only the first proposal counts.
+   */
   #proposes(): boolean {
     const nowMs = performance.now();
     const isTime = this.#cluster.status().role === 'leader' || nowMs >= this.#changedMs + OTHERS_AFTER_MS;
@@ -107,8 +110,8 @@ export class Following {
   }
 
   /**
-   * Returns why these should not be the cluster's only members yet, or null. If members were removed faster than the
-   * registers can follow, writes that a majority had acknowledged could be lost with them.
+   * Returns why the cluster must not shrink to these members yet, or null. If members were removed faster than the
+   * registers can follow, writes that a quorum had acknowledged could be lost with them.
    */
   refusal(members: readonly number[]): string | null {
     this.check();
@@ -118,7 +121,7 @@ export class Following {
       return null;
     const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
     if (isSafe && !this.#awaitsVoters(status, members)) return null;
-    return 'Nobody was removed yet, because the registers still move to the present members. Try again in a moment.';
+    return 'Nobody was removed yet, because the registers are still moving to the current members. Try again in a moment.';
   }
 
   /**

@@ -10,7 +10,7 @@ export class MeasuredDisk implements CompletingDisk {
   readonly #disk: CompletingDisk;
   readonly #sizes = new Map<string, number>();
   #sizeBytes = 0;
-  /** Files from before the start, whose sizes were requested. */
+  /** Pending `size` operations by token. They reveal the sizes of files from before the start. */
   readonly #asked = new Map<number, string>();
 
   constructor(disk: CompletingDisk) {

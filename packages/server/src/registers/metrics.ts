@@ -7,7 +7,7 @@ import { Histogram, REQUEST_SECONDS } from '../metrics/histogram.ts';
 type Outcome = 'ok' | 'degraded' | 'notApplied' | 'unknown';
 
 interface Standing {
-  /** null: the registers could not be opened. */
+  /** The status, or null if the registers could not be opened. */
   readonly status: HostStatus | null;
   readonly failed: boolean;
   readonly sizeBytes: number;
@@ -62,7 +62,7 @@ export class RegisterMetrics {
 function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Exposition): void {
   out.gauge(
     'polder_registers_records',
-    'Registers, including deletions that some members have not seen.',
+    'Registers, including tombstones that some members have not seen.',
     status.records,
   );
   out.gauge('polder_registers_joined', 'Whether this member takes part in majorities.', status.joined ? 1 : 0);
@@ -91,7 +91,7 @@ function writeStatus({ counters, stalenessMs, ...status }: HostStatus, out: Expo
   );
   out.counter(
     'polder_registers_drift_refusals_total',
-    'Refused timestamps that differed too much from this member’s clock.',
+    'Rejected timestamps that differed too much from this member’s clock.',
     counters.driftRefusals,
   );
 }

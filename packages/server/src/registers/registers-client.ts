@@ -22,11 +22,11 @@ import { formatTag, parseTag } from './tag.ts';
 export type WeakerLevel = Exclude<Level, 'strong'>;
 
 interface Asking {
-  /** Time limit, after which the request ends with what is known. Default: 5,000. */
+  /** Timeout, after which the request ends with the outcome known so far. Default: 5,000. */
   readonly timeoutMs?: number;
   /** Cancels the request. A write that was already sent may still take effect; its outcome is then unknown. */
   readonly signal?: AbortSignal;
-  /** Session token from the last answer. An empty token begins a session. */
+  /** Session token from the last response. An empty token starts a session. */
   readonly token?: Uint8Array;
 }
 
@@ -37,7 +37,7 @@ interface Weaker {
 
 interface Strong {
   readonly level: 'strong';
-  /** Weaker level to accept if no majority has answered after half of the time. */
+  /** Weaker level to fall back to if no quorum has responded after half of the timeout. */
   readonly degradeTo?: WeakerLevel;
 }
 
@@ -47,11 +47,11 @@ export type RegisterWriteOptions = Asking &
   (
     | (Weaker & { readonly degradeTo?: never; readonly tag?: never })
     | (Strong & { readonly tag?: never })
-    /** `tag`: repeats the write with this tag, whose outcome was unknown. */
+    /** `tag` retries an earlier write whose outcome was unknown. */
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
   );
 
-/** A strong range reads each key strongly, but not all at the same moment. */
+/** A strong range reads each key linearizably, but is not an atomic snapshot. */
 export type RegisterRangeOptions = RegisterReadOptions & { readonly limit?: number };
 
 export interface RegisterWritten extends Service {
@@ -59,13 +59,13 @@ export interface RegisterWritten extends Service {
 }
 
 export interface RegisterRead extends Service {
-  /** null: the key does not exist. */
+  /** The value, or null if the key does not exist. */
   readonly value: Uint8Array | null;
-  /** Tag of the version or of the deletion; null: nothing is known about the key. */
+  /** Tag of the version or of the tombstone, or null if nothing is known about the key. */
   readonly tag: string | null;
 }
 
-/** All values of a key that no later writer had seen. */
+/** The concurrent values of a key: those that no later write has superseded. */
 export interface RegisterSiblings extends Service {
   /** The latest value first. */
   readonly siblings: readonly { readonly value: Uint8Array; readonly tag: string }[];
@@ -92,9 +92,9 @@ export interface RegisterRange extends Service {
 const DEFAULT_LIMIT = 1_000;
 const NOTHING_SEEN = new Uint8Array(0);
 
-const BYTES = kind(isUint8Array, 'a Uint8Array, as an answer had it');
+const BYTES = kind(isUint8Array, 'a Uint8Array from an earlier response');
 const VALUE: Kind = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
-/** `terms` checks the levels. */
+/** `parseTerms` validates the levels. */
 const ASKING = { ...WAITING, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
 const READING = fields<RegisterReadOptions>(ASKING);
 const RANGING = fields<RegisterRangeOptions>({ ...ASKING, limit: COUNT });
@@ -107,7 +107,10 @@ export class RegistersClient {
   readonly #self: number;
   readonly #admit: (request: RegisterRequest) => void;
 
-  /** `service` null: this member has no registers, and requests fail. `admit` throws if a request is not permitted. */
+  /**
+   * `service` is null if this member has no registers; requests then fail. `admit` throws if a request is not
+   * permitted.
+   */
   constructor(
     service: RegistersService | null,
     addressesOf: (id: number) => MemberAddresses | null,
@@ -125,13 +128,13 @@ export class RegistersClient {
     return new RegistersClient(this.#service, this.#addressesOf, this.#self, admit);
   }
 
-  /** Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a repetition. */
+  /** Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a retry. */
   async write(key: string, value: string | Uint8Array, options: RegisterWriteOptions = {}): Promise<RegisterWritten> {
     accept(VALUE, value, 'value');
     return this.#write(key, typeof value === 'string' ? utf8(value) : value, options);
   }
 
-  /** Deletes a key. The deletion is remembered until every member has seen it. Throws `RegisterError`. */
+  /** Deletes a key. Its tombstone is kept until every member has seen it. Throws `RegisterError`. */
   delete(key: string, options: RegisterWriteOptions = {}): Promise<RegisterWritten> {
     return this.#write(key, null, options);
   }
@@ -189,7 +192,7 @@ export class RegistersClient {
     return statusOf(this.#service, this.#addressesOf, this.#self);
   }
 
-  /** Why the registers have stopped answering; null: they work, or this member has none. */
+  /** Returns why the registers have failed, or null if they work or this member has none. */
   failure(): string | null {
     return this.#service?.failure?.message ?? null;
   }
@@ -210,7 +213,7 @@ export class RegistersClient {
     accept(WRITING_SIBLINGS, options, 'options');
     const { context = NOTHING_SEEN, signal } = options;
     const asked = siblingTerms(options, options.level);
-    if ((asked.level as WeakerLevel) === 'weak') throw invalidRequest('siblings are written at eventual or causal');
+    if ((asked.level as WeakerLevel) === 'weak') throw invalidRequest('siblings must be written at level eventual or causal');
     const answer = await this.#ask({ type: 'writeSibling', key, value, context, ...asked }, signal);
     assert(answer.type === 'written', 'a write is answered as one');
     const { type: _, ...rest } = answer;
@@ -226,7 +229,7 @@ export class RegistersClient {
     return ownCopy(await this.#served(repeated).ask(ownCopy(request), signal));
   }
 
-  /** `repeated`: tag of an earlier attempt, which may have taken effect. */
+  /** `retriedTag` is the tag of an earlier attempt, which may have taken effect. */
   #served(repeated?: string): RegistersService {
     if (this.#service !== null) return this.#service;
     if (repeated === undefined) throw new RegisterError('NotServed', 'notApplied');
@@ -253,12 +256,12 @@ function siblingTerms<Asked extends WeakerLevel>(
 function terms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))
-      throw invalidRequest(`a level is ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);
+      throw invalidRequest(`level must be one of ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);
   }
   if (timeoutMs === Number.POSITIVE_INFINITY)
     throw invalidRequest('timeoutMs is Infinity, and must be finite, such as 5000');
   if (degradeTo !== undefined && (level !== 'strong' || (degradeTo as Level) === 'strong')) {
-    throw invalidRequest('degradeTo names a lower level, for a request at level strong');
+    throw invalidRequest('degradeTo must be a weaker level, and requires level strong');
   }
   return {
     level,

@@ -1,4 +1,6 @@
-/** A member's registers with promises. If their engine fails, only the registers stop, and the member continues. */
+/**
+ * A promise-based API for a member's registers. If their engine fails, only the registers stop; the member continues.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { memberOf, type Network } from '@polder/core';
 import {
@@ -32,15 +34,15 @@ interface Waiting {
 export type RegistersHostingMember = MemberHost & FollowedCluster;
 
 export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswer' | 'onFailure' | 'first'> {
-  /** The members that the store was created with, if this is one of them; null: it joined the cluster later. */
+  /** The founding members, if this is one of them, or null if it joined the cluster later. */
   readonly first: readonly number[] | null;
   /** Returns whether the member has no space left. */
   readonly isFull: () => boolean;
 }
 
 /**
- * Returns the members that the cluster was founded with, if this is one of them. They name its registers. The list of an
- * operator may omit some, and name processes that were not there yet.
+ * Returns the founding members, which identify the registers, if this is one of them. The operator's list may omit
+ * some, and may name members that joined later.
  */
 export function firstMembers(member: RegistersHostingMember): readonly number[] | null {
   const { options } = member;
@@ -63,7 +65,7 @@ export class RegistersService {
   #held = 0;
   #stopped = false;
   #engine: RegistersEngine | null = null;
-  /** null: this member has no registers yet. */
+  /** Resolves when the engine is open. It is null while this member has no registers. */
   #opening: Promise<RegistersEngine | null> | null = null;
   #failure: Error | null = null;
   #hasData = false;
@@ -86,7 +88,7 @@ export class RegistersService {
     { first, ...options }: ServiceOptions,
   ): Promise<RegistersService> {
     const service = new RegistersService(memberHost, options);
-    // The member may stop while this opens. Then everything is released afterwards.
+    // The member may stop while the engine is opening, so wait for it before releasing it.
     memberHost.onClose(async () => {
       service.#stop();
       await (await service.#opening)?.stop();
@@ -115,8 +117,8 @@ export class RegistersService {
   }
 
   /**
-   * Closes the registers of a member that waits to be added to a cluster. They keep what was written to them, and it gets
-   * there with them.
+   * Closes the registers of a member that waits to be added to a cluster. Their data stays on disk, and joins the
+   * cluster with the member.
    */
   async #leave(): Promise<void> {
     const opening = this.#opening;
@@ -149,13 +151,13 @@ export class RegistersService {
     }
   }
 
-  /** Whether this member, which is being added to the cluster, has yet to open or fetch what the request needs. */
+  /** Whether this newly added member has yet to open its registers, or to fetch the data that the request needs. */
   #isPreparing(request: RegisterRequest): boolean {
     if (this.#stopped || this.#failure !== null) return false;
     return this.#engine === null || (!isWrite(request) && this.#lacksData);
   }
 
-  /** Waits within the request's time limit until it can be served. Returns the request with the time that is left. */
+  /** Holds a request until it can be served, or times out. Returns it with the remaining timeout. */
   async #hold(request: RegisterRequest, signal: AbortSignal | undefined): Promise<RegisterRequest> {
     if (this.#held >= HELD_MAX) return request;
     const deadlineMs = performance.now() + request.timeoutUs / 1_000;
@@ -192,7 +194,9 @@ export class RegistersService {
     return needsRoom && this.#options.isFull() ? this.#refused(request, 'NoSpace') : null;
   }
 
-  /** Whether this member was added to the cluster and still fetches its registers. Its reads would say that keys do not exist. */
+  /**
+   * Whether this newly added member is still fetching its registers. Its reads would wrongly report keys as missing.
+   */
   get #lacksData(): boolean {
     const status = this.#hasData ? null : this.status();
     if (status === null) return false;
@@ -200,12 +204,12 @@ export class RegistersService {
     return !this.#hasData;
   }
 
-  /** null: the registers could not be opened. */
+  /** Returns null if the registers could not be opened. */
   status(): HostStatus | null {
     return this.#engine?.status() ?? null;
   }
 
-  /** The error that stopped the registers; null: they work. */
+  /** The error that stopped the registers, or null. */
   get failure(): Error | null {
     return this.#failure;
   }
@@ -219,8 +223,8 @@ export class RegistersService {
   }
 
   /**
-   * Creates the error for a refused request. It had no effect, unless it `mayHave`. A refused repetition says nothing
-   * about the write that it repeats.
+   * Creates the error for a rejected request. Its outcome is unknown if it `mayHave` taken effect, or if it retries an
+   * earlier write, about which the rejection says nothing.
    */
   #refused(request: RegisterRequest, code: RegisterErrorCode, mayHave = false): RegisterError {
     const repeated = repeatedTag(request);
@@ -246,7 +250,7 @@ export class RegistersService {
     if (this.#failure !== null || this.#stopped) return;
     this.#failure = error;
     this.#memberHost.options.logger.error({ err: error }, 'the registers have failed; the replicated store continues');
-    // Requests that the engine could not answer.
+    // Fail the requests that the engine can no longer complete.
     for (const { request, reject } of this.#waiting.values()) reject(this.#refused(request, 'Failed', true));
     this.#waiting.clear();
     void this.#engine?.stop();

@@ -4,14 +4,14 @@ import type { RegistersService } from './registers-service.ts';
 
 export interface RegistersStatus {
   readonly state: 'opening' | 'joining' | 'ready' | 'failed' | 'stopped';
-  /** Why the registers have failed; null: they work. */
+  /** Why the registers have failed, or null. */
   readonly failure: string | null;
   readonly records: number;
   /** `away`: no data from the peer for at least three seconds. */
   readonly peers: readonly { readonly name: string; readonly id: number; readonly away: boolean }[];
   /** Number of writes that this member has from each origin (`member#directory`). */
   readonly vector: Readonly<Record<string, number>>;
-  /** Number of writes kept for members that have not acknowledged them. */
+  /** Number of writes kept for hinted handoff to members that have not acknowledged them. */
   readonly hintBacklog: number;
   /** Number of versions that wait for earlier ones. */
   readonly uncovered: number;

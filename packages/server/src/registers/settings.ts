@@ -2,8 +2,8 @@ import { PolderError, utf8 } from '@polder/core';
 import { type Bucket, type InitialData, MAX_INITIAL_BYTES, MAX_INITIAL_KEYS } from '@polder/core/registers';
 
 /**
- * Settings of the registers. They must be the same at every member. Otherwise one member serves requests that another
- * refuses.
+ * Settings of the registers. They must be the same on every member. Otherwise one member serves requests that another
+ * rejects.
  */
 export interface RegistersSettings {
   /**
@@ -19,12 +19,12 @@ const ADMITS: readonly Bucket['admits'][] = ['any', 'strong', 'siblings'];
 
 /** Checks settings from files and from programs without types. Throws `InvalidRegisters`. */
 export function checkRegistersSettings(settings: RegistersSettings): void {
-  if (!isObject(settings)) throw invalid('registers is an object, such as { "buckets": [] }');
+  if (!isObject(settings)) throw invalid('registers must be an object, such as { "buckets": [] }');
   const { buckets = [], initial = {}, ...unknown } = settings;
   const [name] = Object.keys(unknown);
   if (name !== undefined) throw invalid(`registers has no option ${name}: it has buckets and initial`);
   if (!Array.isArray(buckets) || !buckets.every(isBucket)) {
-    throw invalid('a bucket is { "prefix": "locks/", "admits": "strong" }, or "siblings", or "any"');
+    throw invalid('a bucket must be { "prefix": "locks/", "admits": "strong" }, or "siblings", or "any"');
   }
   const prefixes = buckets.map(({ prefix }) => prefix);
   if (new Set(prefixes).size !== prefixes.length) throw invalid('two buckets have the same prefix');
@@ -33,12 +33,12 @@ export function checkRegistersSettings(settings: RegistersSettings): void {
 
 function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void {
   if (!isObject(initial) || !Object.values(initial).every(isValue)) {
-    throw invalid('initial is an object of strings: { "motd": "hello" }');
+    throw invalid('initial must be an object of strings, such as { "motd": "hello" }');
   }
   const entries = Object.entries(initial);
   const size = entries.reduce((sum, [key, value]) => sum + utf8(key).length + bytesOf(value).length, 0);
   if (entries.length > MAX_INITIAL_KEYS || size > MAX_INITIAL_BYTES) {
-    throw invalid(`initial has at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes: write the rest`);
+    throw invalid(`initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after the start.`);
   }
 }
 

@@ -1,4 +1,4 @@
-/** Converts a version's tag to text for JSON, shells and logs: `physicalMs.logical@member.incarnation.boot`. */
+/** Formats a version's tag for JSON, shells and logs: `physicalMs.logical@member.incarnation.boot`. */
 import type { Tag } from '@polder/core/registers';
 import { invalidRequest } from './error.ts';
 
@@ -22,7 +22,7 @@ export function parseTag(given: string): Tag {
     logical >= 2 ** 16 ||
     !numbers.every(Number.isSafeInteger)
   ) {
-    throw invalidRequest('the tag is not one that a member gave out: pass it on as it came');
+    throw invalidRequest('the tag is malformed. Pass a tag from an earlier response unchanged');
   }
   return { time: { physicalMs, logical }, member, incarnation, boot };
 }

@@ -10,7 +10,7 @@ import {
 import { OperationError } from '../base/errors.ts';
 
 /**
- * The store refused a request, and nothing was changed. The `code` is the reason with a capital letter: `emptyKey` is
+ * The store rejected a request, and nothing was changed. The `code` is the capitalized reason: `emptyKey` is
  * `EmptyKey`.
  */
 export class KvError extends OperationError {
@@ -28,7 +28,7 @@ export function checkRequest(request: KvRequest, limits?: RequestLimits): void {
   if (problem !== null) throw new KvError(problem);
 }
 
-/** Returns the response, whose type follows from the request. Throws a `KvError` if the store refused the request. */
+/** Returns the response, whose type follows from the request. Throws a `KvError` if the store rejected the request. */
 export function responseOf<Type extends KvResponse['type']>(
   result: KvResult,
   type: Type,

@@ -12,7 +12,7 @@ import type {
   TxnRequest,
 } from '@polder/core/kv';
 
-/** Text is encoded as UTF-8. */
+/** Strings are encoded as UTF-8. */
 export type Bytes = string | Uint8Array;
 
 /**
@@ -24,7 +24,7 @@ export type Span = { readonly prefix: Bytes } | { readonly from: Bytes; readonly
 /** A lease to attach keys to: one that `grantLease` returned, or any other by its id. */
 export type LeaseReference = Pick<Lease, 'id'>;
 
-/** etcd's types, with text allowed for bytes and a lease allowed for its id. */
+/** etcd's types, with a string allowed for bytes and a lease allowed for its id. */
 export type Loose<T> = T extends Uint8Array
   ? Bytes
   : T extends LeaseId

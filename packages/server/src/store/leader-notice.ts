@@ -1,14 +1,14 @@
 import { performance } from 'node:perf_hooks';
 
-/** An election may take this long, so a shorter time without a leader is not reported. */
+/** An election may take this long, so shorter leaderless periods are not reported. */
 const ELECTION_MS = 3_000;
 
-/** Tells the reader of a watch when no events can come, because the member knows no leader. */
+/** Notifies the reader of a watch when no events can arrive because the member knows no leader. */
 export class LeaderNotice {
   readonly #hasLeader: () => boolean;
   readonly #onWaiting: (isWaiting: boolean) => void;
   readonly #afterMs: number;
-  /** Start of the time without a leader; null: there is one. */
+  /** When the leader was lost, or null while there is one. */
   #aloneSinceMs: number | null = null;
   #isReported = false;
 

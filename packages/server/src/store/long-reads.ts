@@ -1,16 +1,16 @@
-/** Does long reads in steps, between which the member serves others. */
+/** Runs long reads in steps, and yields to the event loop between them. */
 import { performance } from 'node:perf_hooks';
 import type { KeyValue, KvResult, LongQuery, LongRange } from '@polder/core/kv';
 import { aborted, timedOut, unread } from '../base/errors.ts';
 import { nextTurn } from '../base/next-turn.ts';
 import type { CallOptions } from '../host/calls.ts';
 
-/** Maximum number of keys that an answer in memory may have. Each takes about 500 bytes. */
+/** Maximum number of keys in a buffered response. Each takes about 500 bytes. */
 const MAX_KEYS = 2_000_000;
 
 /**
- * Calls `step` once in a turn until it returns a value. Each step should take about a millisecond. Throws what `step`
- * throws, `Aborted` and `Timeout`.
+ * Calls `step` once per event loop iteration until it returns a value. Each step should take about a millisecond.
+ * Throws what `step` throws, `Aborted` and `Timeout`.
  */
 export async function inSteps<Value>(
   step: () => Value | null,
@@ -28,7 +28,7 @@ export async function inSteps<Value>(
 
 let last: Promise<unknown> = Promise.resolve();
 
-/** Does reads that need much memory one after the other. */
+/** Runs memory-intensive reads one at a time. */
 export function inOrder<Value>(read: () => Promise<Value>): Promise<Value> {
   const value = last.then(read);
   last = value.catch(() => undefined);

@@ -1,7 +1,6 @@
 /**
- * The replicated store as one member serves it. Every request passes here, from a client's connection or from this
- * process: its form, the caller's permission and the free space are checked, and then the replicated state machine is
- * asked.
+ * The replicated store as one member serves it. Every request passes through here, whether from a client connection or
+ * from this process. It is validated, authorized and checked against the quota before it reaches the state machine.
  */
 import { assert, type SnapshotEncoder } from '@polder/core';
 import {
@@ -44,9 +43,9 @@ export type KvMachine = KvStateMachine | DurableKvStateMachine;
 export type KvHost = Host<KvResult, KvRequest, KvResult, KvMachine>;
 
 /**
- * What a client needs to use each part of a `Store`. `request`: permission for that very request. `root`: the role
- * root. `nothing`: everybody may use it; watches and alarms are checked by key and by action where clients ask for
- * them. A new method does not compile without an entry here.
+ * The permission that each part of a `Store` requires. `request`: permission for that specific request. `root`: the
+ * role root. `nothing`: none here; the API layer checks watches by key and alarms by action. A new method does not
+ * compile without an entry.
  */
 export const PERMISSIONS = {
   propose: 'request',
@@ -65,7 +64,9 @@ export const PERMISSIONS = {
   members: 'nothing',
 } as const satisfies Record<keyof Store, 'request' | 'root' | 'nothing'>;
 
-/** Decides what users may do. Right after a start, other users count than those in the replayed state. */
+/**
+ * Authorizes requests. Right after a start, this may use newer auth data than the state that is still being replayed.
+ */
 export type Rights = Pick<KvMachine, 'refusal'>;
 
 export interface StoreParts {
@@ -87,7 +88,7 @@ export class MemberStore implements Store {
   readonly #host: KvHost;
   readonly #parts: StoreParts;
   readonly #clusterId: bigint;
-  /** The client whose view this is. null: this process itself, which may do everything. */
+  /** The client that this view is for, or null for this process itself, which has all permissions. */
   readonly #client: Client | null;
 
   constructor(host: KvHost, parts: StoreParts, client: Client | null = null) {
@@ -116,13 +117,15 @@ export class MemberStore implements Store {
     return { term, index, result: value };
   }
 
-  /** Waits until an applied compaction has removed its versions. Each read fails if the member stops or the time is up. */
+  /**
+   * Waits until an applied compaction has removed its versions. It polls with reads, which fail on shutdown or timeout.
+   */
   async #untilCompacted(options: CallOptions): Promise<void> {
     try {
       while (this.#host.machine.versions.isCompacting) await this.confirm(options);
     } catch (cause) {
       if (!(cause instanceof OperationError)) throw cause;
-      // The error of a read says that nothing was changed.
+      // Replace the read's error, which would claim that nothing was changed.
       const code = cause.code === 'Aborted' || cause.code === 'Timeout' ? cause.code : 'Unknown';
       const message = `The compaction was applied, but the wait for the removal of its versions has ended (${cause.code}). Do not retry it.`;
       throw new OperationError(code, 'unknown', message, { cause });
@@ -130,8 +133,8 @@ export class MemberStore implements Store {
   }
 
   /**
-   * Keeps requests that the client may not make out of the log. A request that gets there is judged again when it is
-   * executed. Throws a `KvError`.
+   * Keeps unauthorized requests out of the log. Requests in the log are authorized again when they are executed. Throws
+   * a `KvError`.
    */
   async #permit(request: KvRequest, options: CallOptions): Promise<void> {
     const own = ownRequestOf(request);
@@ -143,7 +146,7 @@ export class MemberStore implements Store {
     if (own.type === 'auth') this.#checkCommand(own.command);
   }
 
-  /** Refuses changes of users and roles that the state machine would accept, but that no client can want. */
+  /** Rejects changes of users and roles that the state machine would accept, but that are certainly mistakes. */
   #checkCommand(command: AuthCommand): void {
     // An empty key would mean all keys. The client has forgotten to set it.
     if (command.do === 'grantPermission' && command.permission.key.length === 0)
@@ -153,15 +156,15 @@ export class MemberStore implements Store {
   }
 
   /**
-   * Compacts up to shortly before the requested revision. Members of the first release, which may still be in the
-   * cluster during an upgrade, remove in one go what an entry compacts. The history of ten million puts would block them
-   * for minutes and could exceed their memory.
+   * Compacts in steps up to shortly before the requested revision. Members of the first release, which may still be in
+   * the cluster during an upgrade, process a compaction entry in one go. The history of ten million puts would block
+   * them for minutes and could exhaust their memory.
    */
   async #compactInSteps(request: KvRequest, options: ProposeOptions): Promise<void> {
     const compaction = ownRequestOf(request);
     if (compaction.type !== 'compact') return;
     const { machine } = this.#host;
-    // This member may be behind. A revision that does not exist yet is refused when the request itself is executed.
+    // This member may be behind. A future revision is rejected when the request itself is executed.
     if (compaction.revision > machine.revision()) await this.confirm(options);
     if (compaction.revision > machine.revision()) return;
     for (let next = machine.compactRevision() + COMPACTION_STEP; next < compaction.revision; next += COMPACTION_STEP) {
@@ -183,7 +186,7 @@ export class MemberStore implements Store {
     return begun instanceof Promise ? begun.then(whole) : whole(begun);
   }
 
-  /** Answers short serializable reads without a promise, because this member's own state is enough for them. */
+  /** Serves short serializable reads synchronously, because they need only this member's own state. */
   begin(request: KvRequest, options: StoreReadOptions = {}): StoreReading | Promise<StoreReading> {
     checkRequest(request, this.limits);
     const asked = this.#inCallersName(request);
@@ -254,7 +257,7 @@ export class MemberStore implements Store {
       name: host.options.self.name,
       role,
       term,
-      // Clients that require a leader leave a member that cannot serve them.
+      // Report no leader, so that clients that require one fail over to another member.
       leader: isCutOff || isRepairing ? 0 : leader,
       isCutOff,
       isDiskStalled,
@@ -273,7 +276,7 @@ export class MemberStore implements Store {
       rulesVersion: machine.rules.agreed,
       quotaBytes: space.quotaBytes,
       leaderChanges,
-      // A getter, because few callers need it and the status is read for many answers.
+      // A getter, because few callers need it and the status is read for many responses.
       get peersReachable() {
         return host.reachable().map(({ name }) => name);
       },
@@ -295,7 +298,7 @@ export class MemberStore implements Store {
     if (refusal !== null) throw new KvError(refusal);
   }
 
-  /** Adds the client's name, by which every member judges the request when it executes it. */
+  /** Adds the caller's identity, with which every member authorizes the request when it executes it. */
   #inCallersName(request: KvRequest): KvRequest {
     if (this.#client === null) return request;
     assert(request.type !== 'client', 'a client makes requests only in its own name');

@@ -1,4 +1,4 @@
-/** Runs the store's watches in a member: it reports applied changes to them, and lets them read in turns. */
+/** Runs the store's watches in a member: it notifies them of applied changes, and schedules their reads fairly. */
 import { performance } from 'node:perf_hooks';
 import type { PolderError } from '@polder/core';
 import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv';
@@ -10,9 +10,9 @@ import { TurnQueue } from './turn-queue.ts';
 
 /** Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
-/** The limit is reported again only after this share of the watches was free. */
+/** The limit is logged again only after this fraction of the watches was free. */
 const FREE_SHARE = 0.1;
-/** Time for reading before the member gets its next turn. */
+/** Time budget for reads per event loop iteration. */
 const TURN_MS = 1;
 
 export interface WatchLimitOptions {
@@ -30,7 +30,7 @@ export class MemberWatches implements StoreWatches {
   readonly #machine: Machine;
   readonly #watches: Watches;
   readonly #events: MemberEvents;
-  /** Readers in the order of their turns: those that keep up, and those that are behind. */
+  /** Queues of waiting readers: those that are up to date, and those that are behind. */
   readonly #reads = { current: new TurnQueue<() => void>(), behind: new TurnQueue<() => void>() };
   #isReading = false;
   #isStopped = false;
@@ -42,7 +42,7 @@ export class MemberWatches implements StoreWatches {
     this.#machine = machine;
     this.#watches = new Watches(machine);
     this.#events = events;
-    // The clients of a member that fails resume their watches at the others.
+    // Keep recent history, because the clients of a failed member resume their watches at the others.
     this.#watches.keepHistory();
     events.on('applied', this.#onApplied);
   }
@@ -51,7 +51,7 @@ export class MemberWatches implements StoreWatches {
     return this.#isStopped;
   }
 
-  /** Readers keep their places during a repair, and continue on the new store. */
+  /** Readers stay queued during a repair, and continue on the new store. */
   get #isPaused(): boolean {
     return !this.#isStopped && (this.#machine.damage ?? null) !== null;
   }
@@ -99,7 +99,7 @@ export class MemberWatches implements StoreWatches {
   readonly #readInTurn = (): void => {
     const untilMs = performance.now() + TURN_MS;
     const { current, behind } = this.#reads;
-    // Each kind has at least one turn, so that frequent changes do not stop those that catch up.
+    // Each queue gets at least one read, so that frequent changes do not starve the watches that are catching up.
     for (const reads of [current, behind]) {
       while (reads.size > 0 && !this.#isPaused) {
         reads.take()?.();

@@ -1,6 +1,4 @@
-/**
- * Describes the arguments of the store's methods, so that wrong ones are refused even if no compiler has checked them.
- */
+/** Runtime validators for the arguments of the store's methods. */
 import type { Compare, RequestOp } from '@polder/core/kv';
 import {
   ANYTHING,
@@ -23,7 +21,7 @@ import type { CallOptions } from '../host/calls.ts';
 import type { RangeInput, Span, TxnInput } from './kv-requests.ts';
 import type { GrantOptions, PutOptions, ReadOptions, WatchInput, WriteOptions } from './store-client.ts';
 
-const TEXT_OR_BYTES = kind((value) => typeof value === 'string' || isUint8Array(value), 'text or a Uint8Array');
+const TEXT_OR_BYTES = kind((value) => typeof value === 'string' || isUint8Array(value), 'a string or a Uint8Array');
 export const BYTES: Kind = (value, name) => (typeof value === 'string' ? TEXT : TEXT_OR_BYTES)(value, name);
 const LEASE = kind(
   (value) => typeof value === 'bigint' || typeof (value as { id?: unknown } | null)?.id === 'bigint',

@@ -56,7 +56,7 @@ import type { StoreAnswer } from './store.ts';
 import { WatchedEvents } from './watched-events.ts';
 
 export interface ReadOptions extends CallOptions {
-  /** Answer immediately from this member's own state, which may be stale. Default: a linearizable read. */
+  /** Read this member's own state, which may be stale. Default: a linearizable read. */
   readonly local?: boolean;
 }
 
@@ -77,7 +77,8 @@ export interface GrantOptions {
 
 export interface WatchInput {
   /**
-   * First revision whose events are wanted. It may be past, unless it was compacted, or future. Default: the next one.
+   * Revision of the first event. It may be in the future, or in the past unless it was compacted. Default: the next
+   * revision.
    */
   readonly fromRevision?: number;
   /** Add the previous value to each event. */
@@ -85,8 +86,8 @@ export interface WatchInput {
   /** Ends the watch with `Aborted`. */
   readonly signal?: AbortSignal;
   /**
-   * Called with true when the watch is waiting because its member has heard no leader for a few seconds, and with false when there is one
-   * again. What it throws, the watch throws.
+   * Called with true when the watch is stalled because its member has had no leader for a few seconds, and with false
+   * when there is one again. If it throws, the watch throws that error.
    */
   readonly onWaiting?: (isWaiting: boolean) => void;
 }
@@ -94,7 +95,7 @@ export interface WatchInput {
 export interface PutResult {
   /** Revision of the store that this put created. */
   readonly revision: number;
-  /** null if the key was new or `previous` was not set. */
+  /** The previous pair, or null if the key was new or `previous` was not set. */
   readonly previous: KeyValue | null;
 }
 
@@ -136,7 +137,7 @@ export class StoreClient extends HostedMember {
     return { revision: header.revision, previous: prevKv === null ? null : ownCopy(prevKv) };
   }
 
-  /** Resolves with null if the key does not exist. `range` also returns the revision of the answer. */
+  /** Resolves with null if the key does not exist. Use `range` to also get the store's revision. */
   async get(key: Bytes, options: ReadOptions & Pick<RangeInput, 'revision'> = {}): Promise<KeyValue | null> {
     accept(BYTES, key, 'key');
     accept(GET_OPTIONS, options, 'options');
@@ -227,8 +228,8 @@ export class StoreClient extends HostedMember {
   }
 
   /**
-   * A watch of this program may wait until the member has applied older writes. Its own writes wait too, because the watch must
-   * report them.
+   * Proposes a request. While the member is catching up, new watches are deferred, so writes wait too: a watch must see
+   * the writes that the program makes after opening it.
    */
   async #ask(request: KvRequest, options: ProposeOptions): Promise<StoreAnswer> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
@@ -241,8 +242,8 @@ export class StoreClient extends HostedMember {
   }
 
   async #read(request: RequestOp, { local = false, ...waiting }: ReadOptions): Promise<KvResult> {
-    // Encoding copies the request, because the caller may reuse its bytes, and refuses wrong types, which would stop
-    // the member.
+    // The round trip copies the request, because the caller may reuse its bytes. It also rejects wrong types, which
+    // would stop the member.
     const own = decodeKvRequest(encodeKvRequest(request));
     if (local && !this.#catchUp.isDone) await this.#catchUp.wait(waiting);
     const { result } = await this.#store.begin(own, { ...waiting, serializable: local });

@@ -44,13 +44,13 @@ import { deleteRequest, putRequest, type StoreClient } from './store-client.ts';
 
 export const SESSION_PREFIX = 'polder/sessions/';
 
-/** The outcome of an operation. If an earlier attempt had executed it, the details of its answer may be lost. */
+/** The outcome of an operation. If it was deduplicated, its responses are lost. */
 export interface OnceResult {
   /** Revision of the store that the operation created. */
   readonly revision: number;
   /** For a transaction: whether `success` was executed. Always true for a put or a delete. */
   readonly succeeded: boolean;
-  /** null if an earlier attempt had executed the operation and its answer was lost. */
+  /** The responses, or null if an earlier attempt executed the operation and its response was lost. */
   readonly responses: TxnResponse['responses'] | null;
 }
 
@@ -68,7 +68,7 @@ export async function openStoreSession(
   return new StoreSession(store, token, false);
 }
 
-/** Creates the session's key. A repeated attempt finds the key and keeps it. */
+/** Creates the session's key. A retry finds the key and keeps it. */
 async function newSession(store: StoreClient, options: CallOptions): Promise<SessionToken> {
   const name = randomUUID();
   const key = keyOf(name);
@@ -89,8 +89,8 @@ async function newSession(store: StoreClient, options: CallOptions): Promise<Ses
 }
 
 /**
- * A session on the store. It executes one operation at a time, each exactly once, however often and at whichever member
- * it is tried.
+ * A session on the store. It executes one operation at a time, each exactly once. Retries are deduplicated, whichever
+ * member receives them.
  */
 export class StoreSession implements AsyncDisposable {
   readonly #store: StoreClient;
@@ -99,7 +99,7 @@ export class StoreSession implements AsyncDisposable {
   readonly #madeAt: number;
   readonly #holder = randomInt(1, 2 ** 32);
 
-  /** `opened`: whether the session is new. Otherwise it had another holder. */
+  /** `opened` is true for a new session, and false for one that is resumed from another holder. */
   constructor(store: StoreClient, token: SessionToken, opened: boolean) {
     const [name = '', madeAt = ''] = token.id.split('@');
     this.#store = store;
@@ -127,8 +127,8 @@ export class StoreSession implements AsyncDisposable {
   }
 
   /**
-   * Deletes the session's key, unless another holder has continued the session. Later operations of the session are
-   * refused.
+   * Deletes the session's key, unless another holder has resumed the session. Later operations of the session are
+   * rejected.
    */
   async close(options: CallOptions = {}): Promise<void> {
     accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
@@ -202,8 +202,8 @@ function mark(key: Uint8Array, { sequence, succeeded, checksum, holder }: Mark):
 }
 
 /**
- * Encodes big-endian, so that bytes are ordered like numbers. A stored mark with the same number is longer and
- * therefore not less.
+ * Encodes big-endian, so that bytes sort like numbers. A stored record with the same number is longer, and therefore
+ * not less.
  */
 function numberOf(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8);

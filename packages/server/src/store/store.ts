@@ -20,19 +20,19 @@ import type { StoreMember } from '../host/membership/cluster-members.ts';
 import type { MembershipRequest } from '../host/membership/request.ts';
 import type { CorruptionAlarms } from './integrity/alarms.ts';
 
-/** An answer of the replicated state machine, and its position in the log. */
+/** A result of the replicated state machine, and its position in the log. */
 export interface StoreAnswer {
   readonly term: number;
   readonly index: number;
   readonly result: KvResult;
 }
 
-/** An answer, or a long range that is still to be read. */
+/** A result, or a long range that is still to be read. */
 export interface StoreReading extends Omit<StoreAnswer, 'result'> {
   readonly result: KvResult | LongRange;
 }
 
-/** The member that gave an answer, as the answer's header names it. */
+/** The responding member, as a response header names it. */
 export interface StoreOrigin {
   readonly clusterId: bigint;
   /** This member's number, as in `StoreMember.number`. */
@@ -50,15 +50,18 @@ export interface StoreStatus {
   readonly term: number;
   /** The leader's `StoreMember.number`, or 0 if no leader is known. */
   readonly leader: number;
-  /** Whether this member does not reach the majority, and refuses requests that need it. */
+  /** Whether this member cannot reach a quorum, and rejects requests that need one. */
   readonly isCutOff: boolean;
   /** Whether a write to the log or the store is overdue. */
   readonly isDiskStalled: boolean;
   /** Whether the last write to the log failed for lack of space. */
   readonly isDiskFull: boolean;
-  /** Whether this member is replacing its damaged store. The figures about its data then describe an empty one. */
+  /** Whether this member is replacing its corrupt store. The other values then describe an empty store. */
   readonly isRepairing: boolean;
-  /** Whether this member has its data back after its start. Unless that is `done`, its state may be as old as its last stop. */
+  /**
+   * Whether this member has caught up since its start. Until this is `done`, its state may be as old as its last
+   * shutdown.
+   */
   readonly catchUp: CatchUpState;
   readonly commitIndex: number;
   readonly appliedIndex: number;
@@ -67,9 +70,9 @@ export interface StoreStatus {
   readonly compactRevision: number;
   readonly keys: number;
   readonly sizeBytes: number;
-  /** Whether this member refuses requests that need space. It still serves reads and requests that free space. */
+  /** Whether this member rejects requests that need space. It still serves reads and requests that free space. */
   readonly noSpace: boolean;
-  /** Why requests are refused, and what to do about it; null: none are refused. */
+  /** Why such requests are rejected and what to do about it, or null. */
   readonly whyNoSpace: string | null;
   /** Version of the rules by which the cluster executes its log, as this member knows it. */
   readonly rulesVersion: number;
@@ -101,8 +104,8 @@ export interface StoreWatches {
    */
   open(options: WatchOptions, onNews: () => void): Watch;
   /**
-   * Calls `read` in its turn. Each reader takes a small piece per turn, so that the member is not blocked. `isBehind`:
-   * the reader catches up with old changes, and does not delay those that keep up.
+   * Queues `read`. Each reader takes a small batch at a time, so that the member is not blocked. Readers that are
+   * `isBehind` have their own queue, so that they do not delay the others.
    */
   inTurn(read: () => void, isBehind?: boolean): void;
 }
@@ -121,25 +124,23 @@ export interface Alarms {
 }
 
 export interface StoreReadOptions extends CallOptions {
-  /**
-   * Answer from this member's own state, which may be stale. Default: a linearizable read, which a majority confirms.
-   */
+  /** Read this member's own state, which may be stale. Default: a linearizable read, which a quorum confirms. */
   readonly serializable?: boolean;
 }
 
 /**
  * The replicated store as the APIs use it; `MemberStore` implements it. All methods that wait throw an
- * `OperationError`: a `KvError` if the store refuses the request, `NoLeader`, `NotApplied`, `NoSpace`,
- * `TooManyRequests` and `Stopped` if nothing was changed, and `Aborted`, `Timeout` and `Unknown` if the request may
+ * `OperationError`: a `KvError` if the store rejects the request; `NoLeader`, `NotApplied`, `NoSpace`,
+ * `TooManyRequests` and `Stopped` if nothing was changed; and `Aborted`, `Timeout` and `Unknown` if the request may
  * still take effect.
  */
 export interface Store {
   propose(request: KvRequest, options?: ProposeOptions): Promise<StoreAnswer>;
-  /** Answers serializable reads without a promise. */
+  /** Serves short serializable reads synchronously. */
   read(request: KvRequest, options?: StoreReadOptions): StoreAnswer | Promise<StoreAnswer>;
-  /** Answers like `read`, but returns a long range unread. The caller reads it with `inSteps`, and closes it. */
+  /** Like `read`, but returns a long range unread. The caller reads it with `runInSteps`, and closes it. */
   begin(request: KvRequest, options?: StoreReadOptions): StoreReading | Promise<StoreReading>;
-  /** Resolves once a majority has confirmed that this member's state is current. */
+  /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */
   confirm(options: CallOptions): Promise<void>;
   /** Opens a snapshot of this member's own state, which may be stale. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder;
@@ -151,14 +152,14 @@ export interface Store {
   readonly alarms: Alarms;
   /** Limits for clients' requests. */
   readonly limits: RequestLimits;
-  /** Returns why the caller may not make this request, judged by this member's own state; null: it may. */
+  /** Returns why the caller may not make this request according to this member's own state, or null if it may. */
   refusal(request: OwnRequest): KvErrorCode | null;
   status(): StoreStatus;
   origin(): StoreOrigin;
   members(): readonly StoreMember[];
 }
 
-/** Operations on leases that only the leader can answer. `LeaseKeeper` implements them and documents the errors. */
+/** Lease operations that only the leader can serve. `LeaseKeeper` implements them and documents the errors. */
 export interface LeaseOperations {
   /** Builds a request to grant a lease, with a valid id and TTL. */
   grantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest;

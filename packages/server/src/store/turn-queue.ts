@@ -1,7 +1,9 @@
-/** A queue in which each entry has at most one place. */
+/** A FIFO queue that holds each entry at most once. */
 export class TurnQueue<Entry> {
   readonly #entries = new Set<Entry>();
-  /** Stays where it is, because searching for the first entry of a set takes longer the more were removed before it. */
+  /**
+   * One long-lived iterator, because a new one would have to skip all deleted slots of the set to find its first entry.
+   */
   #order = this.#entries.values();
 
   get size(): number {
@@ -12,7 +14,7 @@ export class TurnQueue<Entry> {
     return this.#entries.has(entry);
   }
 
-  /** Adds the entry at the end, unless it waits already. */
+  /** Adds the entry at the end, unless it is already queued. */
   add(entry: Entry): void {
     this.#entries.add(entry);
   }
@@ -21,7 +23,7 @@ export class TurnQueue<Entry> {
     this.#entries.delete(entry);
   }
 
-  /** Removes the first entry and returns it; undefined: the queue is empty. */
+  /** Removes and returns the first entry, or undefined if the queue is empty. */
   take(): Entry | undefined {
     let first = this.#order.next();
     if (first.done === true) {

@@ -17,10 +17,10 @@ export class CompactedError extends OperationError {
   }
 }
 
-/** `isLast`: no further event of this revision follows, so a later watch can begin at `revision + 1`. */
+/** `isLast` marks the last event of a revision, so a later watch can resume at `revision + 1`. */
 export type WatchedEvent = WatchEvent & { readonly isLast: boolean };
 
-/** Events of some keys from the moment of its creation, however late they are read. */
+/** The events of a key range since the watch was created, however late they are read. */
 export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, void> {
   readonly #watches: StoreWatches;
   #watch: Watch;
@@ -33,7 +33,8 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   #wake: () => void = () => undefined;
 
   /**
-   * If the member has yet to apply older writes, the watch begins once it has: they would look new otherwise. Throws `Stopped`, `Aborted` and `TooManyWatches`.
+   * If the member is still catching up, the watch starts afterwards, because old writes would otherwise look new.
+   * Throws `Stopped`, `Aborted` and `TooManyWatches`.
    */
   constructor(
     watches: StoreWatches,
@@ -109,7 +110,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     const news = this.#watch.read();
     if (news.type === 'compacted') throw new CompactedError(news.from);
     if (news.more) this.#hasNews = true;
-    // A piece never ends within a revision.
+    // A batch never ends within a revision.
     return news.events.map((event, at, { [at + 1]: next }) => {
       return { ...ownCopy(event), isLast: next?.revision !== event.revision };
     });

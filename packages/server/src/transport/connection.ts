@@ -31,7 +31,7 @@ const TLS_HANDSHAKE = 0x16;
 export interface ConnectionOptions {
   readonly socket: Socket;
   /**
-   * Whether this side opened the connection. That side speaks first and sends frames; the other one answers and
+   * Whether this side opened the connection. The dialling side speaks first and sends frames; the accepting side only
    * receives.
    */
   readonly dialled: boolean;
@@ -45,9 +45,9 @@ export interface ConnectionOptions {
   readonly logger: TransportLogger;
   readonly onOpen: (hello: Hello) => void;
   readonly onFrame: (hello: Hello, channel: number, payload: Uint8Array) => void;
-  /** Called when the other side refuses the connection. */
+  /** Called when the other side rejects the handshake. */
   readonly onRefused?: (refusal: Refusal) => void;
-  /** Called once, whatever ended the connection. `opened`: whether the handshake had succeeded. */
+  /** Called once, whatever ended the connection. `opened` says whether the handshake had succeeded. */
   readonly onClose: (opened: boolean) => void;
 }
 
@@ -89,7 +89,7 @@ export class Connection {
 
   write(bytes: Uint8Array): void {
     const { socket } = this.#options;
-    // Send all frames of one turn in one system call.
+    // Cork the socket, so that all frames of one tick leave in one system call.
     if (socket.writableCorked === 0) {
       socket.cork();
       process.nextTick(() => this.flush());
@@ -97,7 +97,7 @@ export class Connection {
     socket.write(bytes);
   }
 
-  /** Sends what was written in this turn. */
+  /** Sends what was written in this tick. */
   flush(): void {
     const { socket } = this.#options;
     if (socket.writableCorked > 0) socket.uncork();
@@ -160,7 +160,7 @@ export class Connection {
     if (this.#closed) return;
     if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);
     const control = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
-    // A process that asked who is here gets a greeting. Otherwise frames go only one way.
+    // Frames flow in only one direction, except for the greeting in response to a probe.
     const isAnswered = !this.#options.dialled || this.#options.to === ANYONE;
     if (!isAnswered || control) return this.#cut('garbage', 'unexpected frame');
     this.#options.onFrame(this.#hello, result.channel, result.payload);
@@ -172,7 +172,7 @@ export class Connection {
       if (dialled && channel === CHANNELS.rejection) {
         const refusal = decodeRefusal(payload);
         counters.refusedByPeer++;
-        logger.warn({ peer: to, code: refusal.code }, `refused by member ${to}: ${refusal.message}`);
+        logger.warn({ peer: to, code: refusal.code }, `rejected by member ${to}: ${refusal.message}`);
         this.#options.onRefused?.(refusal);
         return this.#end();
       }
@@ -208,7 +208,7 @@ export class Connection {
     const { counters, logger, dialled, socket } = this.#options;
     counters[refusal.code]++;
     const level = refusal.isExpected === true ? 'debug' : 'warn';
-    logger[level]({ code: refusal.code, remote: remoteOf(socket) }, `peer refused: ${refusal.message}`);
+    logger[level]({ code: refusal.code, remote: remoteOf(socket) }, `peer rejected: ${refusal.message}`);
     this.#closed = true;
     if (dialled) socket.destroy();
     else socket.end(encodeRefusal(refusal), () => socket.destroy());

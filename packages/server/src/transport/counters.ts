@@ -1,4 +1,4 @@
-/** Counters of the transport. Every refusal and every lost frame is in one of them. */
+/** Counters of the transport. Every rejected connection and every dropped frame is counted in one of them. */
 export interface TransportCounters {
   framesSent: number;
   framesReceived: number;
@@ -23,7 +23,7 @@ export interface TransportCounters {
   WrongMember: number;
   DirectoryMismatch: number;
   VersionMismatch: number;
-  /** Connections that the other side refused. */
+  /** Connections that the other side rejected. */
   refusedByPeer: number;
 }
 

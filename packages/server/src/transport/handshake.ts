@@ -1,6 +1,6 @@
 /**
  * The handshake between members. Both sides begin with a preamble that is the same in all versions (magic, version),
- * followed by a hello frame. The listening side may send a refusal instead. A hello contains the id of the data
+ * followed by a hello frame. The accepting side may send a rejection instead. A hello contains the id of the data
  * directory, so a member with a new directory is recognized (zoo rule R26).
  */
 import { assert, ByteReader, ByteWriter, PolderError, utf8, wrapFrame } from '@polder/core';
@@ -25,13 +25,13 @@ export interface Hello {
   readonly directory: number;
   /** The member that the sender wants to reach, or `ANYONE`. */
   readonly to: number;
-  /** The sender's addresses. A member that is behind may not know them yet but must be able to answer. */
+  /** The sender's addresses. A member that is behind may not know them yet, but must be able to respond. */
   readonly about: MemberContext;
   /** Whether the sender was started to join a running cluster. */
   readonly joins: boolean;
 }
 
-/** The sender only asks who is here. */
+/** The addressee of a probe, which only asks who listens at an address. */
 export const ANYONE = 0;
 
 export interface Refusal {
@@ -66,7 +66,7 @@ export function decodeHello(payload: Uint8Array): Hello {
   return { cluster, member, directory, to, about, joins };
 }
 
-/** Sends both in one write, because a refusal could be lost if more bytes arrived after it. */
+/** Joins both into one write, because a rejection could be lost if more bytes arrived after it. */
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
   const first = encodeHello(hello);
   if (greeting === null) return first;
@@ -91,7 +91,7 @@ export function decodeRefusal(payload: Uint8Array): Refusal {
   const message = reader.string();
   reader.end();
   const code = REFUSAL_CODES.find((known) => known === name);
-  if (code === undefined) throw new PolderError('MalformedBytes', 'the peer refused for a reason unknown here');
+  if (code === undefined) throw new PolderError('MalformedBytes', 'the peer rejected the connection with an unknown code');
   return { code, message };
 }
 
@@ -107,7 +107,7 @@ export function preambleVersion(preamble: Uint8Array): number | null {
 export interface Expectation {
   readonly cluster: string;
   readonly member: number;
-  /** Returns why the other side is refused, or null. `greeting`: the frame that followed its hello. */
+  /** Returns why the other side is rejected, or null. `greeting` is the frame that followed its hello. */
   readonly refuses: (hello: Hello, greeting: Uint8Array | null) => Refusal | null;
   /** Returns why peers may look for this member under another number, or null. */
   readonly renumbering?: () => Refusal | null;

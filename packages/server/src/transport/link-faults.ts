@@ -5,7 +5,7 @@ export type LinkFault =
   | { readonly type: 'clear' }
   | { readonly type: 'block' }
   | { readonly type: 'delay'; readonly delayMs: number }
-  /** Drops this share of the frames, from 0 to 1. */
+  /** Drops this fraction of the frames, from 0 to 1. */
   | { readonly type: 'drop'; readonly rate: number };
 
 export type LinkDirection = 'in' | 'out' | 'both';
@@ -79,10 +79,10 @@ export interface LinkRule {
   /** Name of a member, or '*' for all peers. */
   readonly peer: string;
   readonly direction: 'in' | 'out' | 'both';
-  /** `lie`: the member lies to all members, which only PBFT endures. */
+  /** `lie` makes the member Byzantine towards all peers, which only PBFT tolerates. */
   readonly mode: 'block' | 'delay' | 'drop' | 'lie' | 'clear';
   readonly delayMs?: number;
-  /** Share of the dropped messages, from 0 to 1. */
+  /** Fraction of messages to drop, from 0 to 1. */
   readonly dropRate?: number;
   readonly lie?: ByzantineFault;
 }

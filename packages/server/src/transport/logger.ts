@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 
-/** Members try to reconnect each second. A warning is repeated only after this time. */
+/** Minimum interval between two identical warnings. Members retry connections every second. */
 const AGAIN_MS = 10 * 60_000;
 /** Maximum number of different warnings to remember. */
 const TEXTS_MAX = 1_000;
@@ -12,7 +12,7 @@ export interface TransportLogger {
   warn(fields: object, message: string): void;
 }
 
-/** Logs equal warnings only from time to time, and immediately after `clear`. In between they have the level debug. */
+/** Rate-limits identical warnings, and logs the suppressed ones at debug level. `clear` resets the limit. */
 export class RareWarnings implements TransportLogger {
   readonly #logger: TransportLogger;
   readonly #warnedMs = new Map<string, number>();

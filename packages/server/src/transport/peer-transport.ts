@@ -24,13 +24,13 @@ import {} from './signs-of-life.ts';
 
 const MAX_QUEUE_BYTES = 16 * 1024 * 1024;
 const MAX_STRANGERS = 64;
-/** Maximum number of connected members that this one does not know: new ones, or removed ones. */
+/** Maximum number of connected members that are not in this member's configuration: new or removed ones. */
 const MAX_GUESTS = 32;
-/** Silence after which TCP checks the other side. Only for members that send no signs of life. */
+/** Idle time before TCP keep-alive probes start. It matters only for releases that send no keep-alive frames. */
 const TCP_KEEP_ALIVE_MS = 5_000;
 /**
- * Maximum number of accepted connections: those of members, guests and strangers, and the same number again before
- * their handshake.
+ * Maximum number of accepted connections: those of members, of guests and in their handshake, doubled for the TLS
+ * handshakes before that.
  */
 const MAX_ACCEPTED = 256;
 
@@ -49,7 +49,7 @@ export interface PeerTransportOptions {
   readonly port: number;
   /** Where to listen, if that differs from the `host` and `port` to which the others connect. */
   readonly listenOn?: Address | undefined;
-  /** What this process reports about itself in addition. */
+  /** What else this process reports about itself in its hello. */
   readonly about: Pick<MemberContext, 'name' | 'clientHost' | 'clientPort'>;
   /** Whether this process waits to be added to a running cluster. Default: no. */
   readonly joins?: () => boolean;
@@ -59,13 +59,15 @@ export interface PeerTransportOptions {
   readonly logger: TransportLogger;
   /** Called within the socket's event. `channel` is 0 unless the sender chose another one. */
   readonly onFrame: (from: number, directory: number, frame: Uint8Array, channel: number) => void;
-  /** Returns the data directory that the cluster knows for a member (zoo rule R26); 0: not known yet. */
+  /**
+   * Returns the data directory that the cluster has registered for a member (zoo rule R26), or 0 if there is none yet.
+   */
   readonly directoryOf?: (member: number) => number;
   /** Decides which members of this cluster may talk to this one. Default: all. */
   readonly admission?: {
     /** What this member reports in addition to its hello. */
     greeting(): Uint8Array;
-    /** Returns why a connecting member is refused, or null. `greeting`: the frame that followed its hello. */
+    /** Returns why a connecting member is rejected, or null. `greeting` is the frame that followed its hello. */
     refusal(hello: Hello, greeting: Uint8Array | null): Refusal | null;
     /** Returns why peers may look for this member under another number, or null. */
     renumbering?(): Refusal | null;
@@ -74,16 +76,16 @@ export interface PeerTransportOptions {
   readonly onLink?: (peer: number, up: boolean) => void;
   /** Returns a number in [0, 1), for jitter and for lossy links. */
   readonly random?: () => number;
-  /** Time between two signs of life. Default: 1 s. */
+  /** Interval between keep-alives. Default: 1 s. */
   readonly signEveryMs?: number;
-  /** Maximum size of frames that wait for a slow peer. Further frames are dropped. */
+  /** Maximum bytes queued for a slow peer. Further frames are dropped; there is no backpressure on the sender. */
   readonly maxQueueBytes?: number;
 }
 
 /**
  * The transport also accepts unknown members of the same cluster as **guests**. A guest may be a new member, even the
- * leader, of which this one has not heard yet. Or it was removed and does not know that. The replica decides whether to
- * believe it.
+ * leader, that this one has not heard of yet. Or it was removed and does not know that. The replica decides whether to
+ * trust it.
  */
 export class PeerTransport implements Network {
   readonly counters: Readonly<TransportCounters>;
@@ -161,8 +163,8 @@ export class PeerTransport implements Network {
   }
 
   /**
-   * Asks which member listens at an address. `ours` replaces this member's usual greeting. Throws `NotReachable`, or the
-   * code of a refusal.
+   * Probes which member listens at an address. `ours` replaces this member's usual greeting. Throws `NotReachable`, or
+   * the code of a rejection.
    */
   ask(address: Address, timeoutMs: number, ours?: Uint8Array): Promise<Hello & { readonly greeting?: Uint8Array }> {
     return new Promise((resolve, reject) => {
@@ -177,7 +179,7 @@ export class PeerTransport implements Network {
       let found: Hello | null = null;
       const connection = new Connection({
         ...this.#connectionOptions(socket, () => null),
-        // The leader asks each second while a member is away.
+        // Rate-limit the warnings, because the leader probes an absent member every second.
         ...(ours === undefined ? {} : { greeting: ours, logger: this.#warnings }),
         dialled: true,
         to: ANYONE,
@@ -235,14 +237,14 @@ export class PeerTransport implements Network {
   // ── frames and links ────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Sends a frame, or drops and counts it if the peer is disconnected or too slow. The protocols repeat what matters.
+   * Sends a frame, or drops and counts it if the peer is disconnected or too slow. The protocols retransmit as needed.
    */
   send(to: number, frame: Uint8Array, channel: number = CHANNELS.replica): void {
     assert(channel >= 0 && channel < CHANNELS.keepAlive, 'the channel is free to use');
     assert(frame.length < MAX_FRAME_BYTES, 'the frame is within the limit');
     const peer = this.#peers.get(to);
     if (peer === undefined) {
-      // A member may still get frames in the turn that removes it.
+      // Frames may still be addressed to a member in the tick that removes it.
       this.#counters.droppedDisconnected++;
       return;
     }
@@ -250,14 +252,12 @@ export class PeerTransport implements Network {
     if (!passed) this.#counters.droppedByFault++;
   }
 
-  /** Sends all frames of this turn now. Otherwise they leave at its end. */
+  /** Sends all frames of this tick now, instead of at its end. */
   flush(): void {
     for (const peer of this.#peers.values()) peer.flush();
   }
 
-  /**
-   * Closes the connections to a member that `admission` refuses. The member learns the reason when it connects again.
-   */
+  /** Closes the connection from a member that `admission` rejects. The member learns the reason when it reconnects. */
   hangUp(id: number): void {
     this.#peers.get(id)?.incoming?.close();
   }
@@ -269,7 +269,7 @@ export class PeerTransport implements Network {
     return [...this.#peers.values()].filter(({ known, reachable }) => known && reachable).map(({ id }) => id);
   }
 
-  /** Whether a process is connected as this member, and runs. */
+  /** Whether a live process is connected as this member. */
   hears(id: number): boolean {
     return this.#peers.get(id)?.isHeard === true;
   }
@@ -331,7 +331,7 @@ export class PeerTransport implements Network {
     const handlers: ConnectionHandlers = {
       onOpen: (hello) => {
         this.#strangers--;
-        // The process has its answer.
+        // A probe needs nothing but the handshake.
         if (hello.to === ANYONE) return connection.finish();
         peer = this.#admit(hello, connection);
       },
@@ -351,7 +351,7 @@ export class PeerTransport implements Network {
   #warnOfLimit(maximum: number): void {
     this.#warnings.warn(
       { maximum },
-      'the port for members refuses connections: too many are open. Find out who opens them',
+      'the peer port rejects connections: too many are open. Find out who opens them',
     );
   }
 

@@ -10,8 +10,8 @@ import { SIGN, SIGN_EVERY_MS, SignsOfLife } from './signs-of-life.ts';
 const BACKOFF_MIN_MS = 50;
 const BACKOFF_MAX_MS = 1_000;
 /**
- * Time for TCP to connect. It repeats a lost request after 1, 3 and 7 s, so that the end of a network fault would go
- * unnoticed for seconds. A new attempt asks at once.
+ * TCP connect timeout. The kernel retransmits a lost SYN only after 1, 3 and 7 s, so a healed network would go
+ * unnoticed for seconds. A new attempt sends one immediately.
  */
 const CONNECT_MS = 1_000;
 
@@ -38,12 +38,15 @@ export interface PeerOptions {
   readonly signEveryMs?: number;
 }
 
-/** The connections to and from one other member. It keeps connecting for as long as it is open. */
+/** The connections to and from one peer. It reconnects with exponential backoff until it is closed. */
 export class Peer {
   readonly id: number;
   readonly inbound: FaultyLink;
   readonly outbound: FaultyLink;
-  /** Whether this is a member that this one knows. Otherwise it is a guest, which is forgotten when it disconnects. */
+  /**
+   * Whether the peer is in this member's configuration. Otherwise it is a guest, which is forgotten when it
+   * disconnects.
+   */
   known: boolean;
   /** Connection on which this member receives. */
   incoming: Connection | null = null;
@@ -55,8 +58,7 @@ export class Peer {
   /** Connection on which this member sends. */
   #outgoing: Connection | null = null;
   /**
-   * The addresses from the configuration and from the member itself. They are tried in turn, because the handshake
-   * shows who answers.
+   * The configured addresses. They and the announced one are tried round-robin; the handshake verifies who responds.
    */
   #addresses: readonly Address[] = [];
   #announced: Address | null = null;
@@ -67,7 +69,7 @@ export class Peer {
   #retry: NodeJS.Timeout | null = null;
   readonly #signs = new SignsOfLife();
   #signTimer: NodeJS.Timeout | null = null;
-  /** For what each attempt to connect would say again. */
+  /** Rate-limits the warnings that each connection attempt would repeat. */
   readonly #warnings: RareWarnings;
 
   constructor(options: PeerOptions, known: boolean) {
@@ -85,7 +87,7 @@ export class Peer {
     return this.#outgoing?.isOpen === true && this.incoming?.isOpen === true && !blocked;
   }
 
-  /** Whether a process that is connected as this member has given a sign of life a moment ago. */
+  /** Whether a process that is connected as this member has recently sent a keep-alive or other data. */
   get isHeard(): boolean {
     return this.#signs.isHeard(this.incoming);
   }
@@ -110,7 +112,9 @@ export class Peer {
     else if (this.#dials) this.#dial();
   }
 
-  /** Adds the address that the member reported when it connected. It runs, so this side does not wait before it connects too. */
+  /**
+   * Adds the address that the peer announced when it connected. The peer is evidently up, so this skips the backoff.
+   */
   onAnnounced(address: Address): void {
     this.#announced = address;
     if (this.#retry !== null) this.#dial();
@@ -124,12 +128,12 @@ export class Peer {
     this.#dial();
   }
 
-  /** Called when the peer has sent a sign of life. */
+  /** Called when the peer has sent a keep-alive. */
   onSign(): void {
     if (this.incoming !== null) this.#signs.onSign(this.incoming);
   }
 
-  /** Replaces the connections of a silent peer. Only new ones show whether it is back. */
+  /** Drops the connections to a silent peer. Only new connections can show whether it is back. */
   reconnect(): void {
     this.incoming?.close();
     this.#outgoing?.close();
@@ -157,7 +161,7 @@ export class Peer {
     }
   }
 
-  /** Sends the frames of this turn now. Otherwise they leave at its end. */
+  /** Sends the frames of this tick now, instead of at its end. */
   flush(): void {
     this.#outgoing?.flush();
   }
@@ -194,7 +198,7 @@ export class Peer {
       this.#warnings.clear();
       counters.connectionsMade++;
       logger.info({ peer: id }, 'peer connected');
-      // From now on the peer expects signs, so it notices if the network fails in the next moment.
+      // The first keep-alive arms the peer's failure detector, so that it notices even an immediate network failure.
       this.#outgoing?.write(SIGN);
       onLink(true);
     };
@@ -202,7 +206,7 @@ export class Peer {
     const socket = connect(address);
     this.#dialledMs = performance.now();
     this.#outgoing = converse(socket, handlers, this.#warnings);
-    // The time begins once the name of the host is looked up, which may take long.
+    // Start the timeout after the DNS lookup, which may be slow.
     socket.once('connectionAttempt', () => {
       const timer = setTimeout(() => {
         counters.handshakeTimeouts++;
@@ -229,7 +233,7 @@ export class Peer {
     if (!this.#dials) return;
     const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.min(this.#failures, 10));
     this.#failures++;
-    // Half of the delay is random, so that many members do not reconnect at the same time. It counts from the last attempt.
+    // Exponential backoff with jitter, so that members do not reconnect in lockstep. It counts from the last attempt.
     const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#dialledMs);
     this.#retry = setTimeout(() => this.#dial(), Math.max(BACKOFF_MIN_MS, delayMs));
   }

@@ -1,28 +1,28 @@
 /**
- * Sends a sign of life every second between members that have nothing else to send. A paused process or a machine
- * without power does not close its connections, and TCP may lose data on them for many minutes.
+ * Keep-alive frames, which members exchange every second. A paused process or a machine without power does not close
+ * its connections, and TCP may take many minutes to notice.
  */
 import { wrapFrame } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import type { Connection } from './connection.ts';
 
-/** Earlier versions send no signs of life and ignore frames on unknown channels. */
+/** Earlier releases send no keep-alives, and ignore frames on unknown channels. */
 export const SIGN = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
 export const SIGN_EVERY_MS = 1_000;
-/** Number of missed signs after which a peer counts as silent. etcd also waits 5 s. */
+/** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
 const SILENT_SIGNS = 5;
-/** A peer that has missed fewer signs certainly runs. */
+/** A peer that has missed fewer keep-alives is certainly alive. */
 const DOUBTED_SIGNS = 2;
 
 /**
- * Watches the data from one peer. It counts checks rather than time, because this process may have been paused itself.
+ * A failure detector for one peer. It counts checks rather than time, because this process may have been paused itself.
  */
 export class SignsOfLife {
   #connection: Connection | null = null;
   #bytesRead = 0;
   #silent = 0;
 
-  /** Called when the peer has sent a sign on this connection. From then on signs are expected. */
+  /** Called when the peer has sent a keep-alive on this connection. From then on, keep-alives are expected. */
   onSign(connection: Connection): void {
     if (this.#connection !== connection) this.#bytesRead = 0;
     this.#connection = connection;

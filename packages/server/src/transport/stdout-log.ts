@@ -1,6 +1,6 @@
 /**
- * Writes the log to a pipe that may be full. pino's own destination buffers without limit, and retries for ever when the
- * process exits. This one drops lines beyond a limit, and says so when the reader is back.
+ * Writes the log to a pipe that may be full. pino's own destination buffers without limit, and retries forever when the
+ * process exits. This one drops lines beyond a limit, and reports that when the reader has caught up.
  */
 import { writeSync } from 'node:fs';
 import { Socket } from 'node:net';

@@ -1,7 +1,7 @@
 import type { Exposition } from '../../metrics/exposition.ts';
 import type { Certificates } from '../../transport/tls/certificates.ts';
 
-/** null: the port does not use TLS. */
+/** A port's value in `ports` is null if it does not use TLS. */
 export function writeCertificateMetrics(
   ports: Readonly<Record<'clients' | 'peers', Certificates | null>>,
   out: Exposition,

@@ -1,6 +1,6 @@
 /**
- * Starts a member of a replicated store in the caller's process. It connects the store, the registers and, if
- * requested, the port for clients.
+ * Starts a member of a replicated store in the caller's process: wires up the store, the registers and, if requested,
+ * the client listener.
  */
 import { PolderError, protocolOf } from '@polder/core';
 import { DurableKvStateMachine, type KvRequest, type KvResult, KvStateMachine } from '@polder/core/kv';
@@ -79,8 +79,8 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly listenClientUrls?: readonly string[];
     /**
-     * Further addresses for health and metrics, such as `http://0.0.0.0:2381`. They need no certificate, and answer
-     * nothing else. Needs a `clientPort`.
+     * Additional addresses that serve only health and metrics, such as `http://0.0.0.0:2381`. They need no certificate.
+     * Requires a `clientPort`.
      */
     readonly listenMetricsUrls?: readonly string[];
     /**
@@ -89,20 +89,20 @@ export type MemberOptions = EmbeddedOptions &
      */
     readonly watchProgressNotifyInterval?: string;
     /**
-     * Kind of the tokens that clients get when they log in, as in etcd: `simple` (default), or
-     * `jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m` for signed ones. It must be the same at all members.
+     * Type of the tokens that clients get when they log in, as in etcd: `simple` (default), or
+     * `jwt,sign-method=RS256,priv-key=FILE,pub-key=FILE,ttl=5m` for signed tokens. It must be the same on all members.
      */
     readonly authToken?: string;
-    /** Time without use after which the tokens of `simple` expire, in seconds. Default: 300. */
+    /** Idle time after which `simple` tokens expire, in seconds. Default: 300. */
     readonly authTokenTtl?: number;
-    /** Maximum number of gRPC calls and streams at once on one client connection. Default: no limit. */
+    /** Maximum number of concurrent gRPC calls and streams per client connection. Default: no limit. */
     readonly maxConcurrentStreams?: number;
     /**
      * Host names by which HTTP clients may call this member if it does not use TLS; `*` allows all. This does not apply to
      * gRPC. Default: all.
      */
     readonly hostWhitelist?: readonly string[];
-    /** Maximum number of watches, of clients and of this process. Default: 100,000. */
+    /** Maximum number of watches, counting remote clients and this process. Default: 100,000. */
     readonly maxWatches?: number;
     /** Settings of the registers, which must be the same at every member. */
     readonly registers?: RegistersSettings;
@@ -121,7 +121,7 @@ export interface MemberStatus {
   readonly revision: number;
 }
 
-/** Each checkpoint of PBFT writes the whole state, so large states make it slow. */
+/** Each PBFT checkpoint writes the whole state, so a large state is slow. */
 export const PBFT_QUOTA_BYTES = 32 * 1024 * 1024;
 
 /** A member of a replicated store. Created by `startMember`. */
@@ -151,7 +151,7 @@ export class Member extends StoreClient {
   }
 
   /**
-   * Opens a session, whose operations are each executed exactly once, however often they are tried. A token continues
+   * Opens a session, which deduplicates retries so that each operation is executed exactly once. Pass a token to resume
    * an earlier session.
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<StoreSession> {
@@ -160,11 +160,12 @@ export class Member extends StoreClient {
 }
 
 /**
- * Starts a member. `startMember()` runs alone and in memory, `startMember({ dataDirectory })` alone on disk. With
- * `members` and `name` it belongs to a cluster.
+ * Starts a member. `startMember()` runs a single member in memory, and `startMember({ dataDirectory })` one on disk.
+ * With `members` and `name` it belongs to a cluster.
  *
- * Resolves when the member has applied everything that was committed when it started. A new member, and one that reaches
- * no majority, starts at once; there may be no leader yet. One that has much to fetch starts after ten seconds.
+ * Resolves when the member has applied everything that was committed when it started. For a new member, or one that
+ * reaches no quorum, it resolves immediately; there may be no leader yet. For one that is far behind, it resolves after
+ * ten seconds.
  *
  * Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `InvalidRegisters`, `NoPeerAddress`, `NotBreakable`,
  * `InvalidCertificate`, `PortInUse`, `ListenFailed`, `CannotListen`, the errors of `FileDisk.open`, `CorruptLog`,
@@ -235,12 +236,15 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     return new Member(host, store, leases, registers, clientUrl);
   } catch (error) {
     await host.close({ handOver: false });
-    // Components fail when their member stops, so its error is the cause.
+    // Components fail when their member stops, so the member's own error is the root cause.
     throw (await host.stopped) ?? error;
   }
 }
 
-/** Waits for the leader's verdict on the directory, and for the catch-up. Throws `Stopped` if the member stops before the verdict. */
+/**
+ * Waits until the leader has accepted the data directory and the member has caught up. Throws `Stopped` if the member
+ * stops before the leader decides.
+ */
 async function finishStart(host: KvHost, clientUrl: string | null, signal: AbortSignal | undefined): Promise<void> {
   const { logger } = host.options;
   const close = (): void => void host.close({ handOver: false });
@@ -263,7 +267,7 @@ function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): v
   out.gauge('polder_rules_version', 'The version of the rules that the cluster has agreed on.', rules.agreed);
 }
 
-/** Starts the registers. A member that joined the cluster later has them once the cluster has agreed on that. */
+/** Starts the registers. A member that joined later serves them only after the cluster has agreed on that. */
 async function registersOf(
   host: KvHost,
   space: SpaceMonitor,
@@ -289,7 +293,7 @@ function spaceMonitorOf(
   const space = new SpaceMonitor({
     directory: dataDirectory,
     usedBytes: () => {
-      // The machine is empty during a repair, but its data comes back.
+      // The state machine is empty during a repair, so keep the last known size.
       if (!host.status().isRepairing) storeBytes = host.machine.sizeBytes();
       return storeBytes + registersBytes();
     },
@@ -298,7 +302,7 @@ function spaceMonitorOf(
     storeIsFull: () => host.status().storeIsFull,
     isAlarmed,
     onFull: (why) =>
-      why === null ? logger.info('writes are accepted again') : logger.warn(`this member refuses writes: ${why}`),
+      why === null ? logger.info('writes are accepted again') : logger.warn(`this member rejects writes: ${why}`),
     isRepairing: () => host.status().isRepairing,
     onRepairShort: () =>
       logger.warn(
@@ -307,7 +311,7 @@ function spaceMonitorOf(
       ),
     onDisk: (isShort) => {
       if (!isShort) return logger.info('the disk has free space again');
-      logger.warn('the disk is nearly full; this member refuses writes until there is free space');
+      logger.warn('the disk is nearly full; this member rejects writes until there is free space');
       // Another member may have space, and all members must write what a leader accepts.
       if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
     },

@@ -10,13 +10,13 @@ import { responseOf } from '../../store/kv-errors.ts';
 import type { Member } from './member.ts';
 
 const RETRY_MS = 100;
-/** Unlike other validators, it does not show the value. */
+/** Unlike other validators, this one keeps the value out of its message. */
 const PASSWORD: Kind = (value, name) => (typeof value === 'string' ? null : `${name} must be a string`);
 
 /**
- * The change goes through the log, so all members end with the same users. `member` runs in this process, which may do
- * everything. Throws an OperationError if no majority answers before the signal fires. It can be repeated safely.
- * Throws `InvalidRequest` for a user that was created without a password.
+ * Sets a user's password and grants the role root, creating the user if necessary. `member` runs in this process, so it
+ * needs no login. The change goes through the log, and the call is idempotent. Throws an OperationError if no quorum
+ * responds before the signal aborts, and `InvalidRequest` for a user that was created without a password.
  */
 export async function resetPassword(
   member: Pick<Member, 'propose'>,

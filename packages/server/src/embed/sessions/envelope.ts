@@ -4,15 +4,15 @@ import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 export type Envelope =
   | { readonly type: 'plain'; readonly command: Uint8Array }
   | { readonly type: 'once'; readonly session: number; readonly sequence: number; readonly command: Uint8Array }
-  /** Opens a session, which is named by this entry's index. */
+  /** Opens a session, whose id is this entry's index. */
   | { readonly type: 'open' }
-  /** `settled`: the last command whose outcome the holder knows. Missing: the session ends whoever holds it. */
+  /** `settled` is the last command whose outcome the holder knows. Without it, the session ends whoever holds it. */
   | { readonly type: 'end'; readonly session: number; readonly settled?: number };
 
 const TYPES = ['plain', 'once', 'open', 'end'] as const;
 const TYPE_BYTES = 1;
 
-/** Commands share memory, because allocating an array for each takes longer than everything else that encodes it. */
+/** Commands share one buffer, because allocating an array for each costs more than the rest of the encoding. */
 const SHARED_BYTES = 32 * 1024;
 const shared = new ByteWriter(SHARED_BYTES);
 
@@ -68,7 +68,7 @@ export function decodeEnvelope(bytes: Uint8Array): Envelope {
     default:
       throw new PolderError(
         'MalformedBytes',
-        'an entry is of a kind that this version does not know: update this member',
+        'The log has an entry of a type that this version does not know. Upgrade this member.',
       );
   }
 }

@@ -20,24 +20,24 @@ export interface Translation<Command, Result> {
   decode(result: Uint8Array): Result;
 }
 
-/** How long the end of a block tries to close its session. */
+/** How long disposal (`await using`) tries to close the session. */
 const DISPOSE_MS = 1_000;
 
 type Propose = (envelope: Envelope, options: CallOptions) => Promise<Placed<Applied>>;
 
-/** Opens a session. If the answer is lost, an unused session remains. Too many of those end older ones. */
+/** Opens a session. If the response is lost, an unused session remains until newer ones evict it. */
 export async function openSession(propose: Propose, options: CallOptions): Promise<SessionToken> {
   const { index } = await settled((each) => propose({ type: 'open' }, each), options);
   return { id: String(index), settled: 0 };
 }
 
-/** Executes one command at a time, each exactly once, however often and at whichever member it is tried. */
+/** Executes one command at a time, each exactly once. Retries are deduplicated, whichever member receives them. */
 export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   readonly #propose: Propose;
   readonly #translation: Translation<Command, Result>;
   readonly #sequence: Sequence;
 
-  /** `opened`: whether the session is new. Otherwise it had another holder. */
+  /** `opened` is true for a new session, and false for one that is resumed from another holder. */
   constructor(propose: Propose, translation: Translation<Command, Result>, token: SessionToken, opened: boolean) {
     this.#propose = propose;
     this.#translation = translation;
@@ -54,9 +54,9 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 
   /**
-   * Tries for `timeoutMs` (default: 30 s) until the outcome is known. A repeated command returns the first attempt's
-   * result. Throws the errors of `propose`, `SessionEnded`, `SessionMisused`, and `ResultNotKept` if the command was
-   * executed but its result was too long to keep.
+   * Retries for `timeoutMs` (default: 30 s) until the outcome is known. A retry returns the first attempt's result.
+   * Throws the errors of `Replicated.propose`, `SessionEnded`, `SessionMisused`, and `ResultNotKept` if the command was
+   * executed but its result was too large to cache.
    */
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because its caller may change it while it waits for earlier ones.
@@ -69,7 +69,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
     }, options);
   }
 
-  /** Ends the session, unless another holder has continued it. Later commands of an ended session are refused. */
+  /** Ends the session, unless another holder has resumed it. An ended session rejects further commands. */
   async close(options: CallOptions = {}): Promise<void> {
     accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end(() => {
@@ -78,7 +78,9 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
     });
   }
 
-  /** Gives up soon, because the block may have ended with an error that says more. A session that stays open harms nobody. */
+  /**
+   * Uses a short timeout and ignores failures, so as not to mask an error of the block. A leaked session is harmless.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close({ timeoutMs: DISPOSE_MS }).catch((error: unknown) => {
       if (!(error instanceof OperationError)) throw error;
@@ -95,10 +97,10 @@ function resultOf(applied: Applied): Uint8Array {
     case 'result':
       return applied.result;
     case 'forgotten':
-      throw new PolderError('ResultNotKept', 'it happened, once; its result was too long to be kept for a repeat');
+      throw new PolderError('ResultNotKept', 'The command was executed once, but its result was too large to cache for a retry.');
     case 'ended': {
       const message =
-        'the session has ended: it was closed, or too many came after it. Whether this happened before is not known';
+        'The session was closed or evicted, so it is unknown whether the command was executed. Open a new session.';
       throw new OperationError('SessionEnded', 'unknown', message);
     }
     case 'overtaken':
@@ -107,6 +109,6 @@ function resultOf(applied: Applied): Uint8Array {
       throw misused();
     case 'constant':
     case 'done':
-      throw new TypeError(`a session was answered ${applied.type}`);
+      throw new TypeError(`Unexpected result type "${applied.type}" for a session command.`);
   }
 }

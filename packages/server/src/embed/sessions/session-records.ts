@@ -1,30 +1,30 @@
 /**
- * The users' sessions as part of the replicated state: each one's last command and its result. All members decide the
- * same, because only the log counts. No clock ends a session (zoo rule R21).
+ * The dedup table of user sessions: each session's last command and its result. It is part of the replicated state and
+ * depends only on the log, so all members decide alike. No clock ends a session (zoo rule R21).
  */
 import type { ByteReader, ByteWriter, Entry } from '@polder/core';
 
-/** Identifies a process by its member and its start. */
+/** Identifies a process by its member and its incarnation. */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;
 
-/** If there are more, the session that has been unused for longest ends, by the order of the log. */
+/** Above this count, the least recently used session is evicted. Recency is by log order. */
 export const MAX_SESSIONS = 4096;
-/** Longer results are not stored. A repeated command then learns only that it was executed. */
+/** Larger results are not cached. A retry then learns only that the command was executed. */
 export const MAX_KEPT_RESULT_BYTES = 64 * 1024;
-/** If all results are longer than this, those of the sessions that have been unused for longest are forgotten. */
+/** Above this total, the results of the least recently used sessions are dropped. */
 const MAX_KEPT_BYTES = 32 * 1024 * 1024;
 
 interface SessionRecord {
   readonly sequence: number;
-  /** Checksum of the command. Another command with the same number is a mistake of the session's holder. */
+  /** Checksum of the command, to detect a holder that reuses a sequence number for another command. */
   readonly checksum: number;
-  /** null: the result was too long to store. */
+  /** The cached result, or null if it was too large. */
   readonly result: Uint8Array | null;
-  /** The process that proposed the command, or null if it comes from a snapshot that does not say. */
+  /** The process that proposed the command, or null if the snapshot did not record it. */
   readonly by: Origin | null;
   /**
-   * Whether `by` is part of the replicated state, and so the same at all members. That is true for commands executed
-   * after the cluster agreed on a version of the rules.
+   * Whether `by` is part of the replicated state, and so the same on all members. That is true for commands executed
+   * after the cluster agreed on a rules version.
    */
   readonly isByState: boolean;
 }
@@ -35,12 +35,12 @@ export type Verdict =
   | { readonly type: 'ended' }
   /** Later commands were executed, so it is unknown whether this one was. */
   | { readonly type: 'overtaken' }
-  /** Another command has this number. */
+  /** Another command already has this sequence number. */
   | { readonly type: 'misused' };
 
 /**
- * The sessions by the index of the entry that opened them (Raft dissertation §6.3). So a late or repeated attempt to
- * open a session creates another one and never revives an ended one.
+ * Sessions, keyed by the index of the entry that opened them (Raft dissertation §6.3). A late or duplicated request to
+ * open a session therefore creates a new one, and never revives one that has ended.
  */
 export class SessionRecords {
   /** Sessions in the order of their last use, oldest first. */
@@ -90,7 +90,7 @@ export class SessionRecords {
     }
   }
 
-  /** `withHolders`: whether the cluster has agreed on a version of the rules, which adds the holders to the state. */
+  /** `withHolders` is true once the cluster has agreed on a rules version, which adds the holders to the state. */
   save(writer: ByteWriter, withHolders: boolean): void {
     writer.varint(this.#records.size);
     for (const [id, { sequence, checksum, result, by, isByState }] of this.#records) {

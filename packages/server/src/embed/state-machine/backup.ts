@@ -1,4 +1,4 @@
-/** Backups of a user's replicated state, and the data directories of new clusters that begin with them. */
+/** Writes backups of a user's replicated state, and restores them into the data directories of a new cluster. */
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readdir, rename, rm } from 'node:fs/promises';
@@ -31,17 +31,17 @@ import { StateSnapshot, StateStage } from './state-snapshot.ts';
 const PIECE_BYTES = 256 * 1024;
 
 export interface RestoreReplicatedOptions {
-  /** A file from `backup`. */
+  /** A file written by `backup`. */
   readonly file: string;
   /** Must be missing or empty. */
   readonly dataDirectory: string;
-  /** Name of the member, as it will be started. Default: that of a member without others. */
+  /** The name under which the member will be started. Default: "m1", the name of a single member. */
   readonly name?: string;
-  /** Name of the cluster, as its members will be started. Default: "polder". */
+  /** The cluster name with which the members will be started. Default: "polder". */
   readonly cluster?: string;
   /** Name of the state machine, if it has one. */
   readonly stateName?: string;
-  /** Creates the state machine. Needed for a state on disk, and only for that. */
+  /** Creates the state machine. Required for a disk-backed state machine; omit it otherwise. */
   readonly stateMachine?: () => DiskStateMachine<never, unknown, unknown>;
 }
 
@@ -51,10 +51,10 @@ const OPTIONS = fields<RestoreReplicatedOptions>(
   'dataDirectory',
 );
 
-/** Writes a backup. The file has its name only when it is whole and on disk. Closes the snapshot. */
+/** Writes a backup atomically: the file gets its name only once it is complete and synced. Closes the snapshot. */
 export async function writeBackup(snapshot: Sealer, path: string): Promise<void> {
   const backup = new Backup(snapshot);
-  // Concurrent backups to one path must not write into the same draft.
+  // Concurrent backups to one path must not share a temporary file.
   const draft = `${path}.${randomBytes(4).toString('hex')}.part`;
   try {
     const file = await open(draft, 'wx', 0o600);
@@ -74,8 +74,8 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
 }
 
 /**
- * Makes the data directory of a new cluster's member. All first members must be restored from the same file. Sessions end
- * with the old cluster. Throws `NotEmpty`, `MalformedBytes`, and the errors of `FileDisk.open`.
+ * Creates the data directory for a member of a new cluster. All initial members must be restored from the same file.
+ * Sessions of the old cluster are not restored. Throws `NotEmpty`, `MalformedBytes`, and the errors of `FileDisk.open`.
  */
 export async function restoreReplicated(options: RestoreReplicatedOptions): Promise<void> {
   accept(OPTIONS, options, 'options');
@@ -96,8 +96,8 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
 }
 
 /**
- * Makes a member's data directory. `sum` returns a checksum of what it is made from. `fill` writes the state, and returns
- * the name of the file that holds it. If that fails, nothing is left. Throws `NotEmpty` and the errors of `FileDisk.open`.
+ * Creates a member's data directory. `sum` returns a checksum of the source. `fill` writes the state and returns its
+ * file name; if it fails, everything is removed again. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
 export async function newDirectory(
   path: string,
@@ -109,7 +109,7 @@ export async function newDirectory(
   // ext4 creates that directory on each new disk.
   const contents = async () => (await readdir(path).catch(() => [])).filter((name) => name !== 'lost+found');
   if ((await contents()).length > 0) {
-    throw new PolderError('NotEmpty', `${path} has files already. Nothing was changed. Choose a new directory.`);
+    throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
   const term = firstTerm(await sum());
   const disk = await FileDisk.open(path, owner);
@@ -173,7 +173,7 @@ async function restoreOnDisk(
   const opener = new SnapshotDecoder(copy);
   for await (const piece of readBackup(file)) {
     opener.write(piece);
-    // `restored` comes first: after its failure both have settled, and the first one wins the race.
+    // List `restored` first: after it fails both promises are settled, and the race must report the failure.
     await Promise.race([restored, copy.taken()]);
   }
   opener.end();
@@ -189,7 +189,7 @@ async function restoreOnDisk(
   }
 }
 
-/** Returns the record of a state on disk that was not made by a log: everything up to the first index is in it. */
+/** Returns the commit record for a restored state, which counts as having applied everything up to the first index. */
 export function firstRecord(term: number, version?: number): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(term);
@@ -197,7 +197,7 @@ export function firstRecord(term: number, version?: number): Uint8Array {
   return writer.finish();
 }
 
-/** Knows no members, proposals or sessions. `version`: the one on which the old cluster had agreed. */
+/** Returns an execution without members, proposals or sessions. `version` is the one that the old cluster agreed on. */
 function newExecution(version?: number): Execution<unknown> {
   const execution = new Execution<unknown>({ run: () => null, results: jsonCodec(), version: Number.MAX_SAFE_INTEGER });
   const nothing = { configuration: new Uint8Array(0), proposals: new SessionTable(), sessions: new SessionRecords() };

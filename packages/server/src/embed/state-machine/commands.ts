@@ -1,7 +1,4 @@
-/**
- * Encodes commands for the log. A command that every member would fail to execute is refused here, before it is
- * permanent.
- */
+/** Encodes commands for the log. A command that would fail on every member is rejected here, before it is committed. */
 import { utf8 } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
 import { commandIn, encodePlain } from '../sessions/envelope.ts';
@@ -12,23 +9,20 @@ import type { ValueCodec } from './state-machine.ts';
 export const MAX_COMMAND_BYTES = 1024 * 1024;
 
 export interface CommandRules<Command> {
-  /** undefined: JSON. */
+  /** The user's codec, or undefined for JSON. */
   readonly codec: ValueCodec<Command> | undefined;
   /** The user's own check, which throws for invalid commands. */
   readonly check: ((command: Command) => void) | undefined;
-  /** Whether the state machine's `apply` uses its command. Otherwise commands may be missing. */
+  /** Whether the state machine's `apply` takes a command. If not, the command may be undefined. */
   readonly isRead: boolean;
 }
 
-/**
- * Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. Nothing was
- * changed then.
- */
+/** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
 export function encodeCommand<Command>(command: Command, { codec, check, isRead }: CommandRules<Command>): Uint8Array {
   const envelope = codec === undefined ? encodePlain(jsonOf(command, isRead)) : throughCodec(command, codec);
   const { length } = commandIn(envelope);
   if (length > MAX_COMMAND_BYTES) {
-    const message = `a command has at most ${MAX_COMMAND_BYTES} bytes, and this one ${length}: split it`;
+    const message = `The command has ${length} bytes, but the maximum is ${MAX_COMMAND_BYTES}. Split it into smaller commands.`;
     throw new OperationError('CommandTooLarge', 'notApplied', message);
   }
   // Pass a decoded copy: the check sees what `apply` will see, and cannot change the command.
@@ -41,26 +35,25 @@ function checked<Command>(command: Command, check: (command: Command) => unknown
   try {
     answer = check(command);
   } catch (cause) {
-    throw new OperationError('CommandRefused', 'notApplied', `The command was refused: ${messageOf(cause)}`, { cause });
+    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${messageOf(cause)}`, { cause });
   }
   if (answer === undefined) return;
   const message =
-    '`check` must throw for a command that it refuses, and return nothing for another. Nothing was changed';
+    '`check` must throw to reject a command, and return undefined to accept it. Nothing was changed.';
   throw new OperationError('CommandRefused', 'notApplied', message);
 }
 
 /**
- * Encodes a command and decodes it again. A codec may lack a value, and a command that cannot be decoded from the log
- * would stop every member.
+ * Encodes a command and verifies that it decodes. A command in the log that cannot be decoded would stop every member.
  */
 function throughCodec<Command>(command: Command, codec: ValueCodec<Command>): Uint8Array {
   try {
-    // Copy the bytes first, because the codec may use its memory again.
+    // Copy the bytes first, because the codec may reuse its buffer.
     const envelope = encodePlain(codec.encode(command));
     codec.decode(new Uint8Array(commandIn(envelope)));
     return envelope;
   } catch (cause) {
-    throw invalid(`the codec does not bring it back: ${messageOf(cause)}`, cause);
+    throw invalid(`the codec failed to encode and decode it: ${messageOf(cause)}`, cause);
   }
 }
 
@@ -77,7 +70,10 @@ function jsonOf(command: unknown, isRead: boolean): Uint8Array {
   return utf8(json);
 }
 
-/** Returns what JSON would silently change, or null. Undefined fields may disappear, because they read the same. */
+/**
+ * Describes what JSON would silently alter, or returns null. Undefined fields are allowed, because they read the same
+ * when missing.
+ */
 function lostInJson(value: unknown, name: string): string | null {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return null;
   if (typeof value === 'number') return Number.isFinite(value) ? null : `${name} is ${value}`;
@@ -99,8 +95,8 @@ function lostInJson(value: unknown, name: string): string | null {
 }
 
 function invalid(why: string, cause?: unknown): OperationError {
-  const what = 'The command cannot be written into the log as it is, and nothing was changed';
-  const message = `${what}: ${why}. Give other values, or a codec for commands (codecs.command)`;
+  const what = 'The command cannot be serialized, so nothing was changed';
+  const message = `${what}: ${why}. Use other values, or set codecs.command.`;
   return new OperationError('InvalidCommand', 'notApplied', message, cause === undefined ? undefined : { cause });
 }
 

@@ -1,8 +1,8 @@
 /**
- * Finds state machines that are not deterministic, during development. Before every command a second machine is
- * restored from a snapshot of the first, and both execute the command. If the snapshot is incomplete, or the result
- * depends on anything but state and command, the two differ immediately rather than much later on one of three members.
- * Meanwhile the clock and random numbers are not available. This costs two snapshots and a restore per command.
+ * Detects nondeterministic state machines during development. Before every command, a second machine is restored from a
+ * snapshot of the first, and both execute the command, with the clock and `Math.random` disabled. An incomplete
+ * snapshot, or a result that depends on more than state and command, then shows immediately instead of as a later
+ * divergence. This costs two snapshots and a restore per command.
  */
 import { equalBytes, PolderError, text } from '@polder/core';
 import { allOf, joined, type StateCodec } from './codec/codec.ts';
@@ -28,7 +28,7 @@ export function applyTwice<Command, Result, State, View>(
   const decoding = codecs.state.decoding();
   decoding.write(before);
   shadow.restore(decoding.end());
-  compare('its snapshot, restored, gives another snapshot', before, stateOf(shadow), context);
+  compare('the restored snapshot differs', before, stateOf(shadow), context);
   const result = withoutClock(() => machine.apply(codecs.command.decode(bytes), context), context);
   const again = withoutClock(() => shadow.apply(codecs.command.decode(bytes), context), context);
   compare('the result differs', codecs.result.encode(result), codecs.result.encode(again), context);
@@ -51,7 +51,7 @@ function compare(what: string, one: Uint8Array, other: Uint8Array, { index }: Ap
 /** Disables the clock and random numbers while `run` executes. It is synchronous, so no other code is affected. */
 function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
   const refuse = (name: string) => (): never => {
-    throw notDeterministic(index, `apply called ${name}: put what it gives into the command`);
+    throw notDeterministic(index, `apply called ${name}: pass that value in the command instead`);
   };
   const { Date: RealDate } = globalThis;
   const { random } = Math;

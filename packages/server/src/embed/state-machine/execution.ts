@@ -1,6 +1,6 @@
 /**
- * Executes log entries for a user's state machine, so that each proposal and each command of a session has its effect
- * once. What it must remember for that is called the record. It belongs to the state, and is stored with it.
+ * Executes log entries for a user's state machine, and deduplicates proposals and session commands so that each takes
+ * effect once. The bookkeeping for that, the execution record, is stored with the user's state.
  */
 import {
   assert,
@@ -21,19 +21,19 @@ import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
 const FORMAT = 1;
 /**
- * Stands for the first release, whose sessions do not record their holders. The user's versions count from 0. A cluster
- * agrees on one of them when it has no member of the first release.
+ * The version of the first release, whose sessions do not record their holders. User versions start at 0. A cluster
+ * agrees on one of those once no member runs the first release.
  */
 const FIRST_RELEASE = -1;
-/** Errors that do not blame the state machine. */
+/** Errors that are passed on as they are, instead of as `ApplyFailed`. */
 const OWN_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
 
 export type Applied =
-  /** A result that cannot change, so it is not encoded. */
+  /** An immutable result, which needs no encoding. */
   | { readonly type: 'constant'; readonly result: Constant }
   /**
-   * The result is encoded, because it may be a part of the state, which changes later. `repeats`: an earlier attempt
-   * had executed the command, and in which process.
+   * The result is encoded, because it may alias state that changes later. `repeats` is set for a duplicate, and says
+   * which process proposed the original.
    */
   | { readonly type: 'result'; readonly result: Uint8Array; readonly repeats?: 'this process' | 'another' }
   /** A session was opened or ended. */
@@ -52,7 +52,7 @@ export interface ExecutionOptions<Result> {
   readonly skips?: readonly number[] | undefined;
 }
 
-/** Everything that a state contains besides the user's. */
+/** Polder's own part of the replicated state. */
 export interface ExecutionRecord {
   readonly version: number;
   readonly appliedIndex: number;
@@ -149,8 +149,8 @@ export class Execution<Result> {
   }
 
   /**
-   * Throws `ApplyFailed` or `NotDeterministic`. The member must stop, because it cannot know what the others did with
-   * the command.
+   * Throws `ApplyFailed` or `NotDeterministic`. The member must then stop, because its state may differ from the
+   * others'.
    */
   #run<Kept>(bytes: Uint8Array, context: ApplyContext, keep: (result: Result) => Kept): Kept {
     try {
@@ -160,8 +160,8 @@ export class Execution<Result> {
     } catch (cause) {
       if (cause instanceof PolderError && OWN_ERRORS.includes(cause.code)) throw cause;
       const what = `the state machine threw at entry ${context.index}`;
-      const corrected = 'with the state machine corrected they restart and apply it again';
-      const then = `Every member stops there; ${corrected}, or leave it out with skipEntries: [${context.index}] at all of them`;
+      const corrected = 'Fix the state machine and restart them to apply it again';
+      const then = `Every member stops there. ${corrected}, or set skipEntries: [${context.index}] on all of them.`;
       throw failed('ApplyFailed', what, cause, then);
     }
   }
@@ -171,7 +171,7 @@ export class Execution<Result> {
       ? { type: 'constant', result }
       : { type: 'result', result: this.#encode(result) };
 
-  /** Copies the bytes, because the codec may return the ones that it got. */
+  /** Copies the bytes, because the codec may return its input. */
   readonly #encode = (result: Result): Uint8Array => new Uint8Array(this.#options.results.encode(result));
 
   save(writer: ByteWriter): void {
@@ -182,11 +182,13 @@ export class Execution<Result> {
     this.#sessions.save(writer, this.#knowsHolders);
   }
 
-  /** Changes nothing. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote the record. */
+  /**
+   * Parses a record without adopting it. Throws `MalformedBytes`, or `UnsupportedRules` if a newer program wrote it.
+   */
   read(reader: ByteReader): ExecutionRecord {
     const format = readFormat(reader, FORMAT);
     if (format === null) {
-      throw new PolderError('MalformedBytes', 'the snapshot is of a format that this version does not know');
+      throw new PolderError('MalformedBytes', 'The snapshot has a format that this version does not know.');
     }
     const version = format + FIRST_RELEASE;
     this.rules.check(version);

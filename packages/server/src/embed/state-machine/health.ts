@@ -1,4 +1,4 @@
-/** Tells the operators of an embedded member how it is, as values and in Prometheus' text format. */
+/** Reports the health of an embedded member, as an object and as Prometheus metrics. */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
@@ -6,32 +6,33 @@ import { protocolOf } from '@polder/core';
 import type { Host } from '../../host/host.ts';
 import { type Exposition, formatMetrics } from '../../metrics/exposition.ts';
 
-/** How often a member that somebody monitors asks whether its state is current. */
+/** Interval of the linearizable reads that measure staleness, once the member is being monitored. */
 const PROBE_MS = 1_000;
 
 export interface Health {
   readonly hasLeader: boolean;
-  /** A write has not completed for several election time-outs. The member hands leadership over until it does. */
+  /** A write has been pending for several election timeouts. The member gives up leadership until it completes. */
   readonly isDiskStalled: boolean;
-  /** The member has found its snapshot damaged at its start, and serves nobody until it has the leader's. */
+  /** The member found its snapshot corrupt at startup, and serves no requests until it has received the leader's. */
   readonly isRepairing: boolean;
   /**
-   * A local read sees every command that was answered longer ago than this, at any member. It is below about a second while all is
-   * well. null: not known yet. The member begins to measure it at the first call of `health` or `metrics`.
+   * Staleness bound: a local read sees every command that any member acknowledged longer ago than this. It stays below
+   * about a second in a healthy cluster. It is null until measured; measuring begins with the first call of `health` or
+   * `metrics`.
    */
   readonly localReadAgeMs: number | null;
-  /** At a leader of Raft or Paxos: how many entries of its log each other member has not confirmed. Empty elsewhere. */
+  /** On a Raft or Paxos leader, the number of entries that each peer has not acknowledged. Empty on other members. */
   readonly peers: readonly { readonly name: string; readonly lagEntries: number }[];
-  /** Commands of this member that wait for their result. */
+  /** Number of commands proposed at this member that are still in flight. */
   readonly waitingCommands: number;
   readonly logEntries: number;
   /** Size of the log's files. 0 without a data directory. */
   readonly logBytes: number;
   /** The last entry that a restart need not apply again. */
   readonly snapshotIndex: number;
-  /** Size of the snapshots' files. A state on disk needs none. */
+  /** Size of the snapshot files. A disk-backed state machine has none. */
   readonly snapshotBytes: number;
-  /** When the newest of these files was written, since 1970. null: there is none. */
+  /** When the newest snapshot was written, in milliseconds since the Unix epoch, or null if there is none. */
   readonly snapshotAtMs: number | null;
 }
 
@@ -43,7 +44,7 @@ type AnyHost = Pick<
 export class HealthMonitor {
   readonly #host: AnyHost;
   #isProbing = false;
-  /** When the last linearizable read that has succeeded was asked for. */
+  /** Start time of the last successful linearizable read. */
   #currentAtMs: number | null = null;
 
   constructor(host: AnyHost) {
@@ -97,7 +98,7 @@ export class HealthMonitor {
       out.gauge('polder_snapshot_timestamp_seconds', 'When the last snapshot was written.', snapshotAtMs / 1_000);
     }
     if (localReadAgeMs !== null) {
-      out.gauge('polder_local_read_age_seconds', 'A local read misses no older command.', localReadAgeMs / 1_000);
+      out.gauge('polder_local_read_age_seconds', 'Upper bound on the staleness of a local read.', localReadAgeMs / 1_000);
     }
     const lags = peers.map(({ name, lagEntries }) => [{ peer: name }, lagEntries] as const);
     out.gauge('polder_peer_lag_entries', 'Entries of the leader’s log that a peer has not confirmed.', lags);
@@ -106,7 +107,7 @@ export class HealthMonitor {
   #peers(): Health['peers'] {
     const { options, telemetry } = this.#host;
     const { role, term, lastIndex, configuration } = this.#host.status();
-    // PBFT's members confirm in another way.
+    // PBFT has no per-follower match index.
     if (role !== 'leader' || protocolOf(options.consensus).signs) return [];
     return configuration.members
       .filter(({ id }) => id !== options.self.id)
@@ -116,7 +117,7 @@ export class HealthMonitor {
       }));
   }
 
-  /** Only a majority can tell that a state is current. A heartbeat may come from a leader that the others have replaced. */
+  /** Only a quorum can confirm that the state is current. A heartbeat could come from a deposed leader. */
   #beginProbing(): void {
     if (this.#isProbing) return;
     this.#isProbing = true;
@@ -148,7 +149,7 @@ function filesIn(directory: string | null | undefined): readonly File[] {
       return found === undefined ? [] : [{ name, bytes: found.size, writtenMs: found.mtimeMs }];
     });
   } catch {
-    // A member with a broken disk stops and says why. Its other figures still help.
+    // A member with a failed disk stops with its own error. The other values are still useful.
     return [];
   }
 }

@@ -1,26 +1,26 @@
 /**
- * Refuses commands before the state machine fills the memory of its process. Otherwise all members would end for want
- * of memory, and again soon after each restart.
+ * Rejects commands before the state machine exhausts the heap. Otherwise all members would run out of memory, and again
+ * soon after each restart.
  */
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics } from 'node:v8';
 import { OperationError } from '../../base/errors.ts';
 
 const MIB = 2 ** 20;
-/** V8's limit includes memory for new objects only: at most this much, and in small heaps this part of the limit. */
+/** V8's heap limit includes the young generation: at most this many bytes, or this fraction of a small heap. */
 const YOUNG_BYTES_MAX = 192 * MIB;
 const YOUNG_SHARE = 0.1;
-/** Flags that set the memory for other objects, or a third of that for new ones. */
+/** Flags that set the size of the old generation, and of a semi-space (a third of the young generation). */
 const OLD_FLAG = /^--max[-_]old[-_]space[-_]size=(\d+)$/;
 const YOUNG_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
-/** V8 ends the process if it is busy collecting garbage while more than this is in use. */
+/** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
 const USABLE = 0.8;
-/** If less than this was added since the member started, the memory is full of other data. */
+/** If the heap grew by less than this fraction since the member started, other data is what fills it. */
 const OWN = 0.5;
 
 export type Heap = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_size' | 'heap_size_limit'>;
 
-/** Returns how much memory objects may use that live longer. `flags` are those with which Node was started. */
+/** Returns the size limit of the old generation. `flags` are Node's command-line flags. */
 export function usableBytes({ heap_size_limit: limit }: Heap, flags: readonly string[] = FLAGS): number {
   const valueOf = (flag: RegExp): number | undefined =>
     flags
@@ -35,7 +35,7 @@ export function usableBytes({ heap_size_limit: limit }: Heap, flags: readonly st
 
 const FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
 
-/** Whether more than this share of the memory that V8 may use is in use, including garbage. */
+/** Whether more than this fraction of the usable heap is in use, including garbage. */
 export function isHeapAbove(share: number, heap: Heap = getHeapStatistics()): boolean {
   return heap.used_heap_size > share * usableBytes(heap);
 }
@@ -50,7 +50,7 @@ export class StateRoom {
   /** Whether the memory was nearly full after the last garbage collection. */
   #isFull = false;
 
-  /** Must be created before the state machine has its state. */
+  /** Must be called before the state is loaded, to measure the baseline. */
   constructor(heap: () => Heap = getHeapStatistics) {
     this.#heap = heap;
     this.#usedBefore = heap().used_heap_size;
@@ -70,10 +70,10 @@ export class StateRoom {
 
   /** Throws `NoSpace`. */
   check(): void {
-    // Memory may have become free since.
+    // Measure again, because memory may have been freed since the last collection.
     if (!this.#isFull || !this.#isFullNow()) return;
     const limit = Math.round(usableBytes(this.#heap()) / MIB);
-    const what = `More than ${USABLE * 100} % of the ${limit} MiB of memory that this process may use are in use`;
+    const what = `More than ${USABLE * 100} % of the ${limit} MiB heap is in use`;
     const then = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';
     throw new OperationError('NoSpace', 'notApplied', `${what}. ${then}`);
   }

@@ -23,7 +23,7 @@ import { isHeapAbove } from './heap-budget.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateStage } from './state-snapshot.ts';
 
-/** Above this share of the memory, there may be no room for a second state. */
+/** Above this fraction of the heap, a second copy of the state may not fit. */
 const ONE_STATE = 0.4;
 
 export type Query<View> = (view: View) => unknown;
@@ -76,7 +76,7 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
     this.#machine = options.create();
   }
 
-  /** false: `apply` takes no command. */
+  /** False if `apply` takes no command. */
   get readsCommands(): boolean {
     return this.#machine.apply.length > 0;
   }
@@ -103,17 +103,17 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
     }
   }
 
-  /** Whether states that members compare are equal for certain if they have the same bytes, and differ if not. */
+  /** Whether two states are equal exactly if their compared bytes are. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isExact || this.#machine.digest !== undefined;
   }
 
-  /** False while the state is copied for a snapshot. */
+  /** False while the state is being copied for a snapshot. */
   get mayApply(): boolean {
     return this.#snapshot?.isCopied !== false;
   }
 
-  /** Calls `tell` with the state once that entry is applied. */
+  /** Calls `onState` with the state once that entry is applied. */
   stateAfter(index: number, tell: Awaited['tell']): void {
     this.#awaited = { index, tell };
   }
@@ -154,7 +154,7 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
     return this.#snapshot;
   }
 
-  /** Returns what members compare. */
+  /** Returns the bytes that members compare: the user's digest, or else the encoded state. */
   #compared(): StateEncoding {
     const digest = this.#machine.digest?.();
     if (digest === undefined) return this.#encoding();
@@ -168,8 +168,8 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
       try {
         return run();
       } catch (cause) {
-        const what = `the state machine gave no snapshot after entry ${index}`;
-        throw failed('SnapshotFailed', what, cause, 'Nothing is lost: start again with the state machine corrected');
+        const what = `the state machine failed to take a snapshot after entry ${index}`;
+        throw failed('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
       }
     };
     const encoding = attempt(() => {
@@ -215,7 +215,10 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
     stage.install();
   }
 
-  /** Throws `RestoreFailed`. The member must then stop, because its earlier state is gone: both might not fit into the memory. */
+  /**
+   * Throws `RestoreFailed`. The member must then stop, because the old state is dropped first: both might not fit in
+   * memory.
+   */
   #install(head: ExecutionRecord, state: () => State, stateBytes: number): void {
     this.#snapshot?.close();
     this.#snapshot = null;
@@ -232,8 +235,8 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
       machine.restore(state());
       return machine;
     } catch (cause) {
-      const what = `the state machine did not take the snapshot of entry ${index}`;
-      throw failed('RestoreFailed', what, cause, 'Nothing is lost: start again with a state machine that reads it');
+      const what = `the state machine failed to restore the snapshot of entry ${index}`;
+      throw failed('RestoreFailed', what, cause, 'Nothing is lost. Restart with a state machine that can read it.');
     }
   }
 }

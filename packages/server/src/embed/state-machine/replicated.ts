@@ -40,36 +40,37 @@ import type { CodecsOption, NotAsync, ReadOnly, ReplicatedStateMachine, ValueCod
 /** Options for state machines in memory and on disk. */
 export interface MachineOptions<Command> {
   /**
-   * Throws for commands that must not enter the log. `propose` then fails with `CommandRefused`, and nothing was
-   * changed. It sees only the command, because the state may change before the command is executed.
+   * Validates a command before it enters the log. If it throws, `propose` fails with `CommandRefused` and has no
+   * effect. It sees only the command, because the state may change before the command is executed.
    */
   readonly check?: (command: NoInfer<Command>) => void;
   /**
-   * The newest version of the state machine that this program supports, from 0 on. The cluster changes to a newer
-   * version once every member supports it, at the same entry everywhere. `apply` is told which version is in use.
+   * The newest state machine version that this program supports, starting at 0. The cluster moves to a newer version
+   * once every member supports it, at the same entry everywhere. `apply` gets the active version in its context.
    * Default: 0.
    */
   readonly version?: number;
-  /** Name of the state machine. Members and data directories of a different one are refused. */
+  /** Name of the state machine. Peers and data directories with a different name are rejected. */
   readonly stateName?: string;
   /**
    * Indexes of entries whose commands are skipped. Use this if `apply` throws for a command in the log. It must be the
-   * same at all members, because members with different lists refuse each other. It takes effect at the next start.
+   * same on all members, because members with different lists reject each other. It takes effect at the next start.
    */
   readonly skipEntries?: readonly number[];
   /**
-   * The majority of the members is lost for good: go on alone, as a new cluster, with everything that is in this member's
-   * log. It happens once for each value, so use a text, such as the date, for a second time. Needs Raft.
+   * Disaster recovery after the permanent loss of a majority: continue as a new single-member cluster, with everything
+   * in this member's log. Each value takes effect only once, so pass a string such as the date to recover again.
+   * Requires Raft.
    */
   readonly recover?: boolean | string;
-  /** When the state is saved, and how much of the log stays after that. */
+  /** When snapshots are taken, and how much of the log is kept afterwards. */
   readonly snapshots?: SnapshotOptions;
 }
 
 export interface SnapshotOptions {
-  /** Number of commands after which the state is saved again. Default: 100,000, or 10,000 for a state on disk. */
+  /** Number of commands between two snapshots. Default: 100,000, or 10,000 for a disk-backed state machine. */
   readonly everyEntries?: number;
-  /** Size of the commands after which it is saved again, but not before they have the size of the last snapshot. Default: 64 MiB. */
+  /** Total size of commands that triggers a snapshot, but at least the size of the last snapshot. Default: 64 MiB. */
   readonly everyBytes?: number;
   /** Number of older commands that stay in memory, so that members which are slightly behind need no snapshot. Default: 1,000. */
   readonly keepEntries?: number;
@@ -90,15 +91,15 @@ export type ReplicatedOptions<Command, Result, State, View> = EmbeddedOptions &
      * state is smaller than 16 MiB.
      */
     readonly compareStatesMs?: number | null;
-    /**
-     * For development: stop with `NotDeterministic` at the first command that gives different results when it is
-     * executed twice.
-     */
+    /** For development: executes each command twice, and stops with `NotDeterministic` if the results differ. */
     readonly verifyDeterminism?: boolean;
   };
 
 export interface CommandOptions extends ProposeOptions {
-  /** Wait for up to 30 s, or `timeoutMs`, if too many commands are under way. Default: fail with `TooManyRequests`. */
+  /**
+   * Backpressure: if too many commands are in flight, wait for up to `timeoutMs` (default: 30 s) instead of failing
+   * with `TooManyRequests`.
+   */
   readonly waitForRoom?: boolean;
 }
 
@@ -107,9 +108,9 @@ export interface ReplicaStatus {
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
-  /** The last entry in this member's log, and the term of its leader. Both decide which survivor of a lost majority has most. */
+  /** Index of the last entry in this member's log. With `lastTerm`, it shows which survivor is the most up to date. */
   readonly lastIndex: number;
-  /** null: the protocol does not say. */
+  /** Term of that entry, or null if the protocol does not report it. */
   readonly lastTerm: number | null;
 }
 
@@ -137,7 +138,7 @@ export const REPLICATED_OPTIONS: KindsOf<OwnOptions> = {
   snapshots: fields<SnapshotOptions>({ everyEntries: COUNT, everyBytes: BYTE_COUNT, keepEntries: COUNT }),
   recover: kind(
     (value) => typeof value === 'boolean' || typeof value === 'string',
-    'true, or a text that names this recovery',
+    'true, or a string that names this recovery',
   ),
   compareStatesMs: orNull(kind((value) => Number.isFinite(value) && Number(value) >= 1, 'a number of milliseconds')),
   verifyDeterminism: FLAG,
@@ -147,7 +148,7 @@ export const REFUSED = {
   clientTls: (_: unknown, name: string) =>
     `${name} is for a port that serves the key-value store: startReplicated opens none`,
 };
-/** Passes the options for snapshots to the driver. Tests replace them. */
+/** Translates the snapshot options into the driver's sizes. Sizes set by tests take precedence. */
 export function withSnapshots(
   { snapshots = {} }: MachineOptions<never>,
   environment: MemberEnvironment,
@@ -163,7 +164,7 @@ export function withSnapshots(
 
 const CALL_OPTIONS = fields<CallOptions>(WAITING);
 const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSING, waitForRoom: FLAG });
-/** How long `waitForRoom` waits, and how often it looks. */
+/** Default timeout and polling interval of `waitForCapacity`. */
 const ROOM_TIMEOUT_MS = 30_000;
 const ROOM_MS = 10;
 const SNAPSHOT_TIMEOUT_MS = 600_000;
@@ -190,8 +191,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Writes this member's state into a file, while commands go on. `restoreReplicated` begins a new cluster with it. Reads
-   * the newest state first, or with `local: true` what this member has.
+   * Writes this member's state to a file without blocking commands. `restoreReplicated` starts a new cluster from it.
+   * The backup is linearizable; with `local: true` it is this member's possibly stale state.
    */
   async backup(file: string, given: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
@@ -203,8 +204,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Saves this member's state now and shortens its log, so that the next start is quick. Resolves when all that was applied before the
-   * call is saved. Throws `Timeout` after ten minutes, or `timeoutMs`, and `NeedsRaft` with PBFT.
+   * Takes a snapshot now and compacts the log, so that the next start is fast. Resolves when everything applied before
+   * the call is saved. Throws `Timeout` after `timeoutMs` (default: ten minutes), and `NeedsRaft` with PBFT.
    */
   async snapshot(options: CallOptions = {}): Promise<void> {
     accept(CALL_OPTIONS, options, 'options');
@@ -225,7 +226,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     return this.#monitor.metrics();
   }
 
-  /** Returns the most important of these metrics as values. */
+  /** Returns the most important metrics as an object. */
   health(): Health {
     return this.#monitor.health();
   }
@@ -239,7 +240,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Like `propose`, but also returns the entry's index and term. They only grow, so they can serve as fencing tokens.
+   * Like `propose`, but also returns the entry's index and term. They increase monotonically, so they can serve as
+   * fencing tokens.
    */
   proposeAt(command: Command, options?: CommandOptions): Promise<Proposed<Result>> {
     return this.#propose(command, options, ({ index, term, value }) => ({
@@ -257,7 +259,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<Value> {
     try {
       if (options !== undefined) accept(PROPOSE_OPTIONS, options, 'options');
-      // Encoded once and immediately, because the caller may change the command while it waits for room.
+      // Encode now, because the caller may mutate the command while it waits for capacity.
       const bytes = this.#translation.encode(command);
       if (options?.waitForRoom === true) return this.#proposeWithRoom(bytes, options, convert);
       return this.#host.propose(bytes, options, convert);
@@ -266,7 +268,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     }
   }
 
-  /** Tries again until there is room, or the time is over. */
+  /** Retries after `TooManyRequests` until the timeout. */
   #proposeWithRoom<Value>(
     bytes: Uint8Array,
     { timeoutMs = ROOM_TIMEOUT_MS, ...options }: CommandOptions,
@@ -280,12 +282,12 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #resultOf(applied: Applied): Result {
     if (applied.type === 'constant') return applied.result as Result;
     if (applied.type === 'result') return this.#translation.decode(applied.result);
-    throw new TypeError(`a command was answered ${applied.type}`);
+    throw new TypeError(`Unexpected result type "${applied.type}" for a command.`);
   }
 
   /**
-   * Runs a linearizable query: it sees every command that was answered before this call. Errors of the query are passed
-   * on.
+   * Runs a linearizable query: it sees every command that was acknowledged before this call. Errors of the query are
+   * rethrown.
    */
   async read<T>(
     query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>,
@@ -303,8 +305,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /**
-   * Opens a session, whose commands are each executed exactly once, however often they are tried. A token continues an
-   * earlier session.
+   * Opens a session, which deduplicates retries so that each command is executed exactly once. Pass a token to resume
+   * an earlier session.
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<ReplicatedSession<Command, Result>> {
     const propose = (envelope: Envelope, each: CallOptions): Promise<Placed<Applied>> =>

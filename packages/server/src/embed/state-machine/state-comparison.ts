@@ -18,12 +18,12 @@ import { encodeEnvelope } from '../sessions/envelope.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 
 const DIGEST_BYTES = 6;
-/** Maximum share of a member's time for digests, however large its state is. */
+/** Maximum fraction of a member's time spent on digests, however large its state is. */
 const COST_SHARE = 0.01;
-/** Encoding a larger state takes so long that others could miss the leader. It is done only if the user asks for it. */
+/** Encoding a larger state blocks long enough to risk an election, so it is done only if `compareStatesMs` is set. */
 const STATE_BYTES_MAX = 16 * 1024 * 1024;
 const EVERY_MS = 5_000;
-/** Ends a session that cannot exist: sessions are named by the entry that opened them, and there is no entry 0. */
+/** A no-op: it ends session 0, which cannot exist, because a session's id is the index of the entry that opened it. */
 const WITHOUT_EFFECT = encodeEnvelope({ type: 'end', session: 0 });
 
 type ComparisonHost = Pick<
@@ -37,17 +37,17 @@ interface Comparable {
   readonly isComparable: boolean;
   isLargerThan(maxBytes: number): boolean;
   /**
-   * Calls `tell` immediately after that entry is applied, but not if it was applied before. `state` begins to encode
-   * the state of that moment, which must be copied before `tell` returns.
+   * Calls `onState` right after that entry is applied, or never if it was applied already. `state` starts encoding the
+   * state of that moment; the copy phase must finish before `onState` returns.
    */
   stateAfter(index: number, tell: (state: () => StateEncoding) => void): void;
 }
 
 interface Frame {
   readonly index: number;
-  /** null: the sender asks for the digest. */
+  /** The sender's digest, or null in a request for digests. */
   readonly digest: number | null;
-  /** The newest version of the state machine that the sender's program supports. undefined: its release does not say. */
+  /** The newest state machine version that the sender supports. Earlier releases omit it. */
   readonly version?: number;
 }
 
@@ -66,7 +66,7 @@ export class StateComparison {
   #hasWarned = false;
   #notBeforeMs = 0;
 
-  /** `everyMs` undefined: every 5 s while the state is small. */
+  /** If `everyMs` is undefined, states are compared every 5 s while they are small. */
   constructor(host: ComparisonHost, machine: Comparable, everyMs: number | undefined) {
     this.#host = host;
     this.#machine = machine;
@@ -155,14 +155,14 @@ export class StateComparison {
     if (others.some(([, other]) => this.#isOfMajority(other))) this.#host.onStopped(error);
   }
 
-  /** Equal states may have different bytes here. */
+  /** Only warns, because with a custom codec equal states may have different bytes. */
   #warn(others: readonly string[]): void {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
-    const what = `After entry ${this.#index} the snapshot of this member has other bytes than that of ${others.join(', ')}`;
-    const why = 'With a codec of your own, this may be harmless.';
+    const what = `After entry ${this.#index} the snapshot of this member differs from that of ${others.join(', ')}`;
+    const why = 'With a custom codec, this may be harmless.';
     const then =
-      'Let the state machine have a method `digest` that is equal for equal states; members then find out for certain.';
+      'To detect divergence reliably, give the state machine a `digest` method that is equal for equal states.';
     this.#host.options.logger.warn({ code: 'StateDiverged' }, `${what}. ${why} ${then}`);
   }
 
@@ -179,8 +179,8 @@ export class StateComparison {
 }
 
 function diverged(index: number, others: readonly string[]): PolderError {
-  const what = `After entry ${index} this member holds another state than ${others.join(', ')}`;
-  const why = 'their state machines are of different code, or not deterministic (verifyDeterminism finds out)';
+  const what = `After entry ${index} the state of this member differs from that of ${others.join(', ')}`;
+  const why = 'their state machines run different code, or are not deterministic (check with verifyDeterminism)';
   const then =
     'Give all members the same code, and replace those that were in the minority: their directories hold the wrong state';
   return new PolderError('StateDiverged', `${what}: ${why}. ${then}`);

@@ -2,7 +2,7 @@
 
 /** Information about the entry that is executed, the same at every member. */
 export interface ApplyContext {
-  /** Index of the entry. It only grows, so it can serve as a fencing token. */
+  /** Index of the entry. It increases monotonically, so it can serve as a fencing token. */
   readonly index: number;
   /** Term of the leader that created the entry. */
   readonly term: number;
@@ -17,10 +17,10 @@ export interface ApplyContext {
 export type SnapshotContext = Pick<ApplyContext, 'version'>;
 
 /**
- * A deterministic state machine: the same commands in the same order give the same states and results, at every member
- * and after every restart. So `apply` must be synchronous and use no clock, no random numbers and no external data;
- * everything it needs is in the command. An error in `apply` is a bug and stops the member. To refuse a command, return
- * a result that says so.
+ * A deterministic state machine: the same commands in the same order give the same states and results, on every member
+ * and after every restart. `apply` must therefore be synchronous and use no clock, randomness or external data;
+ * everything it needs is in the command. An exception in `apply` is a bug and stops the member. To reject a command,
+ * return a result that says so.
  */
 export interface ReplicatedStateMachine<Command, Result, State, View> {
   apply(command: Command, context: ApplyContext): Result;
@@ -29,13 +29,13 @@ export interface ReplicatedStateMachine<Command, Result, State, View> {
    * executed, so it may consist of the machine's own objects. `context.version` is the version on which the cluster has agreed.
    */
   snapshot(context?: SnapshotContext): State;
-  /** Called on a new machine. */
+  /** Loads a snapshot. It is called on a newly created machine. */
   restore(state: State): void;
   /** Returns what queries see: the state or a part of it. */
   view(): View;
   /**
-   * Returns what members compare to find out that their states differ. Default: the snapshot. Needed if equal states can have different
-   * snapshots, such as the files of two databases with the same rows.
+   * Returns what members compare to detect divergence. Default: the snapshot. Implement it if equal states can have
+   * different snapshots, such as the files of two databases with the same rows.
    */
   digest?(): string | Uint8Array;
 }
@@ -46,30 +46,33 @@ export interface ReplicatedStateMachine<Command, Result, State, View> {
  */
 export interface DiskStateMachine<Command, Result, View> {
   /**
-   * Opens the state in this directory, which exists and may be empty. Returns the record of the last commit; null: there
-   * was none. Everything that was applied after that commit must be gone, because it is applied again.
+   * Opens the state in this directory, which exists and may be empty. Returns the record of the last commit, or null if
+   * there was none. Changes applied after that commit must be discarded, because they are applied again.
    */
   open(directory: string): Uint8Array | null;
-  /** As for a state in memory. The effect need not be stored before `commit`. */
+  /**
+   * Executes a command deterministically, as in `ReplicatedStateMachine`. The effect need not be stored before
+   * `commit`.
+   */
   apply(command: Command, context: ApplyContext): Result;
   /**
-   * Stores everything applied since the last commit together with `record`: after a crash both are there, or neither. It
-   * is called at least once a second while there are commands.
+   * Atomically stores `record` together with everything applied since the last commit. It is called at least once a
+   * second while there are commands.
    */
   commit(record: Uint8Array): void;
-  /** Resolves when all commits before this call survive a loss of power. Omit it if `commit` sees to that itself. */
+  /** Resolves when all earlier commits are durable. Omit it if `commit` already syncs. */
   sync?(): Promise<void>;
   /** Returns what queries see. */
   view(): View;
   /**
-   * Returns a copy of the last commit in pieces of any size up to 64 MiB, for members that were away and for backups.
-   * The first piece is taken at once, the others while later commands are applied. So a generator must open what it reads
-   * before its first `yield`. A copy that is not needed any more gets `return`.
+   * Returns a copy of the last commit, in chunks of up to 64 MiB, for lagging members and for backups. The first chunk
+   * is read immediately, the others while later commands are applied. A generator must therefore open its view before
+   * its first `yield`. If the copy is abandoned, the iterator's `return` is called.
    */
   copy(): Iterable<Uint8Array>;
   /**
-   * Called on a new machine before `open`: writes the pieces of a copy into this empty directory. Resolves when they
-   * survive a loss of power.
+   * Writes the chunks of a copy into this empty directory, and resolves when they are durable. It is called on a new
+   * machine, before `open`.
    */
   restore(directory: string, copy: AsyncIterable<Uint8Array>): Promise<void>;
   close(): void;
@@ -126,5 +129,5 @@ export type CodecsOption<Command, Result, State> = {
   Needed<'result', Result> &
   Needed<'state', State>;
 
-/** Refuses asynchronous functions, because the state may change during an `await`. */
+/** Rejects asynchronous functions at compile time, because the state may change during an `await`. */
 export type NotAsync<T, Message extends string> = T extends PromiseLike<unknown> ? Message : unknown;

@@ -14,7 +14,7 @@ const LENGTH_BYTES = 8;
 export class StateSnapshot implements SnapshotSource {
   readonly index: number;
   #head: Uint8Array;
-  /** null: the state is encoded, or not needed any more. */
+  /** The encoding in progress, or null once it is finished or closed. */
   #encoding: StateEncoding | null;
   #pieces: Uint8Array[] = [];
   /** The unread part of the first piece. */
@@ -61,7 +61,7 @@ export class StateSnapshot implements SnapshotSource {
 
   read(sizeMax: number): Uint8Array {
     while (!this.prepare()) {
-      // A caller that does not prepare waits for the whole state.
+      // If the caller skipped `prepare`, encode the whole state now.
     }
     const parts: Uint8Array[] = [];
     for (let left = sizeMax; left > 0; ) {
@@ -85,7 +85,7 @@ export class StateSnapshot implements SnapshotSource {
 
   rest(): Uint8Array {
     while (!this.prepare()) {
-      // As in `read`.
+      // If the caller skipped `prepare`, encode the whole state now.
     }
     return joined([this.#first, ...this.#pieces]);
   }
@@ -120,10 +120,10 @@ export class StateStage<Head> implements SnapshotStage {
   /** The start of the snapshot, until the head is complete. */
   #start: Uint8Array[] = [];
   #startBytes = 0;
-  /** Size of the start at which to try again to read the head. */
+  /** Number of buffered bytes at which to retry parsing the head. */
   #tryAtBytes = LENGTH_BYTES;
   #state: Arriving<Head> | null = null;
-  /** The first error of the decoding. If the snapshot is damaged, its checksum will tell. */
+  /** The first decoding error. It is deferred, so that a corrupt snapshot is reported by its checksum. */
   #failure: Error | null = null;
 
   constructor(parts: SnapshotParts<Head>) {
@@ -150,7 +150,7 @@ export class StateStage<Head> implements SnapshotStage {
     } catch (error) {
       const mayContinue = error instanceof PolderError && error.code === 'MalformedBytes' && start.length < sizeBytes;
       if (!mayContinue) throw error;
-      // The head may be long, so try again only when twice as much is there.
+      // The head may be long, so retry only when the buffer has doubled.
       [this.#start, this.#tryAtBytes] = [[start], Math.min(2 * start.length, sizeBytes)];
       return;
     }
@@ -199,5 +199,5 @@ export class StateStage<Head> implements SnapshotStage {
 }
 
 function otherLength(): PolderError {
-  return new PolderError('MalformedBytes', 'The snapshot has another length than it says. Use another snapshot.');
+  return new PolderError('MalformedBytes', 'The length of the snapshot does not match its header. Use another snapshot.');
 }

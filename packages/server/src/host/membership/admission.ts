@@ -3,9 +3,9 @@
  * of its rules that they can execute (core's consensus/rules-version.ts), and their cluster (consensus/cluster-identity.ts).
  * Until a peer is known, its frames are dropped and nothing is sent to it:
  *
- * unknown ── it greets ──► known ──► accepted or refused
- * unknown ── it answers a question to its relay ──► first release, which has no greetings: rules version 0
- * unknown ── neither, for a while ──► earlier version: refused
+ * unknown ── it greets ──► known ──► accepted or rejected
+ * unknown ── it responds to a relay probe ──► first release, which has no greetings: rules version 0
+ * unknown ── neither, for a while ──► earlier version: rejected
  */
 import { randomInt } from 'node:crypto';
 import {
@@ -34,17 +34,17 @@ import type { Address } from '../../transport/peer.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
 
 /**
- * Not a valid request. The first release answers it with an error if it knows the sender. Members with greetings ignore
- * it.
+ * A deliberately invalid relay request. The first release responds with an error if it knows the sender. Later releases
+ * ignore it.
  */
 const QUESTION = utf8('{"asks":0}');
 const ASK_AGAIN_MS = 250;
 const QUESTIONS_MAX = 40;
-/** Far more peers than a cluster has: also former members, and strangers with invented numbers. */
+/** Bounds the table, which also holds former members and unknown processes with made-up numbers. */
 const PEERS_MAX = 1_000;
-/** For this long a refused peer gets the same reason at each connection. Then it is checked again. */
+/** How long a rejection is cached. After that, the peer is checked again. */
 const REFUSAL_MS = 5_000;
-/** For this many election time-outs, a new member of PBFT waits for the greetings of the others. */
+/** Number of election timeouts for which a new PBFT member waits for the greetings of the others. */
 const PATIENCE_TIMEOUTS = 3;
 
 type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'> & {
@@ -54,26 +54,28 @@ type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' |
 };
 
 interface Greeting {
-  /** null: unknown. */
+  /** The kind of state that the peer replicates, or null if unknown. */
   readonly state: string | null;
   readonly supported: number;
   /** Indexes of log entries that the peer skips. */
   readonly skips: readonly number[];
-  /** undefined: the peer runs an earlier release, which does not know its cluster. */
+  /** The peer's cluster id. Earlier releases do not send it. */
   readonly cluster: number | undefined;
-  /** A random number of the peer's process. undefined: as above. */
+  /** A random id of the peer's incarnation. Earlier releases do not send it. */
   readonly process: number | undefined;
-  /** The directory for which the peer asks for a new number; 0: none. undefined: its release replaces no members. */
+  /**
+   * The directory for which the peer requests a new member number, or 0. Releases without replacement do not send it.
+   */
   readonly appliesFor?: number | undefined;
-  /** What a leader says about the member with this name. */
+  /** The leader's replacement notice for the member with this name. */
   readonly notice?: NamedNotice | undefined;
 }
 
 type NamedNotice = ReplacementNotice & { readonly name: string };
 
-/** This member's own replacement. */
+/** The state of this member's own replacement. */
 interface Newcomer {
-  /** Whether this member has no number, so that it must not talk to anybody. */
+  /** Whether this member has no number yet, and so must not talk to any peer. */
   readonly isApplicant: boolean;
   readonly appliesFor: number;
   onNotice(notice: ReplacementNotice): void;
@@ -82,7 +84,10 @@ interface Newcomer {
 const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
 
 interface Peer {
-  /** Whether the peer was started to join. If it runs the first release, it knows no members yet and answers nobody. */
+  /**
+   * Whether the peer was started to join. Under the first release such a peer knows no members yet, and responds to
+   * none.
+   */
   readonly joins: boolean;
   greeting: Greeting | null;
   refusal: Refusal | null;
@@ -95,11 +100,13 @@ export interface AdmissionOptions {
   readonly state: StateKind;
   /** Indexes of log entries that this member skips. Default: none. */
   readonly skips?: readonly number[];
-  /** undefined: this state has only version 0 of the rules. */
+  /** Returns undefined if this kind of state has only rules version 0. */
   readonly rules: () => Rules | undefined;
-  /** This member's cluster, as its status names it. Default: its protocol needs none. */
+  /** Returns this member's cluster id. Omit it if the protocol needs none. */
   readonly cluster?: () => number | undefined;
-  /** With PBFT, no member is registered or added. So a new one first finds out whether another one has a cluster already. */
+  /**
+   * PBFT neither registers nor adds members, so a new member first checks whether a peer already belongs to a cluster.
+   */
   readonly consensus?: ProtocolName;
   /** The list that this member was started with. */
   readonly members?: readonly { readonly id: number }[];
@@ -111,16 +118,18 @@ export interface AdmissionOptions {
 
 export class Admission implements RulesPeers {
   readonly #options: AdmissionOptions;
-  /** A member that is refused comes again and again. */
+  /** Rate-limited, because a rejected member keeps reconnecting. */
   readonly #warnings: RareWarnings;
   readonly #nowMs: () => number;
   readonly #peers = new Map<number, Peer>();
   readonly #startedMs: number;
-  /** Tells this process from another one with a copy of its data directory. */
+  /**
+   * A random incarnation id, which distinguishes this process from another that runs on a copy of its data directory.
+   */
   readonly #process = randomInt(1, 2 ** 48 - 1);
   #transport: Transport | null = null;
   #newcomer: Newcomer | null = null;
-  /** This member's cluster in its last greetings. */
+  /** The cluster id that this member sent in its last greetings. */
   #greetedCluster = 0;
 
   constructor(options: AdmissionOptions) {
@@ -136,7 +145,7 @@ export class Admission implements RulesPeers {
     return {
       listen: async () => {
         await transport.listen();
-        // Without connections, peers that are already running are not greeted otherwise.
+        // A connectionless transport has no handshake that would greet peers which are already running.
         for (const peer of transport.reachable()) this.#greet(peer);
       },
       send: (to, frame, channel) => {
@@ -162,7 +171,7 @@ export class Admission implements RulesPeers {
     return this.#peers.get(peer)?.greeting?.supported ?? null;
   }
 
-  /** Whether a peer's program can read the cluster at the end of a frame. */
+  /** Whether a peer's release understands the cluster id at the end of a frame. */
   readsCluster(peer: number): boolean {
     return this.#peers.get(peer)?.greeting?.cluster !== undefined;
   }
@@ -171,7 +180,7 @@ export class Admission implements RulesPeers {
     return this.#options.cluster?.() ?? 0;
   }
 
-  /** Must be called when the log is read: new members wait to hear whether this one belongs to a cluster. */
+  /** Must be called when the log is loaded, because new members wait to hear whether this one belongs to a cluster. */
   onStarted(): void {
     this.greetAll();
   }
@@ -204,7 +213,10 @@ export class Admission implements RulesPeers {
     return this.#transport?.reachable().includes(id) === true && hasEntries && appliesFor === 0;
   }
 
-  /** Whether a peer runs this member's version. One that is away does if the cluster's rules admit no earlier one. */
+  /**
+   * Whether a peer runs this member's version. For a disconnected peer, that is certain if the cluster's rules exclude
+   * earlier ones.
+   */
   runsSameVersion(id: number): boolean {
     if (this.#transport?.reachable().includes(id) !== true) return this.#rules.agreed === this.#rules.supported;
     return this.#isSameVersion(this.#peers.get(id)?.greeting);
@@ -214,7 +226,7 @@ export class Admission implements RulesPeers {
     return greeting?.appliesFor !== undefined && greeting.supported === this.#rules.supported;
   }
 
-  /** Sends a notice about the member `name` to an address. Returns who answers there, or null. */
+  /** Sends a replacement notice for the member `name` to an address. Returns who responded, or null. */
   async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
     const ours = this.greeting(false, { ...notice, name });
     const found = await this.#transport?.ask(address, timeoutMs, ours).catch(() => undefined);
@@ -243,10 +255,7 @@ export class Admission implements RulesPeers {
     return writer.finish();
   }
 
-  /**
-   * Returns why a connecting process is refused, or null. It may run another version than before, so it must greet
-   * again.
-   */
+  /** Returns why a connecting process is rejected, or null. It may have been upgraded, so it must greet again. */
   refusal({ member, to, joins }: Hello, frame: Uint8Array | null): Refusal | null {
     const greeting = frame === null ? null : (read(frame) ?? null);
     const notice = greeting?.notice;
@@ -254,18 +263,18 @@ export class Admission implements RulesPeers {
     if (to === ANYONE) return null;
     if (this.#newcomer?.isApplicant === true) return beingReplaced(this.#options.self?.name);
     const present = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
-    // The other process must not take the place of the one that is connected.
+    // A second process must not displace the one that is connected.
     if (present !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcess(member);
     const refusal = greeting === null ? this.#refusalOf(this.#peers.get(member)) : this.#judge(member, greeting);
     if (refusal === null || greeting !== null) {
-      // Peers that are still connected are asked again.
+      // Peers that are still connected will be asked to greet again.
       if (this.#peers.size >= PEERS_MAX) this.#peers.clear();
       this.#peers.set(member, { ...newPeer(joins), greeting, refusal, refusedMs: this.#nowMs() });
     }
     return refusal;
   }
 
-  /** Peers learn the new number of a member that applies before it does itself. */
+  /** Returns the rejection for peers that dial this member under its new number, which they learn before it does. */
   renumbering(): Refusal | null {
     return (this.#newcomer?.appliesFor ?? 0) === 0 ? null : beingReplaced(this.#options.self?.name);
   }
@@ -288,12 +297,15 @@ export class Admission implements RulesPeers {
     if (greeting === undefined) return;
     const askedMs = this.#peers.get(from)?.askedMs ?? Number.NEGATIVE_INFINITY;
     this.#peers.set(from, { ...newPeer(false), greeting, askedMs });
-    // Refuse a wrong peer now rather than at its first proposal.
+    // Reject a mismatched peer now rather than at its first proposal.
     this.#passes(from);
     if (greeting.asks) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
   }
 
-  /** `speaks`: it has just done so. Who adds this member is not among the peers before that. */
+  /**
+   * Whether frames may be exchanged with a peer. `speaks` is true if one has just arrived from it: the member that adds
+   * this one is not a known peer before that.
+   */
   #passes(id: number, speaks = false): boolean {
     const peer = this.#peer(id);
     if (this.#refusalOf(peer) !== null || this.#isHeldBack) return false;
@@ -308,8 +320,8 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether a new member of PBFT must not talk to anybody, because it would found a second cluster. It also waits for the
-   * greetings of the others, but not long for those that are away.
+   * Whether a new PBFT member must stay silent, because it might found a second cluster. It also waits for the
+   * greetings of the others, but only briefly for those that are down.
    */
   get #isHeldBack(): boolean {
     const { consensus, members = [], self, timing } = this.#options;
@@ -328,7 +340,7 @@ export class Admission implements RulesPeers {
     return others.some(({ id }) => this.#isUnsure(id) || (isPatient && this.#peer(id).greeting === null));
   }
 
-  /** Whether the peer still reads its log, so that it does not know its cluster yet. Then it is asked again. */
+  /** Whether the peer is still loading its log, and so does not know its cluster yet. If so, greets it again. */
   #isUnsure(id: number): boolean {
     const peer = this.#peer(id);
     if (peer.greeting?.cluster !== CLUSTER_ID_UNREAD || this.#transport?.reachable().includes(id) !== true)
@@ -345,12 +357,12 @@ export class Admission implements RulesPeers {
     return this.#options.rules() ?? NO_RULES;
   }
 
-  /** What a member that knows no greetings would say. */
+  /** The greeting that is assumed for the first release, which sends none. */
   get #firstRelease(): Greeting {
     return { state: null, supported: this.#rules.first, skips: [], cluster: undefined, process: undefined };
   }
 
-  /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols send them again. */
+  /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols retransmit them. */
   #ask(id: number, peer: Peer): void {
     const nowMs = this.#nowMs();
     if (nowMs < peer.askedMs + ASK_AGAIN_MS) return;
@@ -365,7 +377,7 @@ export class Admission implements RulesPeers {
     this.#transport?.send(id, QUESTION, CHANNELS.relay);
   }
 
-  /** Asks a connected peer for a sign of life. */
+  /** Sends a liveness probe to a connected peer. */
   probe(id: number): void {
     const peer = this.#peer(id);
     if (this.#refusalOf(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
@@ -402,7 +414,7 @@ export class Admission implements RulesPeers {
     peer.refusal = refusal;
     peer.refusedMs = this.#nowMs();
     peer.questions = 0;
-    this.#warnings.warn({ code: refusal.code, peer: id }, `peer refused: ${refusal.message}`);
+    this.#warnings.warn({ code: refusal.code, peer: id }, `peer rejected: ${refusal.message}`);
     this.#transport?.hangUp?.(id);
   }
 
@@ -438,7 +450,7 @@ function secondProcess(member: number): Refusal {
   return { code: 'DirectoryMismatch', message: `${why}, ${how}.` };
 }
 
-/** The cluster of a member with this status, as its greetings name it. */
+/** Returns the cluster id that a member with this status puts in its greetings. */
 export function clusterIn({ phase, cluster = 0 }: Pick<DriverStatus, 'phase' | 'cluster'>): number {
   return phase === 'opening' ? CLUSTER_ID_UNREAD : cluster;
 }

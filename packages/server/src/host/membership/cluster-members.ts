@@ -24,7 +24,7 @@ export interface StoreMember {
 
 export interface ClusterMember extends NumberedMember {
   readonly directory: number;
-  /** false: the member is a learner. During a change of voters, this describes the new configuration. */
+  /** False for a learner. During joint consensus, this describes the new configuration. */
   readonly votes: boolean;
   /** Whether the member is removed when the current change completes. */
   readonly leaves: boolean;
@@ -56,21 +56,23 @@ export interface ClusterMembersOptions {
   readonly schemes: { readonly clients: Scheme; readonly peers: Scheme };
   /** The members from this process's options, used until a configuration is known. */
   readonly given: readonly NumberedMember[];
-  /** Whether the membership cannot change. Then the options say where all members serve clients. Default: false. */
+  /** Whether the membership is fixed. All client addresses then come from the options. Default: false. */
   readonly isFixed?: boolean;
-  /** Called once with this member's number when it belongs to a cluster. Its data belong to that number from then on. */
+  /**
+   * Called once with this member's number when it belongs to a cluster. Its data is bound to that number from then on.
+   */
   readonly onNumbered?: (number: number) => void;
   /** Called with the addresses of the other members. */
   readonly onPeers: (peers: readonly PeerAddress[]) => void;
 }
 
 /**
- * The members and their addresses, according to the newest configuration. This member's own client address is the one
- * that it has, even if the configuration still names another.
+ * The members and their addresses, according to the newest configuration. For this member, the actual client address
+ * overrides the configured one.
  */
 export class ClusterMembers {
   readonly #options: ClusterMembersOptions;
-  /** The port that the system chose for clients; null: the one from the options. */
+  /** The ephemeral client port that the system assigned, or null if the options set the port. */
   #clientPort: number | null = null;
   #configuration: Configuration | null = null;
   #members: readonly ClusterMember[] = [];
@@ -78,7 +80,7 @@ export class ClusterMembers {
   #isNumbered = false;
   /** Whether this member is added to a running cluster. The log that it replays may name a predecessor with its name and address. */
   #isAdded: boolean;
-  /** How to add this member, if it found out that its cluster exists without it. */
+  /** Instructions for adding this member, once it has found that its cluster exists without it. */
   #advice: string | null = null;
 
   constructor(options: ClusterMembersOptions) {
@@ -131,14 +133,14 @@ export class ClusterMembers {
     };
   }
 
-  /** A member that waits has no leader for another reason than others. */
+  /** Replaces the message of a no-leader error if the real cause is that this member has not been added yet. */
   explained(error: OperationError): OperationError {
     const isUnanswered = ['NoLeader', 'Timeout', 'Unknown'].includes(error.code) && error.outcome === 'notApplied';
     if (!isUnanswered || !this.waits) return error;
     return new OperationError(error.code, error.outcome, this.#advice ?? NOT_ADDED);
   }
 
-  /** Applies `explained` to the failure of a read, such as the one that precedes a write at a new member. */
+  /** Applies `explainError` to the failure of a read, such as the one that precedes a write at a new member. */
   withExplainedFailure<Value>(outcome: Promise<Value>): Promise<Value> {
     if (!this.waits) return outcome;
     return outcome.catch((error: unknown) => {
@@ -146,14 +148,14 @@ export class ClusterMembers {
     });
   }
 
-  /** Sets what callers are told while this member waits. */
+  /** Sets the error message that callers get while this member waits to be added. */
   explainWaiting(advice: string): void {
     this.#advice = advice;
   }
 
   /**
-   * Explains why this member waits, and how to add it. `told` is the member of the cluster that said so, and `number` the
-   * lowest number that it can add; 0: not known.
+   * Explains why this member waits, and how to add it. `told` is the cluster member that reported this, and `number`
+   * the lowest free member number, or 0 if unknown.
    */
   adviseToAdd(told: number, number: number): string {
     this.#advice = this.#adviceToAdd(told, number);
@@ -171,7 +173,7 @@ export class ClusterMembers {
       const how = `Its number ${member} was used before: start it on an empty directory with join and the number ${number}.`;
       return `${why} ${how} ${otherwise}`;
     }
-    // Numbers are given in ascending order.
+    // Member numbers are assigned in ascending order.
     const added = given.filter(({ id }) => id >= (number || member) && id <= member);
     const how = given.some(({ clientPort }) => clientPort !== 0)
       ? added.map((each) => this.#command(each, cluster)).join(' && ')
@@ -186,9 +188,9 @@ export class ClusterMembers {
   }
 
   /**
-   * Called after each turn. A changed configuration is a new object. `isFounded`: it is that of a cluster, and not only the
-   * list that this member was started with. Throws `OtherNumber` if the member has another number there. The next start
-   * then uses that one.
+   * Called after each tick; a changed configuration is a new object. `isFounded` is true if it comes from a cluster's
+   * log rather than from the startup options. Throws `OtherNumber` if the member has a different number there, which
+   * the next start then uses.
    */
   observe(configuration: Configuration, isFounded = false): boolean {
     const isChanged = this.#observe(configuration);
@@ -232,7 +234,7 @@ export class ClusterMembers {
     if (this.#configuration !== null) this.#list(this.#configuration);
   }
 
-  /** Returns this member's client address if the configuration has another one, which the other members show. */
+  /** Returns this member's client address if the configuration advertises a different one. */
   unannounced(): ClientAddress | null {
     const own = this.#clientAddress(this.#options.member);
     const listed = this.#configuration?.members.find(({ id }) => id === this.#options.member);
@@ -242,8 +244,8 @@ export class ClusterMembers {
   }
 
   /**
-   * Returns the address at which this member listens for the others if the configuration has another one, and that one as `listed`, or null if it
-   * names none.
+   * If the configuration advertises a different peer address for this member, returns the actual one as `own`, and the
+   * advertised one as `listed` (null if there is none).
    */
   unannouncedPeer(): { readonly own: ClientAddress; readonly listed: ClientAddress | null } | null {
     const { peerHost: host = '', peerPort: port = 0 } = this.given(this.#options.member) ?? {};
@@ -256,7 +258,7 @@ export class ClusterMembers {
     };
   }
 
-  /** Returns a member's client address from the options; null: it has none, or they do not say. */
+  /** Returns a member's client address from the options, or null if they give no usable one. */
   #clientAddress(id: number): ClientAddress | null {
     const { clientHost: host = '', clientPort: port = 0 } = this.given(id) ?? {};
     return port === 0 || EVERYWHERE.includes(host) ? null : { host, port };
@@ -269,7 +271,7 @@ export class ClusterMembers {
 
   /** Returns the other members. Until a configuration is known, these are the ones from the options. */
   peers(): PeerAddress[] {
-    // A process may talk to the members only after it has been given its place.
+    // A process may talk to the members only after it has claimed its reserved slot.
     const members = this.#members.filter((member) => !isUnclaimed(member));
     const known: readonly NumberedMember[] = this.#members.length > 0 ? members : this.#options.given;
     return known
@@ -311,9 +313,9 @@ function calls({ name, peerHost, peerPort }: NumberedMember, cluster: string): s
 }
 
 /**
- * Returns the options with the number that the member has in its cluster, as its data directory records it. An operator may
- * have put a new member before it in the list, and counted again. The other numbers are then wrong as well, and the member
- * finds the others by its log.
+ * Returns the options with the member number that the data directory records. An operator may have inserted a new
+ * member into the list and renumbered it. The other numbers are then wrong too, so the member takes its peers from its
+ * log.
  */
 export function withOwnNumber<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
   options: Options,
@@ -321,7 +323,7 @@ export function withOwnNumber<Options extends Pick<ResolvedOptions, 'self' | 'me
 ): Options {
   const { self, logger } = options;
   const own = { ...self, id: number };
-  // The list still has the numbers of the first start, and is meant to stay as it is.
+  // After a replacement the list still has the original numbers, and need not be edited.
   if (replaces) return { ...options, self: own, members: [own] };
   if (number === self.id) return options;
   const why = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
@@ -348,7 +350,7 @@ function storeMember({ cluster, schemes }: ClusterMembersOptions, member: Cluste
   };
 }
 
-/** Port 0: the member does not listen. */
+/** Returns no URL for port 0, which means that the member does not listen. */
 function urls(scheme: Scheme, host: string, port: number): string[] {
   return port === 0 ? [] : [`${scheme}://${hostAndPort(host, port)}`];
 }
@@ -357,12 +359,12 @@ export function hostAndPort(host: string, port: number): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** The id of a member's number. Numbers are never reused, names may be. */
+/** Derives etcd's member id from the member number. Numbers are never reused, but names may be. */
 export function memberId64(cluster: string, id: number): bigint {
   return id64(`${cluster}/${id}`);
 }
 
-/** Hashes a text to a 64-bit id, which is the same at every member. */
+/** Hashes a string to a 64-bit id. */
 export function id64(text: string): bigint {
   return createHash('sha256').update(text).digest().readBigUInt64BE();
 }

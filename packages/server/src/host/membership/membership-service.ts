@@ -1,4 +1,4 @@
-/** Executes changes of the membership and of the leader. */
+/** Executes membership changes and leadership transfers. */
 import {
   applyChanges,
   type ChangeOutcome,
@@ -42,7 +42,7 @@ export interface MembershipDriver {
 
 export interface MembershipServiceOptions {
   readonly driver: () => MembershipDriver;
-  /** Requests a turn of the member. */
+  /** Schedules a tick of the member. */
   readonly schedule: () => void;
   readonly clusterMembers: ClusterMembers;
   readonly transport: Pick<PeerTransport, 'ask' | 'reachable'>;
@@ -50,7 +50,7 @@ export interface MembershipServiceOptions {
   readonly member: number;
   /** Default: nothing is logged. */
   readonly logger?: TransportLogger;
-  /** Whether all members run a program that can change them. Default: yes. */
+  /** Whether all members run a release that supports membership changes. Default: true. */
   readonly mayChange?: () => boolean;
 }
 
@@ -64,7 +64,7 @@ export class MembershipService {
   readonly #options: MembershipServiceOptions;
   readonly #waiting = new Map<number, (outcome: ChangeOutcome) => void>();
   readonly #relay: Relay;
-  /** null: the membership is fixed. */
+  /** The background reconciler, or null if the membership is fixed. */
   readonly #upkeep: Upkeep | null;
   #ended = false;
   #guard: (members: readonly number[]) => string | null = () => null;
@@ -94,14 +94,16 @@ export class MembershipService {
     });
   }
 
-  /** `guard` returns why these should not be the only members yet, or null. Until then nobody is removed. */
+  /**
+   * Sets a guard for removals. It gets the members that would remain, and returns why the removal must wait, or null.
+   */
   guardWith(guard: (members: readonly number[]) => string | null): void {
     this.#guard = guard;
   }
 
   /**
-   * Resolves with the number of the changed member, or of the new leader. `forwarded`: another member sent the request,
-   * so it is not forwarded again.
+   * Resolves with the number of the changed member, or of the new leader. A request that another member has `forwarded`
+   * is not forwarded again.
    */
   async perform(request: MembershipRequest, signal: AbortSignal, forwarded = false): Promise<number> {
     for (;;) {
@@ -151,7 +153,10 @@ export class MembershipService {
     );
   }
 
-  /** A leader that removes itself is gone before its answer has arrived. This member then sees for itself that it was done. */
+  /**
+   * A leader that removes itself may stop before its response arrives, so this member also watches its own
+   * configuration.
+   */
   async #forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const removed = request.type === 'change' ? request.changes.filter(({ type }) => type === 'remove') : [];
     if (!removed.some(({ member }) => member === leader)) return this.#relay.ask(leader, request, signal);
@@ -187,8 +192,8 @@ export class MembershipService {
   }
 
   /**
-   * Makes all changes at once if the guard allows it. Otherwise new voters come first, and nobody is removed before the
-   * guard allows it: the caller tries again. Only for the leader.
+   * Makes all changes in one step if the guard allows it. Otherwise it makes only the promotions and throws
+   * `ChangeUnderWay`, so that the caller retries the removals. Only the leader calls this.
    */
   async changeInSteps(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
     const { members } = this.#configuration();
@@ -242,7 +247,7 @@ export class MembershipService {
     return id;
   }
 
-  /** Adds a member without a process. It has a number and an address but no vote. */
+  /** Reserves a slot: adds a learner with a number and an address, whose process has not started yet. */
   async #keepPlace({ host, port }: Address, forLearner: boolean, signal: AbortSignal): Promise<number> {
     const kept = this.#options.clusterMembers.members.find(
       ({ peerHost, peerPort }) => peerHost === host && peerPort === port,
@@ -256,8 +261,8 @@ export class MembershipService {
   }
 
   /**
-   * Gives a reserved place to a process. The entry binds the process's data directory, so only one process can get the
-   * place.
+   * Assigns a reserved slot to a process. The entry binds the process's data directory, so only one process can claim
+   * it.
    */
   async #claim(place: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
     const { id, peerHost, peerPort } = place;
@@ -303,7 +308,7 @@ export class MembershipService {
   }
 
   async #change(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
-    // The search for the new process may have taken all the time.
+    // Probing the new process may have used up the timeout.
     expectTime(signal);
     if (this.#options.mayChange?.() === false) {
       const why = 'some member may still run the first release, which cannot change members with Paxos';
@@ -369,8 +374,7 @@ export class MembershipService {
   // ── leadership ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Transfers leadership. Raft abandons a transfer after an election time-out, so it is repeated until it succeeds or
-   * the time is up.
+   * Transfers leadership. Raft abandons a transfer after an election timeout, so it is retried until the signal aborts.
    */
   async #transfer(wanted: number, signal: AbortSignal): Promise<number> {
     const { member, driver, schedule, transport, clusterMembers } = this.#options;

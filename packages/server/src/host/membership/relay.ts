@@ -12,8 +12,8 @@ import { type MembershipRequest, parseMembershipCall } from './request.ts';
 const ATTEMPT_TIMEOUT_MS = 10_000;
 const CHECK_EVERY_MS = 500;
 /**
- * Number of consecutive checks without a connection to the leader after which its answer counts as lost. A leader that
- * was removed disconnects soon after its last answer.
+ * Number of consecutive checks without a connection to the leader after which its response counts as lost. A removed
+ * leader disconnects soon after its last response.
  */
 const GONE_CHECKS = 6;
 
@@ -38,7 +38,9 @@ export class Relay {
   readonly #options: RelayOptions;
   readonly #network: Network;
   readonly #waiting = new Map<number, (answer: Answer) => void>();
-  /** Starts at a random number, so that answers to questions from before a restart are not mistaken for new ones. */
+  /**
+   * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
+   */
   #nextNumber = randomInt(2 ** 47);
 
   constructor(options: RelayOptions) {
@@ -65,7 +67,7 @@ export class Relay {
       let gone = 0;
       const timer = setInterval(() => {
         gone = isThere() ? 0 : gone + 1;
-        // An answer that was lost with its connection is not repeated.
+        // A response that was lost with its connection is not retransmitted.
         if (gone === GONE_CHECKS) settle(unanswered('Unknown'));
       }, CHECK_EVERY_MS);
       signal.addEventListener('abort', onAbort, { once: true });

@@ -1,6 +1,6 @@
 /**
- * Runs core's `Replacements` in a host. The leader connects to the address of each member that does not take part, tells
- * the process there what the configuration says about that member, and admits it if it applies.
+ * Runs core's `Replacements` in a host. The leader probes the address of each inactive member, sends the process there
+ * a notice of what the configuration says about that member, and admits it if it asks to be replaced.
  */
 import {
   isCatchingUp,
@@ -48,7 +48,7 @@ export class ReplacementService {
   readonly #host: ServiceHost;
   readonly #admission: Admission;
   readonly #replacements: Replacements;
-  /** null: this member has no directory. */
+  /** This member's own replacement, or null if it has no data directory. */
   readonly #own: SelfReplacement | null;
   readonly #warnings: RareWarnings;
   readonly #closed = new AbortController();
@@ -75,7 +75,7 @@ export class ReplacementService {
     });
   }
 
-  /** Whether this member needs the answer of a listed member before it founds a cluster. */
+  /** Whether this member must hear from a listed member before it founds a cluster. */
   awaits(isConnected: boolean): boolean {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
@@ -100,7 +100,10 @@ export class ReplacementService {
     this.#registersFailure = failure;
   }
 
-  /** Waits briefly for the leader's verdict on an empty directory. Throws `Stopped` if the member has stopped by then. */
+  /**
+   * Waits briefly for the leader to accept or reject an empty directory. Throws `Stopped` if the member has stopped by
+   * then.
+   */
   async untilSettled(): Promise<void> {
     await this.#own?.untilSettled();
     await this.#host.until(() => true);
@@ -112,7 +115,8 @@ export class ReplacementService {
     this.#replacements.observe(this.#host.nowUs(), status);
     this.#checkRegisters();
     this.#checkList();
-    // Without a leader the others send the notices, so that a superseded directory does not take itself for removed.
+    // Without a leader the other members send the notices, so that a superseded member does not conclude that it was
+    // removed.
     if (status.role !== 'leader' && status.leader !== 0) return;
     const { members } = this.#host.clusterMembers;
     for (const id of this.#nextProbeMs.keys())
@@ -199,7 +203,7 @@ export class ReplacementService {
     this.#isStepping = false;
   }
 
-  /** Returns why the changes were not made, or null. A later check tries again. */
+  /** Returns why the changes were not made, or null. A later check retries. */
   async #change(changes: readonly MembershipChange[]): Promise<PolderError | null> {
     const signal = AbortSignal.any([this.#closed.signal, AbortSignal.timeout(CHANGE_TIMEOUT_MS)]);
     try {

@@ -21,7 +21,7 @@ export function parseMembershipCall(json: string): MembershipCall {
   }
   const { request, timeoutMs = TIMEOUT_MS_DEFAULT } = object(value, 'the body');
   if (typeof timeoutMs !== 'number' || !(timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX)) {
-    throw invalid(`timeoutMs is from 1 to ${TIMEOUT_MS_MAX}`);
+    throw invalid(`timeoutMs must be from 1 to ${TIMEOUT_MS_MAX}`);
   }
   return { request: parseRequest(object(request, 'request')), timeoutMs };
 }
@@ -42,43 +42,43 @@ function parseRequest(request: Record<string, unknown>): MembershipRequest {
     case 'transfer':
       return { type: 'transfer', to: request['to'] === 0 ? 0 : memberNumber(request['to']) };
     default:
-      throw invalid('request.type is add, change, readdress or transfer');
+      throw invalid('request.type must be add, change, readdress or transfer');
   }
 }
 
 function keptPlace(value: unknown): { keepsPlaceFor?: 'voter' | 'learner' } {
   if (value === undefined) return {};
-  if (value !== 'voter' && value !== 'learner') throw invalid('keepsPlaceFor is voter or learner');
+  if (value !== 'voter' && value !== 'learner') throw invalid('keepsPlaceFor must be voter or learner');
   return { keepsPlaceFor: value };
 }
 
 function changes(value: unknown): NumberedChange[] {
   if (!Array.isArray(value) || value.length === 0 || value.length > CONFIGURED_MEMBERS_MAX) {
-    throw invalid(`changes are an array of 1 to ${CONFIGURED_MEMBERS_MAX}`);
+    throw invalid(`changes must be an array of 1 to ${CONFIGURED_MEMBERS_MAX} items`);
   }
   return value.map((each: unknown) => {
     const { type, member } = object(each, 'a change');
     if (type !== 'promote' && type !== 'demote' && type !== 'remove') {
-      throw invalid('a change’s type is promote, demote or remove');
+      throw invalid('a change’s type must be promote, demote or remove');
     }
     return { type, member: memberNumber(member) };
   });
 }
 
 function address({ host, port }: Record<string, unknown>): { host: string; port: number } {
-  if (typeof host !== 'string' || host === '' || host.length > 255) throw invalid('host is a name or an address');
+  if (typeof host !== 'string' || host === '' || host.length > 255) throw invalid('host must be a name or an address');
   // On a `LocalNetwork` the name is the address, and the port is 0.
-  if (!Number.isInteger(port) || (port as number) < 0 || (port as number) > 65_535) throw invalid('port is 0 to 65535');
+  if (!Number.isInteger(port) || (port as number) < 0 || (port as number) > 65_535) throw invalid('port must be from 0 to 65535');
   return { host, port: port as number };
 }
 
 function memberNumber(value: unknown): number {
-  if (!Number.isSafeInteger(value) || (value as number) < 1) throw invalid('a member is named by its number, from 1');
+  if (!Number.isSafeInteger(value) || (value as number) < 1) throw invalid('member must be a positive integer');
   return value as number;
 }
 
 function object(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${what} is an object`);
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${what} must be an object`);
   return value as Record<string, unknown>;
 }
 

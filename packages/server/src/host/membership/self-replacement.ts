@@ -13,14 +13,19 @@ import type { EmbeddedOptions, HostOptions } from '../options.ts';
 
 /** Errors after which a directory can never take part again. */
 const UNUSABLE = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
-/** An empty directory needs three starts. More than this in a row means that the disk keeps nothing. */
+/** An empty directory needs three starts. More consecutive starts than this mean that the disk loses writes. */
 const STARTS_MAX = 6;
 const POLL_MS = 20;
-/** How long a start waits to hear whether an empty directory is refused. The leader looks for such members each second. */
+/**
+ * How long startup waits to hear whether an empty directory is rejected. The leader probes such members every second.
+ */
 const VERDICT_MS = 1_500;
-/** How long a start waits for a number. */
+/** How long startup waits for a new member number. */
 const ADMISSION_MS = 10_000;
-/** How long a removed member waits to hear that it has a successor, which means that no operator wanted it gone. */
+/**
+ * How long a removed member waits to hear that it has a successor, which means that it was replaced, not removed by an
+ * operator.
+ */
 const LINGER_MS = 5_000;
 
 type Settings = Pick<EmbeddedOptions, 'autoReplace' | 'replace'>;
@@ -30,7 +35,7 @@ export type ReplacedHost = Pick<
   'options' | 'status' | 'clusterMembers' | 'onStopped' | 'onClose' | 'transferLeadership'
 >;
 
-/** Why a member that may replace itself has stopped. */
+/** The error with which a self-replacing member stops. */
 export class ReplacementStop extends PolderError {
   /** Whether the next start continues the replacement. */
   continues: boolean;
@@ -48,7 +53,7 @@ export function isUnusableDirectory({ code }: PolderError): boolean {
   return UNUSABLE.includes(code);
 }
 
-/** `hasPeers`: whether the cluster has other members. Otherwise nobody could admit this one, and its files are all there is. */
+/** Without peers, nobody could admit this member again, and its files are the only copy of the data. */
 export function mayReplaceItself({ autoReplace, replace }: Settings, hasPeers = true): boolean {
   return replace === true || (autoReplace === true && hasPeers);
 }
@@ -67,16 +72,16 @@ export function checkReplacementOptions(options: HostOptions): void {
 }
 
 /**
- * Returns the options with which to start a member again that has stopped with this error, so that its replacement
- * continues. Returns null if it stopped for another reason.
+ * Returns the options for restarting a member that stopped with this error, so that its replacement continues. Returns
+ * null if it stopped for another reason.
  */
 export function optionsToRejoin<Options extends Settings>(options: Options, error: unknown): Options | null {
   if (!(error instanceof ReplacementStop && error.continues)) return null;
-  // It had a cluster, so it must not take an empty directory for a first start.
+  // The member had a cluster, so it must not treat the empty directory as a first start.
   return error.code === 'DirectoryLost' ? { ...options, replace: true } : options;
 }
 
-/** Starts a member as often as the steps of its replacement need. */
+/** Starts a member, and restarts it for each step of its replacement. */
 export async function startReplacing<Options extends Settings, Started>(
   options: Options,
   start: (options: Options) => Promise<Started>,
@@ -95,7 +100,7 @@ export async function startReplacing<Options extends Settings, Started>(
 export class SelfReplacement {
   readonly #host: ReplacedHost;
   readonly #disk: FileDisk;
-  /** Whether this member has no number yet. It then talks to nobody. */
+  /** Whether this member has no number yet, and so talks to no peer. */
   readonly isApplicant: boolean;
   #appliesWhileRunning = false;
   #successor: 'none' | 'writing' | 'durable' = 'none';
@@ -116,7 +121,7 @@ export class SelfReplacement {
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${waits}`);
   }
 
-  /** The directory for which this member asks for a new number; 0: it does not ask. */
+  /** The directory for which this member requests a new number, or 0. */
   get appliesFor(): number {
     const { directory, successor = 0 } = this.#disk.identity;
     if (this.isApplicant) return directory;
@@ -129,8 +134,9 @@ export class SelfReplacement {
   }
 
   /**
-   * Applies for a new directory, but keeps voting until the leader has removed this member. For damage beside the log: if
-   * several such members left at once, they would take the majority with them. Returns whether this call began it.
+   * Requests a replacement, but keeps voting until the leader has removed this member. This is for corruption outside
+   * the log: if several such members left together, the quorum would be lost. Returns whether this call started the
+   * request.
    */
   applyWhileRunning(damage: PolderError): boolean {
     if (!this.#isEnabled || this.#failure !== null || this.isApplicant) return false;
@@ -138,7 +144,7 @@ export class SelfReplacement {
       if (this.#successor === 'none') void this.#recordSuccessor();
       return false;
     }
-    // A leader admits only others.
+    // A leader cannot admit itself.
     if (this.#host.status().role === 'leader') this.#host.transferLeadership().catch(() => undefined);
     if (this.#appliesWhileRunning) return false;
     this.#appliesWhileRunning = true;
@@ -150,7 +156,10 @@ export class SelfReplacement {
     return true;
   }
 
-  /** If the whole directory is gone, this fails. The leader would admit a directory that never exists, and use up the hour. */
+  /**
+   * This fails if the whole directory is gone. Otherwise the leader would admit a directory that never exists, and
+   * block further replacements for an hour.
+   */
   async #recordSuccessor(): Promise<void> {
     this.#successor = 'writing';
     const { successor = newDirectoryId() } = this.#disk.identity;
@@ -183,7 +192,7 @@ export class SelfReplacement {
   #onSuperseded(number: number): void {
     const failure = this.#failure;
     if (failure === null) {
-      const why = `${this.#host.options.self.name} is member ${number} of its cluster, with another data directory than this one`;
+      const why = `${this.#host.options.self.name} is member ${number} of its cluster, but with a different data directory`;
       const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
       this.#host.onStopped(new PolderError('DirectoryReplaced', message));
     } else if (failure instanceof ReplacementStop && !failure.continues) {
@@ -202,13 +211,17 @@ export class SelfReplacement {
     if (!(error instanceof PolderError) || error instanceof ReplacementStop) return error;
     if (error.code === 'Removed' && mayReplaceItself(this.#host.options)) return new ReplacementStop(error, false);
     if (!this.#isEnabled) return error;
-    // The log still has the votes, and a start repairs the state. A start that fails anyway has no peer to replace it from.
+    // The log still has the votes, so a restart can repair the state. If startup itself failed, no peer could supply
+    // it.
     if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStop(error, true) : error;
     if (isUnusableDirectory(error)) this.#disk.keep({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStop(error, true) : error;
   }
 
-  /** Waits a little for the leader's verdict on a directory without entries, so that the caller gets a member that lasts. */
+  /**
+   * Waits briefly for the leader to accept or reject a directory without entries, so that the caller does not get a
+   * member that is about to restart.
+   */
   async untilSettled(): Promise<void> {
     this.#hasStarted = true;
     if (!this.isApplicant && !this.#isEnabled) return;

@@ -1,7 +1,7 @@
 /**
  * Changes that the cluster makes to its members by itself:
  *
- * - When a process starts at the address of a reserved place, the leader gives it the place. Once it has caught up, it
+ * - When a process starts at the address of a reserved slot, the leader assigns it the slot. Once it has caught up, it
  * becomes a voter.
  * - When a member's client address differs from the one in the configuration, the member updates it. It also updates the address for the other
  * members, if nobody answers at the old one.
@@ -18,8 +18,8 @@ const ASK_TIMEOUT_MS = 2_000;
 const STEP_TIMEOUT_MS = 30_000;
 const MOVE_EVERY_MS = 5_000;
 /**
- * Requests to one leader to update this member's client address. A leader of an earlier version accepts them, but keeps
- * the old address if it does not find the member at its old peer address.
+ * Maximum requests to one leader to update this member's client address. A leader of an earlier release accepts them,
+ * but keeps the old address if it does not find the member at its old peer address.
  */
 const MAX_ANNOUNCEMENTS = 3;
 
@@ -30,7 +30,7 @@ export interface UpkeepOptions {
   readonly logger: TransportLogger;
   readonly status: () => DriverStatus;
   readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
-  /** Gives a member's place to the process at its address. Throws the errors of a membership change. */
+  /** Assigns a reserved slot to the process at its address. Throws the errors of a membership change. */
   readonly claim: (place: ClusterMember, found: Hello, signal: AbortSignal) => Promise<void>;
 }
 
@@ -40,15 +40,15 @@ export class Upkeep {
   readonly #ended = new AbortController();
   #isChecking = false;
   #moveAfterMs = 0;
-  /** The leader that was last asked to update this member's client address; 0: none, or it has done so. */
+  /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
   #askedLeader = 0;
   #announcementsLeft = 0;
   /**
-   * Members whose place was reserved for a voter. All members remember them, because the leader may fail before they
-   * have caught up.
+   * Members whose slot was reserved for a voter. Every member tracks them, because the leader may fail before they
+   * catch up.
    */
   readonly #voters = new Set<number>();
-  /** The last message that was logged for each place. */
+  /** The last message that was logged for each reserved slot. */
   readonly #logged = new Map<number, string>();
 
   constructor(options: UpkeepOptions) {
@@ -88,7 +88,7 @@ export class Upkeep {
       this.#askedLeader = 0;
       return;
     }
-    // Nobody else would show the address.
+    // A single member has no peer that would advertise the address.
     if (known === undefined || clusterMembers.members.length === 1) return;
     if (this.#askedLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
     this.#askedLeader = leader;
@@ -113,7 +113,7 @@ export class Upkeep {
     if (moved === null || known === undefined || performance.now() < this.#moveAfterMs) return;
     this.#moveAfterMs = performance.now() + MOVE_EVERY_MS;
     const { own, listed } = moved;
-    // Nobody else could reach it there.
+    // Peers could not reach a loopback address.
     if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
     const found = listed === null ? null : await transport.ask(listed, ASK_TIMEOUT_MS).catch(() => null);
     if (found?.member === member) return;
@@ -132,18 +132,18 @@ export class Upkeep {
     try {
       const found = await transport.ask({ host, port }, ASK_TIMEOUT_MS);
       await claim(place, found, this.#time());
-      logger.info({ peer: id }, `${found.about.name} has started and got the place reserved for member ${id}`);
+      logger.info({ peer: id }, `${found.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {
       const why = reasonOf(error);
-      // Normal: the place is reserved for a process that has not started.
+      // This is expected while the process for the slot has not started.
       const isAway = error instanceof PolderError && error.code === 'NotReachable';
       if (!isAway && this.#logged.get(id) !== why)
-        logger.warn({ peer: id }, `the place reserved for member ${id} is still free: ${why}`);
+        logger.warn({ peer: id }, `the slot reserved for member ${id} is still unclaimed: ${why}`);
       this.#logged.set(id, why);
     }
   }
 
-  /** Makes a learner a voter. If it has not caught up, the next check tries again. */
+  /** Promotes a learner. If it has not caught up, the next check retries. */
   async #promote(id: number): Promise<void> {
     const { clusterMembers, perform, logger } = this.#options;
     const member = clusterMembers.byId(id);

@@ -1,4 +1,4 @@
-/** Connects a driver with real time, TCP and files. Events are queued, and one turn handles all of them. */
+/** Connects a driver to real time, TCP and files. Events are queued, and one tick handles them as a batch. */
 import { randomInt } from 'node:crypto';
 import {
   assert,
@@ -12,7 +12,7 @@ import {
   type World,
 } from '@polder/core';
 
-/** The longest time that a Node timer supports. */
+/** Node's maximum timer delay. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 
 /** The driver as the world sees it. The methods before `turn` only queue events. */
@@ -72,7 +72,7 @@ export class RealClock implements Clock {
   }
 }
 
-/** Random numbers with a seed from the system. Each concern has its own sequence, as in the simulator. */
+/** Random numbers seeded by the system. Each concern has its own stream, as in the simulator. */
 export class RealRandom implements Random {
   readonly #seed: number;
   readonly #drawn = new Map<number, number>();
@@ -82,7 +82,7 @@ export class RealRandom implements Random {
   }
 
   below(concern: number, bound: number): number {
-    assert(bound > 0, 'a draw has a bound');
+    assert(bound > 0, 'the bound is positive');
     const n = this.#drawn.get(concern) ?? 0;
     this.#drawn.set(concern, n + 1);
     return scaled(draw(this.#seed, concern, 0, n), bound);
@@ -93,7 +93,7 @@ export interface RealWorldOptions {
   readonly network: Network;
   readonly disk: Disk & { onComplete(deliver: (token: number, result: DiskResult) => void): void };
   readonly random?: Random;
-  /** Called if a turn throws, which is a bug. The world has stopped, and the member must stop too. */
+  /** Called if a tick throws, which is a bug. The world has stopped, and the member must stop too. */
   readonly onFailure: (error: unknown) => void;
 }
 
@@ -134,7 +134,7 @@ export class RealWorld implements World {
     if (this.#sink !== null) this.run((sink) => sink.onUnreachable(peer));
   }
 
-  /** Queues an event at the driver and requests a turn. Does nothing after `stop`. */
+  /** Queues an event for the driver and schedules a tick. Does nothing after `stop`. */
   run(queue: (sink: EventSink) => void): void {
     if (this.#stopped) return;
     assert(this.#sink !== null, 'a driver is attached');
@@ -146,7 +146,7 @@ export class RealWorld implements World {
     this.schedule();
   }
 
-  /** Requests a turn, which handles all events that arrive until then. */
+  /** Schedules a tick, which handles all events that arrive until then. */
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;

@@ -6,9 +6,9 @@ export interface CorruptionAlarms {
   list(): readonly bigint[];
   /** Whether hashes have differed, or a client has raised the alarm. A member's own damage does not count. */
   readonly stopsWrites: boolean;
-  /** Why this member is unhealthy; null: no alarm concerns it. */
+  /** Why this member is unhealthy, or null if no alarm concerns it. */
   readonly reason: string | null;
-  /** Stops the writes of the whole cluster. 0: it is unknown which member is wrong. */
+  /** Stops writes in the whole cluster. `id` is 0 if it is unknown which member is corrupt. */
   raise(id: bigint): void;
   /** Returns false if there is no such alarm. */
   disarm(id: bigint): boolean;

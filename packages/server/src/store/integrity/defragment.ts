@@ -30,7 +30,7 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
   }
 }
 
-/** Operators compact and then defragment immediately, when the removed versions are still in the file. */
+/** Operators defragment right after a compaction, when the removed versions are still in the file, so wait for it. */
 async function untilCompactionIsDurable(store: OpenStore, signal: AbortSignal): Promise<void> {
   const until = async (isOver: () => boolean): Promise<void> => {
     while (!isOver() && !signal.aborted && store.damage === null) await sleep(POLL_MS, undefined, { ref: false });

@@ -32,7 +32,7 @@ export interface HashExchangeOptions {
     onFrame: (from: number, directory: number, frame: Uint8Array) => void,
   ) => Network;
   readonly isMember: (id: number) => boolean;
-  /** Opens this member's versions; null: they must not be read now. */
+  /** Opens a view of this member's versions, or returns null if they must not be read now. */
   readonly openView: () => HashedView | null;
   /** Resolves when this member has reached a revision. */
   readonly untilRevision: (revision: number, signal: AbortSignal) => Promise<void>;
@@ -43,12 +43,12 @@ export interface HashExchangeOptions {
 
 interface Target {
   readonly revision: number;
-  /** -1: never compacted. */
+  /** The compacted revision, or -1 if there was no compaction. */
   readonly compacted: number;
 }
 
 export interface CollectedHashes extends Target {
-  /** By member. Those that have declined or not responded are missing. */
+  /** Hashes by member. Members that declined or did not respond are missing. */
   readonly hashes: ReadonlyMap<number, number>;
 }
 
@@ -70,7 +70,7 @@ export class HashExchange {
     this.#network = options.openChannel(CHANNELS.hashes, (from, _, frame) => this.#onFrame(from, frame));
   }
 
-  /** One call at a time. Resolves with null if this member cannot be read now. */
+  /** Calls must not overlap. Resolves with null if this member cannot be read now. */
   async collect(peers: readonly number[]): Promise<CollectedHashes | null> {
     const { self, openView, signal } = this.#options;
     const view = openView();

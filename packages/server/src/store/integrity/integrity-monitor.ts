@@ -50,7 +50,7 @@ export class IntegrityMonitor {
   #scrubPasses = 0;
   #passStartMs: number | null = null;
   #nextPassMs = 0;
-  /** The store that may get checksums, because the hashes have agreed. */
+  /** The store that is cleared for the checksum backfill, because the hashes have agreed. */
   #cleared: OpenStore | null = null;
   #isBackfilling = false;
   #nextComparisonMs: number;
@@ -104,7 +104,7 @@ export class IntegrityMonitor {
     out.gauge('polder_corrupt_cluster', '1 if the alarm CORRUPT stops the writes of the cluster.', Number(stopsWrites));
   }
 
-  /** null: the data is in memory. */
+  /** The store on disk, or null if the data is in memory. */
   get #store(): OpenStore | null {
     const { machine } = this.#host;
     return machine instanceof DurableKvStateMachine ? machine.openStore : null;
@@ -139,7 +139,10 @@ export class IntegrityMonitor {
     }
   }
 
-  /** `store`: the one that was read. A read reports its own damage, but not a wrong count or a malformed entry. */
+  /**
+   * `store` is the store that was read. A read reports checksum failures itself, but not a wrong count or a malformed
+   * entry.
+   */
   #onError(error: unknown, store: OpenStore | null): void {
     if (this.#stopped.signal.aborted || INTERRUPTIONS.includes((error as { code?: unknown }).code)) return;
     const isMalformed = error instanceof PolderError && error.code === 'MalformedBytes';

@@ -1,4 +1,4 @@
-/** Encodes the questions about leases that members send to the leader, and its answers. */
+/** Encodes the lease requests that members forward to the leader, and its responses. */
 import { ByteReader, ByteWriter } from '@polder/core';
 import { type LeaseId, readLeaseId, writeLeaseId } from '@polder/core/kv';
 
@@ -6,7 +6,7 @@ export type Question = 'keepAlive' | 'remaining';
 
 export type LeaseFrame =
   | { readonly type: 'question'; readonly number: number; readonly question: Question; readonly id: LeaseId }
-  /** `seconds` null: the question must be repeated. */
+  /** `seconds` is null if the request must be retried. */
   | { readonly type: 'answer'; readonly number: number; readonly seconds: number | null };
 
 const ANSWER = 0;
@@ -21,7 +21,7 @@ export function encodeLeaseFrame(frame: LeaseFrame): Uint8Array {
   return writer.finish();
 }
 
-/** Returns null if this version does not know the question. Throws `MalformedBytes`. */
+/** Returns null if this version does not know the request type. Throws `MalformedBytes`. */
 export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();

@@ -3,7 +3,7 @@ import { PolderError } from '@polder/core';
 import type { Lease, LeaseId } from '@polder/core/kv';
 import type { LeaseKeeper } from './lease-keeper.ts';
 
-/** The member gives up before. */
+/** Upper bound for the revocation on close. The member's own timeout is shorter. */
 const CLOSE_MS = 60_000;
 
 /**
@@ -15,7 +15,7 @@ export class HeldLease implements AsyncDisposable {
   readonly ttlSeconds: number;
   readonly #kept: ReturnType<typeof keepLease>;
 
-  /** `asked`: before the lease was requested. `revoke`: revokes it in the name of its owner. */
+  /** `asked` is a time just before the lease was requested. `revoke` revokes it on behalf of its owner. */
   constructor({ id, ttlSeconds }: Lease, asked: Moment, keeper: LeaseKeeper, revoke: () => Promise<unknown>) {
     this.id = id;
     this.ttlSeconds = ttlSeconds;
@@ -36,7 +36,7 @@ export class HeldLease implements AsyncDisposable {
   }
 
   /**
-   * Aborted when the lease's keys may be gone although nobody closed it: it was revoked, or no leader answered within
+   * Aborted when the lease may have expired although nobody closed it: it was revoked, or no leader responded within
    * its TTL. Work that relies on the keys must then stop: `work({ signal: lease.lost })`. Reading `aborted` checks the
    * clock, so it is correct immediately after the process was paused.
    */

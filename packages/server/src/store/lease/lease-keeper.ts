@@ -1,4 +1,6 @@
-/** Answers how long leases still live. Only the leader knows, so other members ask it. */
+/**
+ * Renews leases and reports their remaining TTL. Only the leader tracks that, so other members forward the requests.
+ */
 import { randomBytes, randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +13,7 @@ import type { Host } from '../../host/host.ts';
 import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type Question } from './frames.ts';
 
 const ASK_AGAIN_MS = 25;
-/** Time after which a question is repeated, because it or its answer may be lost. */
+/** Time after which a request is retransmitted, because it or its response may be lost. */
 const ANSWER_MS = 1_000;
 /** The time that etcd waits for a leader. */
 const TIMEOUT_MS = 7_000;
@@ -27,7 +29,9 @@ export class LeaseKeeper {
   readonly #network: Network;
   readonly #closed = new AbortController();
   readonly #waiting = new Map<number, (seconds: number | null) => void>();
-  /** Starts at a random number, so that answers to questions from before a restart are not mistaken for new ones. */
+  /**
+   * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
+   */
   #nextNumber = randomInt(2 ** 47);
 
   constructor(host: LeaseHost, lessor: Lessor) {
@@ -43,7 +47,7 @@ export class LeaseKeeper {
   }
 
   /**
-   * Builds a request, with a new id if `id` is 0. As in etcd, the TTL is at least one and a half election time-outs,
+   * Builds a request, with a new id if `id` is 0. As in etcd, the TTL is at least one and a half election timeouts,
    * because a shorter lease could expire during an election.
    */
   grantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest {
@@ -54,7 +58,7 @@ export class LeaseKeeper {
 
   /**
    * Renews a lease and resolves with its TTL in seconds, or 0 if there is no such lease. Throws `Timeout` if no leader
-   * answered, `NoLeader` if this member is cut off, `Aborted` and `Stopped`; the lease may or may not be renewed then.
+   * responded, `NoLeader` if this member is cut off, `Aborted` and `Stopped`; the lease may or may not be renewed then.
    */
   keepAlive(id: LeaseId, options: CallOptions = {}): Promise<number> {
     return this.#ask('keepAlive', id, options);
@@ -80,7 +84,7 @@ export class LeaseKeeper {
     }
   }
 
-  /** Resolves with null if the question must be repeated. */
+  /** Resolves with null if the request must be retried. */
   async #attempt(question: Question, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const { role, leader } = this.#host.status();
     if (role === 'leader') return this.#answer(question, id, timeoutMs);
@@ -147,7 +151,7 @@ function readFrame(bytes: Uint8Array): LeaseFrame | null {
   }
 }
 
-/** Turns errors of a read into null. A read changes nothing, so it can be repeated. */
+/** Turns errors of a read into null. A read has no effect, so it can be retried. */
 function noAnswer(error: unknown): null {
   if (error instanceof OperationError) return null;
   throw error;

@@ -20,11 +20,14 @@ export interface TlsFiles {
    */
   readonly trustedCaFile?: string;
   /**
-   * Revocation lists (CRL) of these CAs, in PEM or DER. New connections with a revoked certificate are refused. Requires
-   * `trustedCaFile`, which must then also contain intermediate CAs. Default: none.
+   * Certificate revocation lists (CRL) of these CAs, in PEM or DER. New connections with a revoked certificate are
+   * rejected. Requires `trustedCaFile`, which must then also contain intermediate CAs. Default: none.
    */
   readonly crlFile?: string;
-  /** Refuse certificates that are not valid for this host name or IP address. Requires `trustedCaFile`. Default: accept all. */
+  /**
+   * Reject certificates that are not valid for this host name or IP address. Requires `trustedCaFile`. Default: accept
+   * all.
+   */
   readonly allowedHostname?: string;
   /**
    * Cipher suites of TLS 1.2, such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256`. Those of TLS 1.3 are always allowed. Default:
@@ -36,15 +39,15 @@ export interface TlsFiles {
 /** TLS files for the links between members. */
 export interface PeerTlsFiles extends TlsFiles {
   readonly trustedCaFile: string;
-  /** Refuse members whose certificate has another common name. Default: accept all. */
+  /** Reject members whose certificate has a different common name. Default: accept all. */
   readonly allowedCn?: string;
 }
 
 /** TLS files of the client port. */
 export interface ClientTlsFiles extends TlsFiles {
   /**
-   * The same as etcd's `--client-cert-auth`: if authentication is on, a gRPC client without another user name is the
-   * user in its certificate's common name. Requires `trustedCaFile`. Default: false.
+   * The same as etcd's `--client-cert-auth`: if authentication is on, a gRPC client that has not logged in is
+   * identified by the common name of its certificate. Requires `trustedCaFile`. Default: false.
    */
   readonly clientCertAuth?: boolean;
 }
@@ -82,7 +85,7 @@ export class Certificates {
       throw invalid('clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate');
     }
     if (files.allowedHostname !== undefined && files.trustedCaFile === undefined) {
-      throw invalid('allowedHostname needs a trustedCaFile: without one, no certificates are asked for');
+      throw invalid('allowedHostname needs a trustedCaFile: without one, no certificates are requested');
     }
     if (files.allowedHostname !== undefined && this.#files.allowedCn !== undefined) {
       throw invalid('allowedCn and allowedHostname exclude each other: use one of them');
@@ -98,7 +101,7 @@ export class Certificates {
     const { crlFile } = this.#files;
     const { ca } = this.#current;
     if (crlFile === undefined) return null;
-    if (ca === undefined) throw invalid('crlFile needs a trustedCaFile: without one, no certificates are asked for');
+    if (ca === undefined) throw invalid('crlFile needs a trustedCaFile: without one, no certificates are requested');
     return new Revocations(crlFile, ca, this.logger);
   }
 
@@ -121,7 +124,7 @@ export class Certificates {
     return this.#current;
   }
 
-  /** Returns OpenSSL's code for the reason to refuse the other side's certificate, or null. */
+  /** Returns OpenSSL's code for why the other side's certificate is rejected, or null. */
   refusal(raw: Buffer): string | null {
     if (!this.#isAllowed(raw)) return 'CERT_NAME_NOT_ALLOWED';
     if (this.#revocations === null) return null;
@@ -139,7 +142,7 @@ export class Certificates {
     return found !== undefined;
   }
 
-  /** Expiry of the revocation lists, in seconds since 1970. null: there are none, or they do not expire. */
+  /** Expiry of the revocation lists as a Unix time in seconds, or null if there are none or they do not expire. */
   listsExpireSeconds(): number | null {
     this.#revocations?.refresh(this.current().ca ?? '');
     const seconds = this.#revocations?.expiresSeconds() ?? Number.POSITIVE_INFINITY;
@@ -158,14 +161,11 @@ export class Certificates {
     this.#warnOfExpiry();
   }
 
-  /**
-   * Warns of a certificate that has expired or soon will. It is still used, as in etcd: a peer that refuses it says
-   * why, while a member that does not start says nothing.
-   */
+  /** Warns if the certificate has expired. As in etcd, it is still used, and the peers that reject it report why. */
   #warnOfExpiry(): void {
     const { validTo } = new X509Certificate(this.#current.cert);
     if (Date.parse(validTo) > Date.now()) return;
-    this.logger.warn({ validTo }, `${this.#files.certFile} has expired, so other machines will refuse it. Replace it`);
+    this.logger.warn({ validTo }, `${this.#files.certFile} has expired, so other machines will reject it. Replace it`);
   }
 }
 
@@ -195,7 +195,7 @@ function check({ cert, key, ca }: Credentials, { certFile, keyFile, trustedCaFil
   if (ca !== undefined) parsed(trustedCaFile, 'a certificate', () => new X509Certificate(ca));
   if (!certificate.checkPrivateKey(privateKey)) {
     throw invalid(
-      `the key ${keyFile} does not belong to the certificate ${certFile}: give the two that were made together`,
+      `the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`,
     );
   }
   parsed(certFile, 'a certificate that can be used', () =>

@@ -1,7 +1,10 @@
 import type { Socket } from 'node:net';
 import type * as Tls from 'node:tls';
 
-/** Node's TLS takes a fifth of a member's start and 5 MB. A member without certificates does not load it. */
+/**
+ * Loads `node:tls` lazily. It costs 5 MB and a fifth of the startup time, and members without certificates do not need
+ * it.
+ */
 export function nodeTls(): typeof Tls {
   return process.getBuiltinModule('node:tls');
 }

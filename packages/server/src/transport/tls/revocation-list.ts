@@ -1,6 +1,6 @@
 /**
- * Reads certificate revocation lists (RFC 5280, section 5). OpenSSL could check them, too. But Node cannot tell it to
- * accept an expired list, or a chain of which only one CA has a list, so every connection would be refused.
+ * Parses certificate revocation lists (RFC 5280, section 5). OpenSSL could check them too, but Node cannot tell it to
+ * accept an expired list, or a chain in which only one CA has a list. Every connection would then be rejected.
  */
 import { constants, type KeyObject, verify, type X509Certificate } from 'node:crypto';
 
@@ -9,11 +9,11 @@ export interface RevocationList {
   readonly ca: X509Certificate;
   /** Hexadecimal, in capital letters, without leading zeros. */
   readonly serials: ReadonlySet<string>;
-  /** When the CA promised the next list. Infinity: it promised none. */
+  /** When the next list is due, or Infinity if the CA has not said. */
   readonly nextUpdateMs: number;
 }
 
-/** Where an element of DER is. Lists can have 100,000 entries, so no buffers are created for them. */
+/** The position of a DER element. Lists can have 100,000 entries, so no buffers are created for them. */
 interface Element {
   readonly tag: number;
   /** Start of its header. */
@@ -70,7 +70,7 @@ function serialsIn(der: Buffer, { from, end }: Element): Set<string> {
   return found;
 }
 
-/** Tries the usual algorithms. The one that the list names would have to be one of them, too. */
+/** Tries the common signature algorithms instead of parsing the one that the list names. */
 function isSigned(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   const { asymmetricKeyType: type = '', asymmetricKeyDetails: details } = key;
   // Some keys for RSASSA-PSS allow a single digest, and OpenSSL throws for all others.

@@ -10,7 +10,7 @@ const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
 export class Revocations {
   readonly #file: string;
   readonly #logger: TlsLogger;
-  /** State of the file, and CAs, from which the lists were last read. */
+  /** The file's fingerprint (inode, size and times) when the lists were last read. */
   #read = '';
   #ca = '';
   #authorities: readonly X509Certificate[] = [];
@@ -27,8 +27,8 @@ export class Revocations {
   }
 
   /**
-   * Reads the lists again if the file or the CAs were replaced. If the file is unusable, the previous lists remain in
-   * use: they still name revoked certificates, and to refuse everybody would stop the cluster.
+   * Reloads the lists if the file or the CAs have changed. If the file is unusable, the previous lists remain in use:
+   * they are still correct, and rejecting everybody would stop the cluster.
    */
   refresh(ca: string): void {
     let problem = '';
@@ -47,8 +47,8 @@ export class Revocations {
   }
 
   /**
-   * Returns OpenSSL's code for the reason to refuse a certificate, or null. Its issuers are searched among the trusted
-   * CAs, because some versions of Node do not tell which other certificates a client sent (nodejs/node#65579).
+   * Returns OpenSSL's code for why a certificate is rejected, or null. Its issuers are looked up among the trusted CAs,
+   * because some versions of Node do not expose the chain that a client sent (nodejs/node#65579).
    */
   refusal(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
     let certificate = new X509Certificate(raw);
@@ -68,7 +68,7 @@ export class Revocations {
     return this.#lists.some(({ ca, serials }) => serials.has(serial) && certificate.checkIssued(ca));
   }
 
-  /** Returns whether there was something new. */
+  /** Returns whether the lists were reloaded. */
   #load(ca: string): boolean {
     const state = this.#stateOfFile();
     if (state === this.#read && ca === this.#ca) return false;
@@ -78,7 +78,7 @@ export class Revocations {
     return true;
   }
 
-  /** Large lists are read only after a change. */
+  /** Returns a fingerprint of the file, so that large lists are reread only after a change. */
   #stateOfFile(): string {
     const { ino, size, mtimeNs, ctimeNs } = this.#access(() => statSync(this.#file, { bigint: true }));
     return [ino, size, mtimeNs, ctimeNs].join();
@@ -86,7 +86,7 @@ export class Revocations {
 
   #readLists(authorities: readonly X509Certificate[]): RevocationList[] {
     const bytes = this.#access(() => readFileSync(this.#file));
-    if (bytes.length === 0) throw invalid(`${this.#file} is empty. Give a revocation list; a new CA signs one, too.`);
+    if (bytes.length === 0) throw invalid(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
     return listsIn(bytes).map((der) => {
       const list = this.#parse(der, authorities);
       if (list !== null) return list;

@@ -18,7 +18,7 @@ export interface TlsServerOptions {
 
 /**
  * Creates a server that passes on connections after their TLS handshake. Each handshake uses the certificates that are
- * current when it begins. If there is a trusted CA, connections without a certificate from it are refused.
+ * current when it begins. If there is a trusted CA, connections without a certificate from it are rejected.
  */
 export function createTlsServer(options: TlsServerOptions, onConnection: (socket: TLSSocket) => void): Server {
   const { certificates, protocols = [], handshakeTimeoutMs } = options;
@@ -42,7 +42,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     if (now !== used) server.setSecureContext(contextOf(now, certificates));
     used = now;
     const address = addressOf(socket);
-    // Node's own time-out starts again with every byte.
+    // Node's own timeout restarts with every byte.
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     timers.set(address, timer);
     socket.once('close', () => {
@@ -53,12 +53,12 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   const logRefusal = (error: { code?: string; message: string }, remote: string | undefined): void => {
     const reason = whyNotTrusted(error);
     const nowMs = performance.now();
-    // Port checks are not worth a message, and repeated failures are logged once a second.
+    // TCP health checks are not worth a warning, and real failures are logged at most once a second.
     if (reason === null || nowMs - warnedMs < WARN_EVERY_MS) {
       return logger.debug({ error: error.message }, 'a connection ended in its handshake');
     }
     warnedMs = nowMs;
-    logger.warn({ remote }, `a connection was refused: ${reason}`);
+    logger.warn({ remote }, `a connection was rejected: ${reason}`);
   };
   server.on('secureConnection', (socket) => {
     forget(addressOf(socket));
@@ -83,7 +83,7 @@ function contextOf(credentials: Credentials, { ciphers }: Certificates) {
   return { ...credentials, ...ciphers, minVersion: 'TLSv1.2' as const, secureOptions };
 }
 
-/** Names a connection, whose TLS socket is another object with the same addresses. */
+/** Returns a key for a connection. Its TLS socket is a different object with the same addresses. */
 export function addressOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }

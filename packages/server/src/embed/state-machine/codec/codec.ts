@@ -11,7 +11,7 @@ export function jsonCodec<Value>(): ValueCodec<Value> {
   return { encode: encodeJson, decode: decodeJson as (bytes: Uint8Array) => Value };
 }
 
-/** Values that cannot change, which are therefore not encoded to keep them. */
+/** Immutable values, which need not be encoded to protect them from later mutation. */
 export type Constant = string | number | boolean | null | undefined;
 
 /** Whether the codec is the default one and would give the same value back. */
@@ -40,7 +40,7 @@ function decodeJson(bytes: Uint8Array): unknown {
 
 /** Encodes and decodes a whole state in steps. */
 export interface StateCodec<State> {
-  /** Whether equal states have equal bytes. Nobody knows that of a user's codec. */
+  /** Whether equal states encode to equal bytes. That cannot be assumed of a user's codec. */
   readonly isExact: boolean;
   encoding(state: State): StateEncoding;
   decoding(): StateDecoding<State>;
@@ -57,7 +57,7 @@ export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCo
   }
   return {
     isExact: false,
-    // Copy the bytes, because the codec may use its memory again.
+    // Copy the bytes, because the codec may reuse its buffer.
     encoding: (state) => encodingOf(new Uint8Array(given.encode(state))),
     decoding: () => {
       const pieces: Uint8Array[] = [];
@@ -66,7 +66,7 @@ export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCo
   };
 }
 
-/** Keeps the bytes, which are outside of V8's heap, and decodes them only at the end. Each piece is released once it is decoded. */
+/** Buffers the bytes outside V8's heap and decodes them only at the end. Each chunk is released once it is decoded. */
 export function collected<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
   let pieces: Uint8Array[] = [];
   return {
@@ -86,7 +86,7 @@ export function encodingOf(bytes: Uint8Array): StateEncoding {
   return { isCopied: true, next: () => pieces.pop() ?? null };
 }
 
-/** Does all steps of an encoding. */
+/** Runs an encoding to completion. */
 export function allOf(encoding: StateEncoding): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   for (let piece = encoding.next(); piece !== null; piece = encoding.next()) pieces.push(piece);

@@ -1,6 +1,6 @@
 /**
- * Decodes JSON of any size while its bytes arrive, so that no step takes long. Values above a certain size are built
- * from parts, and `JSON.parse` decodes the parts.
+ * An incremental JSON decoder for input of any size, in which no step blocks for long. Large values are assembled from
+ * parts, and `JSON.parse` decodes each part.
  */
 import { text } from '@polder/core';
 import { EMPTY_BYTES } from './json-encoding.ts';
@@ -34,11 +34,11 @@ interface Open {
 /** Decodes what `JSON.stringify` encodes without indentation. */
 export class JsonDecoding implements StateDecoding<unknown> {
   readonly #partBytes: number;
-  /** The outermost one is an array with the decoded value. */
+  /** The stack of open values. The outermost is an array that receives the result. */
   readonly #open: Open[] = [{ value: [], pieces: null, name: '' }];
   /** Bytes that are not decoded yet. They begin with an element of the last open value. */
   #rest: Uint8Array = EMPTY_BYTES;
-  /** How far the rest was searched for the end of that element, and the number of brackets that are open there. */
+  /** How far `#rest` was scanned for the end of that element, and the bracket depth there. */
   #at = 0;
   #depth = 0;
 
@@ -53,7 +53,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
         // Continue in the value that was opened or closed.
       }
     }
-    // The caller may use its memory again.
+    // Copy the bytes, because the caller may reuse its buffer.
     this.#rest = this.#rest.slice();
   }
 
@@ -94,7 +94,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     return this.#rest.length > this.#partBytes && this.#openElement();
   }
 
-  /** Forgets decoded bytes. */
+  /** Discards decoded bytes. */
   #skip(count: number): void {
     this.#rest = this.#rest.subarray(count);
     this.#at -= count;
@@ -118,14 +118,14 @@ export class JsonDecoding implements StateDecoding<unknown> {
   }
 
   #continueAfter(value: unknown, name: string): void {
-    if (this.#open.length === 0) throw new SyntaxError('The JSON has a closing bracket too many.');
+    if (this.#open.length === 0) throw new SyntaxError('The JSON has an unmatched closing bracket.');
     const into = this.#last.value;
     if (Array.isArray(into)) into.push(value);
     else put(into, name, value);
     [this.#at, this.#depth] = [0, 0];
   }
 
-  /** Begins to build the first element of the rest from parts. Returns false for a value that has none. */
+  /** Starts assembling the first undecoded element from parts. Returns false if it is not a container or a string. */
   #openElement(): boolean {
     let [start, name] = [0, ''];
     if (!Array.isArray(this.#last.value)) {
@@ -162,7 +162,7 @@ function put(object: Record<string, unknown>, name: string, value: unknown): voi
   else Object.defineProperty(object, name, { value, writable: true, enumerable: true, configurable: true });
 }
 
-/** Returns the position of the closing quote, or -1. `at`: position of the opening one. */
+/** Returns the position of the closing quote, or -1. `at` is the position of the opening quote. */
 function endOfString(bytes: Uint8Array, at: number): number {
   // Most strings are short, so a loop is faster than `indexOf`.
   for (let end = at + 1; end < bytes.length; end++) {

@@ -13,7 +13,7 @@ export const EMPTY_BYTES = new Uint8Array(0);
 
 /** An encoding in progress. */
 export interface StateEncoding {
-  /** Whether the state may change again without changing the encoding. */
+  /** Whether the state has been copied, so that it may be mutated without affecting the encoding. */
   readonly isCopied: boolean;
   /** Does the next step. Returns the next bytes, which may be none yet, and null at the end. */
   next(): Uint8Array | null;
@@ -24,11 +24,11 @@ const PART_LENGTH = 2 ** 16;
 /** Parts that are copied, and encoded, in one step. Each step then takes about 10 ms. */
 const COPIED_PARTS = 64;
 const ENCODED_PARTS = 16;
-/** Share of the memory above which copies are not kept. */
+/** Fraction of the heap above which copied parts are encoded immediately instead of buffered. */
 const SCARCE = 0.6;
-/** What a value counts besides its characters. */
+/** Estimated length of a value, in addition to its characters. */
 const VALUE_LENGTH = 8;
-/** Deeper values are copied in parts, because a recursion has a limit. */
+/** Deeper values are copied in parts, to avoid a stack overflow. */
 const DEPTH_MAX = 200;
 const TOO_LARGE = Symbol('too large');
 
@@ -54,16 +54,16 @@ export class JsonEncoding implements StateEncoding {
   readonly #partLength: number;
   readonly #isScarce: () => boolean;
   readonly #containers: Container[];
-  /** The values of the containers, to find objects that contain themselves. */
+  /** The open containers, for detecting cycles. */
   readonly #opened = new Set<object>();
   #parts: Part[] = [];
   /** The next part to encode, and the position in it if it is a long string. */
   #at = 0;
   #stringAt = 0;
   #needsComma = false;
-  /** Names of the fields of the last object that was too large. V8 takes 0.3 µs for each, and lists all at once. */
+  /** Cached keys of the last object that was too large. `Object.keys` takes 0.3 µs per key and cannot be split up. */
   #names: { readonly of: object; readonly names: readonly string[] } | null = null;
-  /** How much the copy of the present element may still contain. */
+  /** Remaining length budget for the copy of the current element. */
   #left = 0;
 
   constructor(value: unknown, partLength: number = PART_LENGTH, isScarce = () => isHeapAbove(SCARCE)) {

@@ -26,7 +26,7 @@ export class CopySource implements SnapshotSource {
   constructor(index: number, pieces: Iterable<Uint8Array>) {
     this.index = index;
     this.#pieces = pieces[Symbol.iterator]();
-    // A generator begins only now, and must fix its moment before the state changes again.
+    // A generator runs only on its first `next`, and must capture its view before the state changes again.
     this.#next();
   }
 
@@ -56,8 +56,8 @@ export class CopySource implements SnapshotSource {
       while (piece?.length === 0);
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
-      const what = `the state machine gave no copy of its state after entry ${this.index}`;
-      throw failed('SnapshotFailed', what, cause, 'Nothing is lost: start again with the state machine corrected');
+      const what = `the state machine failed to copy its state after entry ${this.index}`;
+      throw failed('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
     }
     const length = new Uint8Array(LENGTH_BYTES);
     new DataView(length.buffer).setUint32(0, piece?.length ?? 0, true);
@@ -70,7 +70,7 @@ export class CopySource implements SnapshotSource {
   #pull(): Uint8Array | null {
     const { done, value } = this.#pieces.next();
     if (done === true) return null;
-    if (value.length > MAX_PIECE_BYTES) throw new RangeError(`a piece has at most ${MAX_PIECE_BYTES} bytes`);
+    if (value.length > MAX_PIECE_BYTES) throw new RangeError(`A chunk must have at most ${MAX_PIECE_BYTES} bytes`);
     return value;
   }
 
@@ -88,10 +88,10 @@ export class CopySource implements SnapshotSource {
 /** Passes the pieces of a copy to the state machine that restores it. */
 export class ArrivingCopy implements AsyncIterable<Uint8Array> {
   readonly #hash: Hash = createHash('sha256');
-  /** What has arrived of the next piece. */
+  /** The bytes of the next piece that have arrived so far. */
   #parts: Uint8Array[] = [];
   #partsBytes = 0;
-  /** Size of the next piece; null: its length is still to come. */
+  /** Size of the next piece, or null until its length prefix has arrived. */
   #pieceBytes: number | null = null;
   /** The next piece is the digest. */
   #isLast = false;
@@ -152,14 +152,14 @@ export class ArrivingCopy implements AsyncIterable<Uint8Array> {
     return all.subarray(0, length);
   }
 
-  /** The state machine gets no end of a copy before this. */
+  /** Ends the iteration. The state machine does not see the end of the copy before this call. */
   end(): void {
     assert(this.#isWhole, 'a copy ends when it is whole');
     this.#isEnded = true;
     this.#tell();
   }
 
-  /** Lets the state machine fail, because the rest will not come. */
+  /** Makes the state machine's iteration throw, because the rest will not arrive. */
   drop(): void {
     this.#isDropped = true;
     this.#tell();

@@ -1,6 +1,6 @@
 /**
- * Adapts a user's state machine that keeps its state on disk. Each state has a directory of its own, which the log
- * names. A leader's copy is restored into another directory, while the old state stays in use.
+ * Adapts a user's disk-backed state machine. Each state has its own directory, whose name is recorded in the log. A
+ * snapshot from the leader is restored into a new directory while the old state stays in use.
  */
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
@@ -26,9 +26,9 @@ import { type Answered, answerOf, type Query } from '../replicated-machine.ts';
 import type { DiskStateMachine, ValueCodec } from '../state-machine.ts';
 import { ArrivingCopy, CopySource } from './disk-copy.ts';
 
-const NOTHING_LOST = 'Nothing is lost: start again once the cause is removed';
+const NOTHING_LOST = 'Nothing is lost. Fix the cause and restart.';
 
-/** A state machine that finds damage in its files, and is then replaced by a copy from the leader. */
+/** A state machine that detects corruption in its files, and is then replaced by a copy from the leader. */
 export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMachine<Command, Result, View> {
   /** Called before `open`, to verify the files. Throws `CorruptStore`, as its other methods may. */
   load(directory: string): Promise<void>;
@@ -48,7 +48,7 @@ export interface DiskMachineOptions<Command, Result, View>
   readonly directory: string;
   /** Whether `create` returns a `SelfCheckingMachine`. Default: false. */
   readonly isSelfChecking?: boolean;
-  /** Receives the outcomes of operations. */
+  /** Receives the results of asynchronous operations. */
   readonly deliver: (token: number, result: DiskResult) => void;
 }
 
@@ -78,9 +78,9 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #opened: OpenState<Command, Result, View> | null = null;
   #staging: Staging<Command, Result, View> | null = null;
   #staged: OpenState<Command, Result, View> | null = null;
-  /** Resolves when nothing writes a copy that is not needed any more. */
+  /** Resolves when the restore of a discarded copy has stopped writing. */
   #dropped: Promise<unknown> = Promise.resolve();
-  /** What a successful outcome of the operation in progress changes. */
+  /** The state change to make when the driver settles the current operation as successful. */
   #onDone: (() => void) | null = null;
   durable: Position = { index: 0, term: 0 };
   #lastTerm = 0;
@@ -90,9 +90,9 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #operation: Promise<unknown> = Promise.resolve();
   /** A machine that is open, but neither in use nor staged yet. */
   #loading: DiskStateMachine<Command, Result, View> | null = null;
-  /** The directory of the state, also if it could not be opened. */
+  /** Name of the state's directory, even if it could not be opened. */
   #store = '';
-  /** The version of the rules while there is no state. */
+  /** The rules version, which is also needed while no state is open. */
   #rules: RulesVersion;
   readonly setAside?: (token: number) => void;
 
@@ -168,7 +168,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       return { name, machine, execution, committed: { index: execution.appliedIndex, term } };
     } catch (cause) {
       if (cause instanceof PolderError) throw cause;
-      throw failed('RestoreFailed', 'the state machine did not open its state', cause, NOTHING_LOST);
+      throw failed('RestoreFailed', 'the state machine failed to open its state', cause, NOTHING_LOST);
     }
   }
 
@@ -182,7 +182,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.overlayBytes = 0;
   }
 
-  /** Keeps the damaged files for an examination, in place of earlier ones. */
+  /** Quarantines the corrupt files for diagnosis, replacing any earlier ones. */
   #setAside(token: number): void {
     for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
     this.#opened = null;
@@ -212,7 +212,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     remove().catch(() => undefined);
   }
 
-  /** Stores everything applied so far. It may not survive a loss of power yet. Throws `CommitFailed`. */
+  /** Commits everything applied so far, without syncing it. Throws `CommitFailed`. */
   commit(): void {
     const { machine, execution, committed } = this.#state;
     if (execution.appliedIndex === committed.index) return;
@@ -223,7 +223,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       machine.commit(writer.finish());
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
-      const what = `the state machine did not commit its state after entry ${execution.appliedIndex}`;
+      const what = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
       throw failed('CommitFailed', what, cause, NOTHING_LOST);
     }
     this.#state.committed = { index: execution.appliedIndex, term: this.#lastTerm };
@@ -247,7 +247,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     if (outcome === 'done') onDone?.();
   }
 
-  /** Does something for the driver, which waits for the outcome. */
+  /** Runs an asynchronous operation and delivers its result to the driver under `token`. */
   #do(token: number, work: () => Promise<() => void>): void {
     const finish = async (): Promise<DiskResult> => {
       try {
@@ -295,7 +295,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   flushStage(token: number): void {
     const { copy, restored } = this.#arriving;
     this.#do(token, async () => {
-      // `restored` comes first: after its failure both have settled, and the first one wins the race.
+      // List `restored` first: after it fails both promises are settled, and the race must report the failure.
       await Promise.race([restored, copy.taken()]);
       return () => undefined;
     });

@@ -30,11 +30,11 @@ const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPT
 export interface HostedOnDisk<Command, Result, View> {
   readonly host: Host<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>;
   readonly member: Replicated<Command, Result, View>;
-  /** Lets the driver look at the machine's `damage` and `mayApply` again. */
+  /** Makes the driver recheck the machine's `damage` and `mayApply`. */
   readonly wake: () => void;
 }
 
-/** Starts the member without opening it for callers. `begin` of the host does that. */
+/** Starts the member, but leaves calling `host.begin` to the caller. */
 export async function hostOnDisk<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
   environment: MemberEnvironment = {},
@@ -51,7 +51,7 @@ export async function hostOnDisk<Command, Result, View>(
   const results = ownBytes(codecs.result) ?? jsonCodec<Result>();
   let wake = (): void => undefined;
   const hosted = (place: Place) => {
-    if (place === null) throw new Error('a member with a data directory has a place for its state');
+    if (place === null) throw new Error('a member with a data directory has a storage location');
     const { directory, deliver } = place;
     wake = place.onDamage;
     const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
@@ -71,8 +71,8 @@ export async function hostOnDisk<Command, Result, View>(
 }
 
 /**
- * Like `startReplicated`, for a state machine that keeps its state in files. So the state may exceed the memory, and a
- * start takes no longer for a large one.
+ * Like `startReplicated`, for a state machine that keeps its state in files. The state may be larger than memory, and
+ * startup time does not grow with it.
  */
 export async function startReplicatedOnDisk<Command, Result, View>(
   options: OnDiskOptions<Command, Result, View>,
