@@ -4,8 +4,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseLinkRules } from './api/http/faults.ts';
 import { JsonSplitter } from './api/http/gateway/json-objects.ts';
 import { SessionRecords } from './embed/sessions/session-records.ts';
-import { ArrivingCopy, CopySource } from './embed/state-machine/disk/disk-copy.ts';
-import { Calls } from './sqlite/write/calls.ts';
+import { CopyReceiver, CopySource } from './embed/state-machine/disk/disk-copy.ts';
+import { PendingTransactions } from './sqlite/write/calls.ts';
 import { FaultyLink } from './transport/link-faults.ts';
 
 const MIB = 1024 * 1024;
@@ -16,7 +16,7 @@ const split = (json: string, maxBytes: number) => [...new JsonSplitter(maxBytes)
 function announcePiece(bytes: number): void {
   const length = Buffer.alloc(4);
   length.writeUInt32LE(bytes);
-  new ArrivingCopy().write(new Uint8Array(length));
+  new CopyReceiver().write(new Uint8Array(length));
 }
 
 test.each<[name: string, max: number, attempt: (size: number) => unknown, error: RegExp]>([
@@ -25,7 +25,7 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
   ['the drop rate of a link', 1, (dropRate) => parseRules([{ ...RULE, mode: 'drop', dropRate }]), /dropRate/],
   ['bytes of a JSON request', 100, (bytes) => split(`{${' '.repeat(bytes - 2)}}`, 100), /100 bytes/],
   ['values in a JSON request', 50_000, (count) => split(`{"a":[${'0,'.repeat(count - 2)}0]}`, MIB), /50000 values/],
-  ['bytes of a piece to send', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /no copy/],
+  ['bytes of a piece to send', 64 * MIB, (bytes) => new CopySource(1, [new Uint8Array(bytes)]), /failed to copy/],
   ['bytes of a piece to receive', 64 * MIB, announcePiece, /too long/],
 ])('%s: %i is accepted, and one more is rejected', (_, max, attempt, error) => {
   expect(() => attempt(max)).not.toThrow();
@@ -35,7 +35,7 @@ test.each<[name: string, max: number, attempt: (size: number) => unknown, error:
 test('a copy of a state is rejected if any byte has changed', () => {
   const bytes = new CopySource(1, [utf8('state')]).read(MIB);
   const isAccepted = (received: Uint8Array): boolean => {
-    const copy = new ArrivingCopy();
+    const copy = new CopyReceiver();
     try {
       copy.write(received);
       return copy.whole;
@@ -62,13 +62,13 @@ describe('sessions', () => {
   test('the oldest one ends when more than 4096 are open', () => {
     const records = new SessionRecords();
     for (let id = 1; id <= 4097; id++) records.open(id);
-    expect([1, 2].map((id) => records.judge(id, 1, 0).type)).toEqual(['ended', 'new']);
+    expect([1, 2].map((id) => records.classify(id, 1, 0).type)).toEqual(['ended', 'new']);
   });
 
   test('keep results of up to 64 KiB each and 32 MiB in total', () => {
     const records = new SessionRecords();
     const keepsResult = (id: number): boolean => {
-      const verdict = records.judge(id, 1, 7);
+      const verdict = records.classify(id, 1, 7);
       return verdict.type === 'repeat' && verdict.result !== null;
     };
     records.keep(0, DONE, new Uint8Array(64 * 1024 + 1));
@@ -81,7 +81,7 @@ describe('sessions', () => {
   test('a retry must have the latest sequence number and the same command', () => {
     const records = new SessionRecords();
     records.keep(1, { ...DONE, sequence: 2 }, utf8('result'));
-    const verdicts = [records.judge(1, 2, 7), records.judge(1, 2, 8), records.judge(1, 1, 7)];
+    const verdicts = [records.classify(1, 2, 7), records.classify(1, 2, 8), records.classify(1, 1, 7)];
     expect(verdicts.map(({ type }) => type)).toEqual(['repeat', 'misused', 'overtaken']);
   });
 });
@@ -89,7 +89,12 @@ describe('sessions', () => {
 describe('SQLite transactions that wait for a leader', () => {
   /** Starts calls that no leader answers, aborts them, and returns the code that each one failed with. */
   async function codesOf(argumentBytes: readonly number[]): Promise<unknown[]> {
-    const calls = new Calls({ member: 1, boot: async () => 1, send: () => undefined, contains: () => false });
+    const calls = new PendingTransactions({
+      member: 1,
+      boot: async () => 1,
+      send: () => undefined,
+      contains: () => false,
+    });
     const abort = new AbortController();
     const codes = argumentBytes.map((bytes) =>
       calls

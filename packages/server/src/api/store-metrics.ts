@@ -5,8 +5,8 @@ import type { Store } from '../store/store.ts';
 import { ETCD_VERSION } from './etcd/errors.ts';
 
 /**
- * Writes a store's metrics, which have the same sources as `polder status` and etcd's Status. `usage`: disk usage; null
- * if the store is in memory.
+ * Writes a store's metrics, which have the same sources as `polder status` and etcd's Status. `usage` is null if the
+ * store is in memory.
  */
 export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out: Exposition): void {
   const status = store.status();
@@ -35,16 +35,17 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
     'Peers with a working connection in both directions.',
     status.peersReachable.length,
   );
-  // As in etcd, the first is what the quota limits. Free pages of the file are reused, so they are no fragmentation.
+  // As in etcd, the first is what the quota limits. Free pages of the file are reused, so they do not count as
+  // fragmentation.
   out.gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the data, which the quota limits.', status.sizeBytes);
   out.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'The same: all of it is in use.', status.sizeBytes);
   if (usage !== null) {
     out.gauge('polder_store_file_bytes', 'Size of the store’s file.', usage.allocatedBytes);
     out.gauge('polder_store_file_used_bytes', 'Part of the file with data; the rest is reused.', usage.usedBytes);
   }
-  out.gauge('etcd_server_quota_backend_bytes', 'Size of the data at which writes are refused.', status.quotaBytes);
+  out.gauge('etcd_server_quota_backend_bytes', 'Size of the data at which writes are rejected.', status.quotaBytes);
   out.gauge('polder_data_bytes', 'Size of the data with all its versions, which the quota limits.', status.sizeBytes);
-  const full = 'Whether writes are refused because the disk or the quota is full. 1 is yes, 0 is no.';
+  const full = 'Whether writes are rejected because the disk or the quota is full. 1 is yes, 0 is no.';
   out.gauge('polder_no_space', full, status.noSpace ? 1 : 0);
   out.gauge('polder_watches_max', 'Maximum number of watches.', store.watches.max);
   out.gauge('etcd_debugging_mvcc_keys_total', 'The number of keys.', status.keys);

@@ -27,7 +27,7 @@ export class NotLeaderError extends OperationError {
   }
 }
 
-export function rejected(reason: Rejection, leader: MemberAddresses | null): OperationError {
+export function rejectionError(reason: Rejection, leader: MemberAddresses | null): OperationError {
   switch (reason) {
     case 'NoLeader':
       return new OperationError(
@@ -60,18 +60,18 @@ export function rejected(reason: Rejection, leader: MemberAddresses | null): Ope
   }
 }
 
-export function cutOff(): OperationError {
+export function noQuorumError(): OperationError {
   const message = 'This member does not reach the majority of the members, so nothing was changed. Ask another member.';
   return new OperationError('NoLeader', 'notApplied', message);
 }
 
-export function noSpace(): OperationError {
+export function noSpaceError(): OperationError {
   const message =
     'The quota is used up or the disk is full, so nothing was changed. Delete keys, compact the history, or free disk space.';
   return new OperationError('NoSpace', 'notApplied', message);
 }
 
-export function timedOut(): OperationError {
+export function timeoutError(): OperationError {
   return new OperationError(
     'Timeout',
     'unknown',
@@ -80,7 +80,7 @@ export function timedOut(): OperationError {
 }
 
 /** `begun` says whether the operation had already started, and so may have taken effect. */
-export function aborted(signal: AbortSignal, begun: boolean): OperationError {
+export function abortError(signal: AbortSignal, begun: boolean): OperationError {
   const message = begun
     ? 'The operation was aborted. It may or may not take effect. Read the data before you try again.'
     : 'The operation was aborted before it began, so nothing was changed.';
@@ -89,20 +89,20 @@ export function aborted(signal: AbortSignal, begun: boolean): OperationError {
 }
 
 /** `why` is the error that stopped the member, or null if it was closed. */
-export function stoppedMeanwhile(why: Error | null): OperationError {
+export function stoppedInFlightError(why: Error | null): OperationError {
   const reason = why === null ? '' : ` (${why.message})`;
   const message = `This member stopped${reason}. The operation may or may not take effect. Read the data at another member before you try again.`;
   return new OperationError('Unknown', 'unknown', message, why === null ? undefined : { cause: why });
 }
 
 /** Converts an error for a read. A read has no effect, so its outcome is never `unknown`. */
-export function unread(error: OperationError): OperationError {
+export function asReadError(error: OperationError): OperationError {
   if (error.outcome === 'notApplied') return error;
   const message = 'The read got no response. Try again, or ask another member.';
   return new OperationError(error.code, 'notApplied', message, { cause: error.cause });
 }
 
-export function stopped(): OperationError {
+export function stoppingError(): OperationError {
   return new OperationError(
     'Stopped',
     'notApplied',
@@ -111,7 +111,7 @@ export function stopped(): OperationError {
 }
 
 /** Returns the error for a member that cannot be the target of an operation. */
-export function unfit(code: string, what: string): OperationError {
+export function invalidTargetError(code: string, what: string): OperationError {
   return new OperationError(code, 'notApplied', `${what}. Name another member that is running.`);
 }
 

@@ -1,5 +1,5 @@
 /** URLs to listen on, as etcd writes them: `http://0.0.0.0:2379`. */
-import { type Kind, kind } from './accepted.ts';
+import { type Kind, kind } from './arguments.ts';
 
 export interface ListenAddress {
   readonly scheme: 'http' | 'https';
@@ -8,7 +8,7 @@ export interface ListenAddress {
 }
 
 /** Returns null if the string is not such a URL. */
-export function listenAddress(url: string): ListenAddress | null {
+export function parseListenUrl(url: string): ListenAddress | null {
   const [, scheme = '', host = '', port] = /^(https?):\/\/(\[[\da-fA-F:.]+\]|[^/?#@:]+):(\d{1,5})\/?$/.exec(url) ?? [];
   if (port === undefined || Number(port) > 65_535) return null;
   return { scheme: scheme as ListenAddress['scheme'], host: host.replace(/^\[|\]$/g, ''), port: Number(port) };
@@ -17,6 +17,6 @@ export function listenAddress(url: string): ListenAddress | null {
 /** Accepts exactly one URL, because each port of a member binds to one address. */
 export const LISTEN_URLS: Kind = kind(
   (value) =>
-    Array.isArray(value) && value.length === 1 && typeof value[0] === 'string' && listenAddress(value[0]) !== null,
+    Array.isArray(value) && value.length === 1 && typeof value[0] === 'string' && parseListenUrl(value[0]) !== null,
   'a list of one URL like http://0.0.0.0:2379 (0.0.0.0 and [::] are all networks of this machine)',
 );

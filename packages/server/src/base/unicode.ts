@@ -2,7 +2,7 @@
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Returns null if the bytes are not valid UTF-8. */
-export function unicode(bytes: Uint8Array): string | null {
+export function decodeStrictUtf8(bytes: Uint8Array): string | null {
   try {
     return decoder.decode(bytes);
   } catch {
@@ -11,7 +11,7 @@ export function unicode(bytes: Uint8Array): string | null {
 }
 
 /** Returns whether a string has an exact UTF-8 encoding, that is, contains no lone surrogate. */
-export function isUnicode(text: string): boolean {
+export function isWellFormed(text: string): boolean {
   // All supported Node versions have this method, but the configured type library does not.
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }

@@ -17,7 +17,7 @@ import {
   type Propagation,
   type VectorClock,
 } from '@polder/core/clocks';
-import { accept, FUNCTION, fields, oneOf, TEXT } from '../base/accepted.ts';
+import { checkArgument, FUNCTION, fields, oneOf, TEXT } from '../base/arguments.ts';
 import { EventFile } from './event-file.ts';
 
 const OPTIONS = fields<CausalServiceOptions>(
@@ -67,7 +67,7 @@ export class CausalService {
 
   /** Throws `InvalidProcessName`, `EventLogExists` or the error of opening the file. */
   constructor(options: CausalServiceOptions) {
-    accept(OPTIONS, options, 'options', "new CausalService({ process: 'orders', file: 'orders.log' })");
+    checkArgument(OPTIONS, options, 'options', "new CausalService({ process: 'orders', file: 'orders.log' })");
     this.#recorder = new EventRecorder({ process: options.process, sink: (event) => this.#file.append(event) });
     this.#file = new EventFile(options.file);
     this.#propagation = options.propagation ?? 'header';
@@ -91,13 +91,13 @@ export class CausalService {
 
   /** Runs code outside any request, such as a timer callback, so that `logEvent` and `causalFetch` use this service. */
   run<Result>(action: () => Result): Result {
-    accept(FUNCTION, action, 'action', "service.run(() => logEvent('starts'))");
+    checkArgument(FUNCTION, action, 'action', "service.run(() => logEvent('starts'))");
     return current.run(this, action);
   }
 
   /** Wraps the listener of `http.createServer` or of a framework. Query strings are not logged. */
   handle(listener: RequestListener): RequestListener {
-    accept(FUNCTION, listener, 'listener', 'createServer(service.handle(listener))');
+    checkArgument(FUNCTION, listener, 'listener', 'createServer(service.handle(listener))');
     return (request, response) => {
       const name = `${request.method ?? 'GET'} ${(request.url ?? '/').split('?', 1)[0]}`;
       this.#receive(request.headers, name);

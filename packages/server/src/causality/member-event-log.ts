@@ -101,7 +101,7 @@ export class MemberEventLog {
     const { role, term, commitIndex } = this.#options.status();
     const seen = this.#seen;
     this.#seen = { role, commitIndex };
-    if (role !== seen.role) this.#local(textOf(role, seen.role, term));
+    if (role !== seen.role) this.#local(describeRoleChange(role, seen.role, term));
     if (commitIndex > seen.commitIndex) this.#local(`committed through ${commitIndex}`);
   }
 
@@ -139,7 +139,7 @@ export class MemberEventLog {
     } catch (error) {
       // The clock may have too many processes, or refer to another file's incarnation. Logging must not break the
       // member.
-      this.#break(error);
+      this.#fail(error);
       return null;
     }
   }
@@ -152,7 +152,7 @@ export class MemberEventLog {
     try {
       this.#bytes += this.#file.appendAll(events);
     } catch (error) {
-      return this.#break(error);
+      return this.#fail(error);
     }
     if (this.#bytes < this.#maxBytes || this.#ended) return;
     this.#end('the log is full: it ends here');
@@ -166,7 +166,7 @@ export class MemberEventLog {
     this.#file.close();
   }
 
-  #break(error: unknown): void {
+  #fail(error: unknown): void {
     if (this.#ended) return;
     this.#ended = true;
     this.#unwritten = [];
@@ -184,7 +184,7 @@ function unusedFile(path: string): { file: string; start: number } {
   }
 }
 
-function textOf(role: DriverStatus['role'], before: DriverStatus['role'], term: number): string {
+function describeRoleChange(role: DriverStatus['role'], before: DriverStatus['role'], term: number): string {
   switch (role) {
     case 'leader':
       return `elected: leads term ${term}`;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { aborted, OperationError, timedOut } from '../base/errors.ts';
+import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { PendingMap } from '../base/pending-map.ts';
-import type { CallWatch } from '../metrics/requests.ts';
+import type { CallObserver } from '../metrics/requests.ts';
 
 /** Options of every operation that waits. */
 export interface CallOptions {
@@ -20,7 +20,7 @@ export interface ProposeOptions extends CallOptions {
 }
 
 /** A value with its position in the log. */
-export interface Placed<Value> {
+export interface WithPosition<Value> {
   readonly term: number;
   readonly index: number;
   readonly value: Value;
@@ -45,13 +45,13 @@ interface Waiting<Value> {
 /**
  * Maps the driver's outcomes to promises. A promise is also rejected on abort, on timeout, or when the member stops.
  */
-export class Calls<Value> {
+export class PendingCalls<Value> {
   readonly #waiting = new PendingMap<number, Waiting<Value>>();
-  readonly #watch: CallWatch<Value>;
+  readonly #watch: CallObserver<Value>;
   readonly #convertError: (error: OperationError) => OperationError;
 
   /** `convertError` maps each error before the caller gets it. */
-  constructor(watch: CallWatch<Value>, convertError: (error: OperationError) => OperationError = (error) => error) {
+  constructor(watch: CallObserver<Value>, convertError: (error: OperationError) => OperationError = (error) => error) {
     this.#watch = watch;
     this.#convertError = convertError;
   }
@@ -69,10 +69,10 @@ export class Calls<Value> {
       let release: (() => void) | null = null;
       if (signal !== undefined || timeoutMs !== undefined) {
         const onAbort = (): void => {
-          if (signal !== undefined) this.fail(id, aborted(signal, true));
+          if (signal !== undefined) this.fail(id, abortError(signal, true));
         };
         signal?.addEventListener('abort', onAbort, { once: true });
-        const onTime = (): void => this.fail(id, timedOut());
+        const onTime = (): void => this.fail(id, timeoutError());
         const timer = timeoutMs === undefined ? null : setTimeout(onTime, timerMs(timeoutMs));
         release = () => {
           signal?.removeEventListener('abort', onAbort);
@@ -120,7 +120,7 @@ export class Calls<Value> {
 }
 
 /** Retries `attempt` while it fails with this code, until the timeout. `attempt` gets the remaining time. */
-export async function whileRefused<Value>(
+export async function retryWhileRejected<Value>(
   { code, timeoutMs, everyMs }: { readonly code: string; readonly timeoutMs: number; readonly everyMs: number },
   attempt: (leftMs: number) => Promise<Value>,
 ): Promise<Value> {

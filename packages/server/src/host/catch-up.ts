@@ -11,10 +11,10 @@
  */
 import { performance } from 'node:perf_hooks';
 import { type DriverStatus, mayVote, memberOf, votingSets } from '@polder/core';
-import { aborted, cutOff, stopped, timedOut, unread } from '../base/errors.ts';
+import { abortError, asReadError, noQuorumError, stoppingError, timeoutError } from '../base/errors.ts';
 import type { CallOptions } from './calls.ts';
 
-const LOOK_MS = 20;
+const POLL_MS = 20;
 /** Grace period for connecting to running members. */
 const CONNECT_MS = 250;
 /**
@@ -36,7 +36,7 @@ interface StartedHost {
   reachable(): readonly { readonly id: number }[];
 }
 
-interface Means {
+interface CatchUpHooks {
   /** Whether no leader was found for longer than an election takes. */
   readonly isAlone: () => boolean;
   /** Starts a linearizable read, and returns its id. */
@@ -45,9 +45,9 @@ interface Means {
 
 export class CatchUp {
   readonly #host: StartedHost;
-  readonly #means: Means;
+  readonly #hooks: CatchUpHooks;
   /** Id of the read that proves that this member has caught up. It is 0 until the log is loaded. */
-  #asked = 0;
+  #readId = 0;
   #startedMs = NEVER;
   #hadEntries = false;
   #isDone = false;
@@ -56,9 +56,9 @@ export class CatchUp {
   #next: Promise<void> | null = null;
   #wake: () => void = () => undefined;
 
-  constructor(host: StartedHost, means: Means) {
+  constructor(host: StartedHost, means: CatchUpHooks) {
     this.#host = host;
-    this.#means = means;
+    this.#hooks = means;
   }
 
   get state(): CatchUpState {
@@ -72,7 +72,7 @@ export class CatchUp {
 
   /** Whether no leader was found for longer than an election takes, so that waiting is pointless. */
   get isAlone(): boolean {
-    return !this.#isDone && this.#means.isAlone();
+    return !this.#isDone && this.#hooks.isAlone();
   }
 
   /** Whether this member will apply writes that are older than its start. A cluster that is being founded has none. */
@@ -95,7 +95,7 @@ export class CatchUp {
   start(): void {
     this.#startedMs = performance.now();
     this.#hadEntries = this.#host.status().lastIndex > 0;
-    this.#asked = this.#means.ask();
+    this.#readId = this.#hooks.ask();
   }
 
   /** Called when the state is found corrupt. `retryRead` must follow the repair. */
@@ -104,13 +104,13 @@ export class CatchUp {
     this.#hadEntries = true;
   }
 
-  asked(read: number): boolean {
-    return read === this.#asked;
+  isOwnRead(read: number): boolean {
+    return read === this.#readId;
   }
 
   /** Called when the read has failed, or when a peer connects, because the request to the leader may have been lost. */
-  askAgain(): void {
-    if (this.#asked !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#asked = this.#means.ask();
+  retryRead(): void {
+    if (this.#readId !== 0 && !this.#isDone && !this.#host.status().isRepairing) this.#readId = this.#hooks.ask();
   }
 
   /** Called when a read or proposal issued after the start completes. Everything committed earlier is then applied. */
@@ -129,11 +129,11 @@ export class CatchUp {
   async wait({ signal, timeoutMs = NEVER }: CallOptions = {}): Promise<void> {
     const untilMs = performance.now() + timeoutMs;
     while (this.state === 'underWay') {
-      if (this.#isStopped) throw stopped();
-      if (signal?.aborted === true) throw aborted(signal, false);
-      if (performance.now() >= untilMs) throw unread(timedOut());
-      if (this.isAlone) throw cutOff();
-      await this.look();
+      if (this.#isStopped) throw stoppingError();
+      if (signal?.aborted === true) throw abortError(signal, false);
+      if (performance.now() >= untilMs) throw asReadError(timeoutError());
+      if (this.isAlone) throw noQuorumError();
+      await this.nextPoll();
     }
   }
 
@@ -141,11 +141,11 @@ export class CatchUp {
    * Resolves when this member has caught up, or cannot because too few peers are up. The caller may be about to start
    * those.
    */
-  async whileExpected(timeoutMs?: number): Promise<void> {
+  async waitAtStartup(timeoutMs?: number): Promise<void> {
     // A single member only replays its own log, which always finishes.
     const isSingle = this.#host.status().configuration.members.length === 1;
     const untilMs = performance.now() + (timeoutMs ?? (isSingle ? NEVER : START_MS));
-    while (this.#isExpected && performance.now() < untilMs) await this.look();
+    while (this.#isExpected && performance.now() < untilMs) await this.nextPoll();
   }
 
   get #isExpected(): boolean {
@@ -160,10 +160,10 @@ export class CatchUp {
   }
 
   /** Resolves when `state` may have changed. */
-  look(): Promise<void> {
+  nextPoll(): Promise<void> {
     this.#next ??= new Promise<void>((resolve) => {
       this.#wake = resolve;
-      setTimeout(resolve, LOOK_MS);
+      setTimeout(resolve, POLL_MS);
     }).then(() => {
       this.#next = null;
     });

@@ -20,14 +20,14 @@ import {
 } from '@polder/core';
 import { CHANNELS } from '../base/channels.ts';
 import {
-  aborted,
+  abortError,
   asError,
-  cutOff,
   NotLeaderError,
+  noQuorumError,
   OperationError,
-  rejected,
-  stopped,
-  stoppedMeanwhile,
+  rejectionError,
+  stoppedInFlightError,
+  stoppingError,
 } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { MemberEventLog } from '../causality/member-event-log.ts';
@@ -36,13 +36,11 @@ import { realFileSystem } from '../storage/disk/file-system.ts';
 import type { StorageUsage } from '../storage/lmdb-storage.ts';
 import { MemoryDisk } from '../storage/memory-disk.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
-import { AwaitedStatus } from './awaited-status.ts';
-import { type CallOptions, Calls, type Placed, type ProposeOptions } from './calls.ts';
+import { type CallOptions, PendingCalls, type ProposeOptions, type WithPosition } from './calls.ts';
 import { CatchUp } from './catch-up.ts';
-import { Contact } from './contact.ts';
-import { CurrentReads } from './current-reads.ts';
-import type { Hosted, HostedMachine, Place } from './hosted.ts';
+import type { Hosted, HostedMachine, StorageLocation } from './hosted.ts';
 import { type CloseOptions, handOver, type LeadershipHost, transferLeadership } from './leadership.ts';
+import { LinearizableReads } from './linearizable-reads.ts';
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
 import { Admission, clusterIn } from './membership/admission.ts';
@@ -54,11 +52,13 @@ import { MembershipClient, viewOf } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
-import { repairing, whyNotServing } from './not-serving.ts';
+import { repairingError, whyNotServing } from './not-serving.ts';
 import { openDisk } from './open-disk.ts';
 import { type HostOptions, type MemberEnvironment } from './options.ts';
+import { QuorumMonitor } from './quorum-monitor.ts';
 import { Recovery } from './recovery.ts';
 import { releaseAll } from './release.ts';
+import { StatusWaiters } from './status-waiters.ts';
 import type { MemberTelemetry } from './telemetry.ts';
 import { RealWorld } from './world/real-world.ts';
 
@@ -97,14 +97,14 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #status: DriverStatus | null = null;
   readonly #hosted: Hosted<Result, Query, Answer, Machine>;
   readonly #emitter: MemberEventEmitter;
-  readonly #proposals: Calls<Placed<Result>>;
-  readonly #reads: CurrentReads;
-  readonly #awaited = new AwaitedStatus();
-  readonly #contact: Contact;
+  readonly #proposals: PendingCalls<WithPosition<Result>>;
+  readonly #reads: LinearizableReads;
+  readonly #awaited = new StatusWaiters();
+  readonly #quorumMonitor: QuorumMonitor;
   readonly #channels = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
   readonly #onClose: (() => Promise<void>)[] = [];
   readonly #beforeClose: (() => Promise<void>)[] = [];
-  #refusesAll = false;
+  #rejectsAll = false;
   readonly #opening = Promise.withResolvers<Error | null>();
   readonly #stopping = Promise.withResolvers<Error | null>();
   readonly corrupt = (lie: ByzantineFault | null): void => corrupt(this.#driver, lie);
@@ -115,18 +115,18 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     options: HostOptions,
     telemetry: MemberTelemetry,
     disk: FileDisk | MemoryDisk,
-    host: (place: Place) => Hosted<Result, Query, Answer, Machine>,
+    host: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment,
   ) {
     const joins = options.join === true || (disk instanceof FileDisk && disk.identity.joins === true);
     this.options = { ...options, join: joins };
     this.telemetry = telemetry;
-    this.#proposals = new Calls<Placed<Result>>(telemetry.requests.watch('proposal'));
-    this.#reads = new CurrentReads(telemetry.requests.watch('read'));
+    this.#proposals = new PendingCalls<WithPosition<Result>>(telemetry.requests.watch('proposal'));
+    this.#reads = new LinearizableReads(telemetry.requests.watch('read'));
     this.#disk = disk;
     this.#recovery = new Recovery(options, disk);
     this.stopped = this.#stopping.promise;
-    this.#hosted = host(this.#place());
+    this.#hosted = host(this.#storageLocation());
     if (this.#hosted.durable !== undefined) telemetry.watchStore();
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
     this.clusterMembers = newClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
@@ -155,9 +155,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       sizes: environment.sizes ?? {},
     });
     this.replacement = new ReplacementService(this, disk, this.admission, environment);
-    this.#contact = this.#newContact();
+    this.#quorumMonitor = this.#newQuorumMonitor();
     this.catchUp = new CatchUp(this, {
-      isAlone: () => this.#contact.isAlone,
+      isAlone: () => this.#quorumMonitor.isAlone,
       ask: () => {
         this.#world.schedule();
         return this.#driver.read(null);
@@ -168,7 +168,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       onDisk: (token, result) => this.#driver.onDisk(token, result),
       onWake: () => this.#driver.onWake(),
       onUnreachable: (peer) => this.#driver.onUnreachable(peer),
-      turn: () => this.#turn(),
+      turn: () => this.#tick(),
     });
   }
 
@@ -178,7 +178,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    */
   static async start<Result, Query, Answer, Machine extends HostedMachine<Result, Query, Answer>>(
     options: HostOptions,
-    host: (place: Place) => Hosted<Result, Query, Answer, Machine>,
+    host: (location: StorageLocation) => Hosted<Result, Query, Answer, Machine>,
     environment: MemberEnvironment = {},
     onUnreadable?: (host: Host<Result, Query, Answer, Machine>, error: Error) => Promise<void>,
   ): Promise<Host<Result, Query, Answer, Machine>> {
@@ -186,7 +186,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const telemetry = newTelemetry(options, () => started);
     let disk: FileDisk | MemoryDisk | undefined;
     try {
-      disk = await openDisk(options, telemetry.disk.measured(environment.fileSystem ?? realFileSystem));
+      disk = await openDisk(options, telemetry.disk.instrument(environment.fileSystem ?? realFileSystem));
       started = new Host(withOwnNumber(options, disk.identity), telemetry, disk, host, environment);
       await started.#open(onUnreadable);
       return started;
@@ -207,7 +207,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (error !== null) throw error;
   }
 
-  #place(): Place {
+  #storageLocation(): StorageLocation {
     const disk = this.#disk;
     if (disk instanceof MemoryDisk || protocolOf(this.options.consensus).signs) return null;
     const { cluster, self } = this.options;
@@ -229,7 +229,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
       onLink: (peer, up) => {
         if (!up) return this.#world.onUnreachable(peer);
         this.telemetry.onLinkUp();
-        this.catchUp.askAgain();
+        this.catchUp.retryRead();
       },
     });
   }
@@ -242,12 +242,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return new MemberEventLog({ ...eventLog, ...about, logger });
   }
 
-  #newContact(): Contact {
-    return new Contact({
+  #newQuorumMonitor(): QuorumMonitor {
+    return new QuorumMonitor({
       member: this.options.self.id,
       timing: this.options.timing ?? {},
       status: () => this.status(),
-      ask: (peer) => this.admission.probe(peer),
+      probe: (peer) => this.admission.probe(peer),
       onCutOff: (ids, why) => {
         const silent = ids.map((id) => this.addressesOf(id)?.name ?? id);
         this.options.logger.warn({ silent }, why);
@@ -258,7 +258,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   #onFrame(from: number, directory: number, frame: Uint8Array, channel: number): void {
-    this.#contact.heard(from);
+    this.#quorumMonitor.onFrameFrom(from);
     if (!this.admission.receives(from, channel, frame)) return;
     this.#eventLog?.received(from, channel, frame);
     if (channel === CHANNELS.replica) return this.#world.onFrame(from, directory, frame);
@@ -316,7 +316,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Waits for the catch-up and starts emitting events. It is the last step of starting a member. */
   begin(): Promise<void> {
-    return this.catchUp.whileExpected().then(() => {
+    return this.catchUp.waitAtStartup().then(() => {
       this.#recovery.done(this.status());
       this.#emitter.begin();
     });
@@ -341,7 +341,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Whether requests are rejected because this member cannot reach a quorum. */
   get isCutOff(): boolean {
-    return this.#contact.isCutOff;
+    return this.#quorumMonitor.isCutOff;
   }
 
   reachable(): MemberAddresses[] {
@@ -349,17 +349,17 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** `convert` maps the outcome to the caller's result. */
-  propose<Value = Placed<Result>>(
+  propose<Value = WithPosition<Result>>(
     command: Uint8Array,
     options: ProposeOptions = {},
-    convert?: (outcome: Placed<Result>) => Value,
+    convert?: (outcome: WithPosition<Result>) => Value,
   ): Promise<Value> {
-    const refusal = this.#refusal(options.signal);
+    const refusal = this.#earlyRejection(options.signal);
     if (refusal !== null) return Promise.reject(refusal);
     if (options.forward === false && this.status().role !== 'leader') {
       return Promise.reject(new NotLeaderError(this.leader()));
     }
-    if (this.isCutOff) return Promise.reject(this.clusterMembers.explained(cutOff()));
+    if (this.isCutOff) return Promise.reject(this.clusterMembers.explainError(noQuorumError()));
     const outcome = this.#proposals.wait(this.#driver.propose(command), options, convert);
     this.#world.schedule();
     return outcome;
@@ -367,19 +367,21 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Proposes a command without waiting for an outcome (fire and forget). It may be lost. */
   submit(command: Uint8Array): void {
-    if (this.#refusal(undefined) !== null || this.isCutOff) return;
+    if (this.#earlyRejection(undefined) !== null || this.isCutOff) return;
     this.#driver.propose(command);
     this.#world.schedule();
   }
 
   /** Executes a linearizable read. */
-  read(query: Query, options: CallOptions = {}): Promise<Placed<Answer>> {
+  read(query: Query, options: CallOptions = {}): Promise<WithPosition<Answer>> {
     return this.whenCurrent(() => this.#driver.query(query), options);
   }
 
   /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
-  whenCurrent<Value>(read: () => Value, options: CallOptions = {}): Promise<Placed<Value>> {
-    const refusal = this.#refusal(options.signal) ?? (this.isCutOff ? this.clusterMembers.explained(cutOff()) : null);
+  whenCurrent<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
+    const refusal =
+      this.#earlyRejection(options.signal) ??
+      (this.isCutOff ? this.clusterMembers.explainError(noQuorumError()) : null);
     if (refusal !== null) return Promise.reject(refusal);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
     this.#world.schedule();
@@ -387,25 +389,25 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   }
 
   /** Reads this member's own state, which may be stale. */
-  readLocally(query: Query): Placed<Answer> {
+  readLocally(query: Query): WithPosition<Answer> {
     this.checkState();
-    return this.placed(this.#driver.query(query));
+    return this.withPosition(this.#driver.query(query));
   }
 
   /** Throws `NoLeader` while this member's own state must not be read. */
   checkState(): void {
-    if (this.status().isRepairing) throw repairing();
+    if (this.status().isRepairing) throw repairingError();
   }
 
   /** Adds this member's position in the log to what was read from its state. */
-  placed<Value>(value: Value): Placed<Value> {
+  withPosition<Value>(value: Value): WithPosition<Value> {
     const { term, appliedIndex: index } = this.status();
     return { term, index, value };
   }
 
   /** Opens a snapshot of this member's own state. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder {
-    const refusal = this.#refusal(undefined);
+    const refusal = this.#earlyRejection(undefined);
     if (refusal !== null) throw refusal;
     this.checkState();
     const { name, source } = this.#driver.openSnapshot();
@@ -422,7 +424,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    * stops meanwhile.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
-    const refusal = this.#refusal(options.signal);
+    const refusal = this.#earlyRejection(options.signal);
     if (refusal !== null) throw refusal;
     return transferLeadership(this.#leadership(), to, options);
   }
@@ -448,14 +450,14 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    * the member stops meanwhile.
    */
   async until(isOver: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
-    const refusal = this.#refusal(options.signal);
+    const refusal = this.#earlyRejection(options.signal);
     if (refusal !== null) throw refusal;
     await this.#awaited.until(isOver, this.status(), options);
   }
 
-  #refusal(signal: AbortSignal | undefined): OperationError | null {
-    if (this.#refusesAll) return stopped();
-    return signal?.aborted === true ? aborted(signal, false) : null;
+  #earlyRejection(signal: AbortSignal | undefined): OperationError | null {
+    if (this.#rejectsAll) return stoppingError();
+    return signal?.aborted === true ? abortError(signal, false) : null;
   }
 
   // ── answers of the driver ─────────────────────────────────────────────────────────────────────────────────
@@ -468,13 +470,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   onRead(id: number, outcome: ReadOutcome<Answer>): void {
     assert(outcome.type === 'rejected', 'the host executes the reads itself');
-    if (this.catchUp.asked(id)) return this.catchUp.askAgain();
+    if (this.catchUp.isOwnRead(id)) return this.catchUp.retryRead();
     this.#reads.fail(id, this.#rejected(outcome.reason));
   }
 
   #rejected(reason: Rejection): OperationError {
     const own = reason === 'NoLeader' ? whyNotServing(this.status()) : null;
-    return own ?? this.clusterMembers.explained(rejected(reason, this.leader()));
+    return own ?? this.clusterMembers.explainError(rejectionError(reason, this.leader()));
   }
 
   onCurrent(id: number): void {
@@ -488,9 +490,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   onStarted(): void {
     // A member that starts on a full disk fails. A running one waits for space, because it can still serve reads.
-    this.#disk.waitForRoom();
+    this.#disk.waitWhenFull();
     this.admission.onStarted();
-    this.#contact.start(this.tcp !== null || this.options.network !== undefined);
+    this.#quorumMonitor.start(this.tcp !== null || this.options.network !== undefined);
     this.catchUp.start();
     this.#opening.resolve(null);
   }
@@ -518,13 +520,13 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#emitter.diverged(event);
   }
 
-  #turn(): void {
+  #tick(): void {
     const wasRepairing = this.#status?.isRepairing === true;
     this.#status = null;
     this.#driver.turn();
     const status = this.#driver.status();
     this.#status = status;
-    if (wasRepairing && !status.isRepairing) this.catchUp.askAgain();
+    if (wasRepairing && !status.isRepairing) this.catchUp.retryRead();
     if (!this.#reads.run(status)) this.#world.schedule();
     this.#eventLog?.observe();
     const isChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
@@ -556,9 +558,9 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   async #close(handsOver: boolean): Promise<void> {
     const finishing = handsOver ? this.#beforeClose : [];
-    this.#refusesAll = finishing.length === 0;
+    this.#rejectsAll = finishing.length === 0;
     for (const finish of finishing) await finish();
-    this.#refusesAll = true;
+    this.#rejectsAll = true;
     // Wait until `#ending` is set.
     await Promise.resolve();
     if (handsOver) await handOver(this.#leadership());
@@ -569,15 +571,15 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   #fail(cause: Error): void {
     const error = this.replacement.onFailure(cause);
     this.#opening.resolve(error);
-    this.#refusesAll = true;
+    this.#rejectsAll = true;
     this.#ending ??= this.#end(error);
   }
 
   async #end(error: Error | null): Promise<void> {
     this.#world.stop();
-    this.#contact.stop();
+    this.#quorumMonitor.stop();
     this.catchUp.stop();
-    for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedMeanwhile(error));
+    for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedInFlightError(error));
     this.changes.end();
     this.#awaited.stop();
     const failure = await this.#release().then(() => null, asError);

@@ -1,4 +1,4 @@
-import { accept, FLAG, fields, TEXT, WAITING } from '../base/accepted.ts';
+import { checkArgument, FLAG, fields, TEXT, WAITING } from '../base/arguments.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { CallOptions } from './calls.ts';
 import type { Host } from './host.ts';
@@ -54,14 +54,14 @@ export abstract class HostedMember implements AsyncDisposable {
    * `UnknownMember` or `NotReachable`. Throws `Timeout` after at most five seconds; leadership may still change then.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
-    if (to !== undefined) accept(TEXT, to, 'to');
-    accept(WAITS, options, 'options');
+    if (to !== undefined) checkArgument(TEXT, to, 'to');
+    checkArgument(WAITS, options, 'options');
     return this.#host.transferLeadership(to, options);
   }
 
   /** Transfers leadership, fails pending requests with `Unknown`, and releases all resources. */
   async close(options: CloseOptions = {}): Promise<void> {
-    accept(CLOSES, options, 'options');
+    checkArgument(CLOSES, options, 'options');
     return this.#host.close(options);
   }
 

@@ -24,4 +24,4 @@ export interface Hosted<Result, Query, Answer, Machine extends HostedMachine<Res
  * Where the state machine may store its state, or null if it must stay in memory (PBFT keeps it in its log). `onDamage`
  * starts a repair.
  */
-export type Place = (LmdbStorageOptions & { readonly onDamage: () => void }) | null;
+export type StorageLocation = (LmdbStorageOptions & { readonly onDamage: () => void }) | null;

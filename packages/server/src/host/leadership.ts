@@ -1,6 +1,6 @@
 /** Transfers leadership to another member. Raft abandons a transfer after an election timeout, so it is retried. */
 import { type DriverStatus, mayVote, protocolOf } from '@polder/core';
-import { NotLeaderError, OperationError, unfit } from '../base/errors.ts';
+import { invalidTargetError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { CallOptions } from './calls.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
@@ -10,7 +10,7 @@ import type { ResolvedOptions } from './options.ts';
 const HAND_OVER_MS = 1_000;
 /** Enough time for an election that the successor loses, and the next one. */
 const TRANSFER_MS = 5_000;
-const ASK_AGAIN_MS = 250;
+const RETRY_MS = 250;
 const FIXED_PRIMARY =
   'PBFT changes its primary only when that one is too slow, because a single member must not decide it. Stop the primary to replace it.';
 
@@ -45,13 +45,13 @@ export async function transferLeadership(
   if (host.status().role !== 'leader') throw new NotLeaderError(host.leader());
   const { self } = host.options;
   const named = host.clusterMembers.members.find(({ name }) => name === to)?.id ?? null;
-  if (named === null && to !== undefined) throw unfit('UnknownMember', `There is no member named ${to}`);
+  if (named === null && to !== undefined) throw invalidTargetError('UnknownMember', `There is no member named ${to}`);
   if (named === self.id) return self;
   const successor = successorOf(host, named);
   if (successor === undefined)
-    throw unfit('NotReachable', `${to ?? 'No other member'} is not reachable from this member`);
+    throw invalidTargetError('NotReachable', `${to ?? 'No other member'} is not reachable from this member`);
   const isOver = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
-  await asking(host, named, () => host.until(isOver, { timeoutMs: TRANSFER_MS, ...options }));
+  await retryTransfer(host, named, () => host.until(isOver, { timeoutMs: TRANSFER_MS, ...options }));
   return host.leader() ?? host.addressesOf(successor) ?? self;
 }
 
@@ -60,15 +60,15 @@ export async function handOver(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
   if (host.status().role !== 'leader' || successorOf(host, null) === undefined) return;
   const isOver = ({ role }: DriverStatus): boolean => role !== 'leader';
-  await asking(host, null, () => host.until(isOver, { timeoutMs: HAND_OVER_MS })).catch(() => undefined);
+  await retryTransfer(host, null, () => host.until(isOver, { timeoutMs: HAND_OVER_MS })).catch(() => undefined);
 }
 
-async function asking(host: LeadershipHost, named: number | null, wait: () => Promise<void>): Promise<void> {
+async function retryTransfer(host: LeadershipHost, named: number | null, wait: () => Promise<void>): Promise<void> {
   const ask = (): void => {
     const to = successorOf(host, named);
     if (host.status().role === 'leader' && to !== undefined) host.begin(to);
   };
-  const timer = setInterval(ask, ASK_AGAIN_MS);
+  const timer = setInterval(ask, RETRY_MS);
   try {
     ask();
     await wait();

@@ -5,7 +5,7 @@ import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 
 /** Key of the Byzantine fault in the map of link faults. */
-const LIES = 'all out';
+const BYZANTINE_KEY = 'all out';
 
 export function linkFaults(
   clusterMembers: ClusterMembers,
@@ -15,10 +15,10 @@ export function linkFaults(
 ): Faults {
   const inForce = new Map<string, LinkRule>();
   const setLie = (rule: LinkRule | null): void => {
-    if (rule === null && !inForce.has(LIES)) return;
+    if (rule === null && !inForce.has(BYZANTINE_KEY)) return;
     corrupt(rule?.lie ?? null);
-    if (rule === null) inForce.delete(LIES);
-    else inForce.set(LIES, rule);
+    if (rule === null) inForce.delete(BYZANTINE_KEY);
+    else inForce.set(BYZANTINE_KEY, rule);
   };
   return {
     apply: (rules) => {

@@ -1,8 +1,8 @@
 /** Connects members in one process without sockets, for tests and for first experiments. */
 import { generateKeyPairSync } from 'node:crypto';
 import { PolderError } from '@polder/core';
-import { accept, listOf, TEXT } from '../base/accepted.ts';
-import { unfit } from '../base/errors.ts';
+import { checkArgument, listOf, TEXT } from '../base/arguments.ts';
+import { invalidTargetError } from '../base/errors.ts';
 import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { SigningKeys } from './signatures.ts';
@@ -18,7 +18,7 @@ export const NO_PEERS: MemberTransport = {
   close: async () => {},
   setPeers: () => {},
   ask: async () => {
-    throw unfit('NotReachable', 'This member has neither a peerPort nor a network');
+    throw invalidTargetError('NotReachable', 'This member has neither a peerPort nor a network');
   },
 };
 
@@ -63,13 +63,13 @@ export class LocalNetwork {
   partition(...groups: readonly (readonly string[])[]): void {
     const usage = "network.partition(['a', 'b'], ['c', 'd', 'e'])";
     const sides = new Map<number, number>();
-    accept(NAMES, groups[0], 'a group', usage);
+    checkArgument(NAMES, groups[0], 'a group', usage);
     for (const [side, names] of groups.entries()) {
-      accept(NAMES, names, 'a group', usage);
+      checkArgument(NAMES, names, 'a group', usage);
       for (const name of names) {
         const id = this.#idOf(name, usage);
         if (sides.has(id))
-          throw unfit('InvalidRequest', `Member ${name} is named twice. Put each member into one group`);
+          throw invalidTargetError('InvalidRequest', `Member ${name} is named twice. Put each member into one group`);
         sides.set(id, side);
       }
     }
@@ -146,7 +146,7 @@ export class LocalNetwork {
   }
 
   #idOf(name: string, usage: string): number {
-    accept(TEXT, name, 'the name of a member', usage);
+    checkArgument(TEXT, name, 'the name of a member', usage);
     const id = this.#names.get(name);
     if (id !== undefined) return id;
     const known = this.#names.size === 0 ? 'Start it first.' : `Its members are ${[...this.#names.keys()].join(', ')}.`;

@@ -18,7 +18,7 @@ export class DiskMeter {
   }
 
   /** Returns an instrumented wrapper of the file system. */
-  measured(fileSystem: FileSystem): FileSystem {
+  instrument(fileSystem: FileSystem): FileSystem {
     return {
       ...fileSystem,
       open: async (path, mode) => {

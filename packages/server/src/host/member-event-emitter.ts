@@ -79,9 +79,9 @@ export class MemberEventEmitter {
   begin(): void {
     const { role, term, leader, appliedIndex: index } = this.#last;
     process.nextTick(() => {
-      if (role !== 'follower') this.#tellUsers('role', () => ({ role, term }));
-      if (leader !== 0) this.#tellUsers('leader', () => ({ leader: this.#addressesOf(leader), term }));
-      if (index > 0) this.#tellUsers('applied', () => ({ index, revision: this.#revision() }));
+      if (role !== 'follower') this.#emitToUsers('role', () => ({ role, term }));
+      if (leader !== 0) this.#emitToUsers('leader', () => ({ leader: this.#addressesOf(leader), term }));
+      if (index > 0) this.#emitToUsers('applied', () => ({ index, revision: this.#revision() }));
     });
   }
 
@@ -109,11 +109,11 @@ export class MemberEventEmitter {
     process.nextTick(() => {
       for (const listener of this.notifications.rawListeners(name))
         Reflect.apply(listener, this.notifications, [make()]);
-      this.#tellUsers(name, make);
+      this.#emitToUsers(name, make);
     });
   }
 
-  #tellUsers<Name extends keyof MemberEventMap>(name: Name, make: () => MemberEventMap[Name][0]): void {
+  #emitToUsers<Name extends keyof MemberEventMap>(name: Name, make: () => MemberEventMap[Name][0]): void {
     for (const listener of this.events.rawListeners(name)) void this.#call(name, listener, make());
   }
 

@@ -1,6 +1,6 @@
 import { PolderError } from '@polder/core';
-import { accept, fields, TEXT, WAITING } from '../base/accepted.ts';
-import { aborted, NotLeaderError, OperationError } from '../base/errors.ts';
+import { checkArgument, fields, TEXT, WAITING } from '../base/arguments.ts';
+import { abortError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type CallOptions, timerMs } from './calls.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
@@ -29,7 +29,7 @@ const JOINER = fields(ADDRESSES);
 const OPTIONS = fields<CallOptions>(WAITING);
 const TIMEOUT_MS_DEFAULT = 10_000;
 /** How long to wait until a change that this member requested appears in its own configuration. */
-const NEWS_MS = 2_000;
+const PROPAGATION_TIMEOUT_MS = 2_000;
 const LOCAL_HOST = '127.0.0.1';
 const UNKNOWN_CODES: readonly string[] = ['Unknown', 'Timeout'];
 
@@ -58,7 +58,7 @@ export class MembershipClient {
 
   /** Adds a process that was started with `join: true`, as a learner. */
   async add(joiner: Joiner, options?: CallOptions): Promise<MemberView> {
-    accept(JOINER, joiner, 'joiner');
+    checkArgument(JOINER, joiner, 'joiner');
     // A caller that passes a complete description of the member gives both a name and a port.
     const { name = '', peerHost = LOCAL_HOST, peerPort } = joiner as Partial<MemberAddresses>;
     const address = peerPort === undefined ? { host: name, port: 0 } : { host: peerHost, port: peerPort };
@@ -89,7 +89,7 @@ export class MembershipClient {
   }
 
   #named(type: NumberedChange['type'], name: string): NumberedChange {
-    accept(TEXT, name, 'the name of a member', "membership.remove('c'), or membership.replace('c', 'd')");
+    checkArgument(TEXT, name, 'the name of a member', "membership.remove('c'), or membership.replace('c', 'd')");
     const member = this.#host.clusterMembers.members.find((each) => each.name === name);
     if (member !== undefined) return { type, member: member.id };
     const names = this.#host.clusterMembers.members.map((each) => each.name).join(', ');
@@ -116,11 +116,11 @@ export class MembershipClient {
    * committed, so a timeout here is not an error.
    */
   async #untilKnown(isKnown: () => boolean): Promise<void> {
-    await this.#host.until(isKnown, { timeoutMs: NEWS_MS }).catch(() => undefined);
+    await this.#host.until(isKnown, { timeoutMs: PROPAGATION_TIMEOUT_MS }).catch(() => undefined);
   }
 
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {
-    accept(OPTIONS, options, 'options');
+    checkArgument(OPTIONS, options, 'options');
     const { signal, timeoutMs } = options;
     const timeout = AbortSignal.timeout(timerMs(timeoutMs ?? TIMEOUT_MS_DEFAULT));
     try {
@@ -130,8 +130,8 @@ export class MembershipClient {
       );
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      if (signal?.aborted === true && error.code === 'Aborted') throw aborted(signal, false);
-      if (signal?.aborted === true && error.code === 'Timeout') throw aborted(signal, true);
+      if (signal?.aborted === true && error.code === 'Aborted') throw abortError(signal, false);
+      if (signal?.aborted === true && error.code === 'Timeout') throw abortError(signal, true);
       if (error.code === 'NotLeader') throw new NotLeaderError(this.#host.leader());
       const outcome = UNKNOWN_CODES.includes(error.code) ? 'unknown' : 'notApplied';
       throw new OperationError(error.code, outcome, error.message, { cause: error });

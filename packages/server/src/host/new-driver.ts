@@ -10,7 +10,7 @@ import {
 import type { Hosted, HostedMachine } from './hosted.ts';
 import type { Admission } from './membership/admission.ts';
 import { contextOf } from './membership/cluster-members.ts';
-import { type HostOptions, type MemberEnvironment, whole } from './options.ts';
+import { type HostOptions, type MemberEnvironment, withDefaultAddresses } from './options.ts';
 import type { Recovery } from './recovery.ts';
 import { RealRandom } from './world/real-world.ts';
 
@@ -34,7 +34,10 @@ export function newDriver<Result, Query, Answer>(
   const { directory, world, awaits, admission, recovery, hosted, clients, observer } = parts;
   const { snapshots = {}, ...sizes } = parts.sizes;
   // A joining member learns from its peers who the members are.
-  const first = { members: join ? [] : members.map(({ id }) => id), contextOf: contextOf(members.map(whole)) };
+  const first = {
+    members: join ? [] : members.map(({ id }) => id),
+    contextOf: contextOf(members.map(withDefaultAddresses)),
+  };
   const own = { member: self.id, directory, leaseReads, timing, snapshots, reaches: awaits, random: new RealRandom() };
   const { machine: stateMachine, durable, timekeeper } = hosted;
   const common = {

@@ -1,8 +1,8 @@
 /** Creates the peer transport from a member's options. */
-import { CLEAR, tlsSockets } from '../transport/peer-sockets.ts';
+import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport, type PeerTransportOptions } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
-import { listenOn, peerHost, type ResolvedOptions, whole } from './options.ts';
+import { listenOn, peerHost, type ResolvedOptions, withDefaultAddresses } from './options.ts';
 
 /** Throws `InvalidOptions`. */
 export function newTransport(
@@ -12,13 +12,13 @@ export function newTransport(
 ): PeerTransport {
   return new PeerTransport({
     ...others,
-    sockets: certificates.peers === null ? CLEAR : tlsSockets(certificates.peers),
+    sockets: certificates.peers === null ? PLAIN_TCP : tlsSockets(certificates.peers),
     cluster,
     member: self.id,
     host: peerHost(self),
     port: self.peerPort ?? 0,
     listenOn: listenOn('listenPeerUrls', listenPeerUrls, certificates.peers),
-    about: whole(self),
+    about: withDefaultAddresses(self),
     joins: () => clusterMembers.waits,
     peers: clusterMembers.peers(),
     directoryOf: (id) => clusterMembers.byId(id)?.directory ?? 0,

@@ -6,14 +6,14 @@ export const DISK_STALLED = 'the disk of this member has stalled: a write has no
 
 export const REPAIRING = 'the data of this member is damaged, and it is repairing it from the leader';
 
-export function repairing(): OperationError {
+export function repairingError(): OperationError {
   const message = 'This member is repairing its damaged data, so nothing was changed. Ask another member.';
   return new OperationError('NoLeader', 'notApplied', message);
 }
 
 /** Returns why the driver has rejected a request with `NoLeader`, or null if there really is no leader. */
 export function whyNotServing({ isRepairing, isDiskStalled }: DriverStatus): OperationError | null {
-  if (isRepairing) return repairing();
+  if (isRepairing) return repairingError();
   if (!isDiskStalled) return null;
   const message = 'The disk of this member has stalled, so nothing was changed. Ask another member.';
   return new OperationError('NoLeader', 'notApplied', message);

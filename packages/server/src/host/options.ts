@@ -24,8 +24,8 @@ import {
   orNull,
   PORT,
   TEXT,
-} from '../base/accepted.ts';
-import { LISTEN_URLS, type ListenAddress, listenAddress } from '../base/listen-url.ts';
+} from '../base/arguments.ts';
+import { LISTEN_URLS, type ListenAddress, parseListenUrl } from '../base/listen-url.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { EventLogOptions } from '../causality/member-event-log.ts';
 import type { FileSystem } from '../storage/disk/file-system.ts';
@@ -235,9 +235,9 @@ export function resolveOptions(
   if (!unique('id') || !unique('name') || members.some(({ id }) => !Number.isSafeInteger(id) || id < 1)) {
     throw new PolderError('InvalidMembers', `Each member needs a unique name and a unique id from 1 on: ${names}.`);
   }
-  const homeless = members.find(({ peerPort }) => peerPort === undefined);
-  if (members.length > 1 && options.network === undefined && homeless !== undefined) {
-    const message = `Member ${homeless.name} has no peerPort. Give each member one, or connect all of them by the same LocalNetwork.`;
+  const withoutPeerPort = members.find(({ peerPort }) => peerPort === undefined);
+  if (members.length > 1 && options.network === undefined && withoutPeerPort !== undefined) {
+    const message = `Member ${withoutPeerPort.name} has no peerPort. Give each member one, or connect all of them by the same LocalNetwork.`;
     throw new PolderError('NoPeerAddress', message);
   }
   const { signs } = protocolOf(options.consensus);
@@ -299,7 +299,7 @@ export function listenOn(
   urls: readonly string[] | undefined,
   certificates: Certificates | null,
 ): ListenAddress | undefined {
-  const address = listenAddress(urls?.[0] ?? '') ?? undefined;
+  const address = parseListenUrl(urls?.[0] ?? '') ?? undefined;
   const scheme = schemeOf(certificates);
   if (address === undefined || address.scheme === scheme) return address;
   const why = scheme === 'https' ? 'this port uses TLS' : 'this port has no certificate';
@@ -321,7 +321,7 @@ function isAlone({ network, join }: EmbeddedOptions, members: readonly MemberAdd
 }
 
 /** Fills in the default addresses, as the configuration stores them. Port 0 means that the member does not listen. */
-export function whole(member: MemberAddresses): NumberedMember {
+export function withDefaultAddresses(member: MemberAddresses): NumberedMember {
   const { id, name, peerPort = 0, clientPort = 0 } = member;
   return { id, name, peerHost: peerHost(member), peerPort, clientHost: clientHost(member), clientPort };
 }

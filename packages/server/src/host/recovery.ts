@@ -22,7 +22,8 @@ export class Recovery {
     disk: FileDisk | MemoryDisk,
   ) {
     if (recover !== false && consensus !== 'raft') {
-      const message = 'recover needs consensus "raft". With another protocol, restore a backup instead. The member was not started.';
+      const message =
+        'recover needs consensus "raft". With another protocol, restore a backup instead. The member was not started.';
       throw new PolderError('InvalidOptions', message);
     }
     this.#disk = disk instanceof FileDisk ? disk : null;
@@ -37,6 +38,6 @@ export class Recovery {
 
   /** Records the recovery as done if the member has become leader. Otherwise the next start resumes it. */
   done({ role }: Pick<DriverStatus, 'role'>): void {
-    if (this.#name !== null && role === 'leader') this.#disk?.keep({ recovered: this.#name });
+    if (this.#name !== null && role === 'leader') this.#disk?.updateIdentity({ recovered: this.#name });
   }
 }

@@ -1,7 +1,7 @@
 /** The outcome that a caller learns when retries end without a result. */
 import { expect, test } from 'vitest';
-import { aborted, OperationError } from '../base/errors.ts';
-import { settled } from './session.ts';
+import { abortError, OperationError } from '../base/errors.ts';
+import { retryUntilSettled } from './session.ts';
 
 const lost = new OperationError('Unknown', 'unknown', 'The leader changed.');
 const noLeader = new OperationError('NoLeader', 'notApplied', 'There is no leader.');
@@ -16,11 +16,11 @@ test.each([
     if (left.length === 1) stop.abort();
     return Promise.reject(left.shift());
   };
-  await expect(settled(attempt, { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted', outcome });
+  await expect(retryUntilSettled(attempt, { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted', outcome });
 });
 
 test('a retry that is aborted before it is sent does not hide that an earlier attempt may have been applied', async () => {
   const signal = AbortSignal.abort();
-  const retry = settled(() => Promise.reject(aborted(signal, false)), { signal }, true);
+  const retry = retryUntilSettled(() => Promise.reject(abortError(signal, false)), { signal }, true);
   await expect(retry).rejects.toMatchObject({ code: 'Aborted', outcome: 'unknown' });
 });

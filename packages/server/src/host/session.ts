@@ -1,8 +1,8 @@
 /** The holder's side of a session: sequence numbers and retries, so that each operation is executed exactly once. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { accept, FLAG, fields, type Kind, kind, WAITING } from '../base/accepted.ts';
-import { aborted, OperationError, timedOut } from '../base/errors.ts';
+import { checkArgument, FLAG, fields, type Kind, kind, WAITING } from '../base/arguments.ts';
+import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { type CallOptions, timerMs } from './calls.ts';
 
 /** What another process needs to continue the session. It can be stored as JSON. */
@@ -24,12 +24,12 @@ export interface SessionOptions extends CallOptions {
  * Whose earlier execution an attempt accepts as its own duplicate. `any`: any holder's, for an explicit retry. `own`:
  * this holder's, after an attempt without a response. `none`: nobody's, for the first attempt.
  */
-export type Claim = 'any' | 'own' | 'none';
+export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
-type Attempt<Value> = (sequence: number, options: CallOptions, claim: Claim) => Promise<Value>;
+type Attempt<Value> = (sequence: number, options: CallOptions, claim: AcceptedDuplicates) => Promise<Value>;
 
 const DEFAULT_TIMEOUT_MS = 30_000;
-const PAUSE_MS = 20;
+const RETRY_DELAY_MS = 20;
 /** A new holder skips this many sequence numbers, which fences off late operations of the previous holder. */
 const HANDOVER_STRIDE = 2 ** 20;
 
@@ -71,13 +71,13 @@ export class Sequence {
 
   /** Runs `attempt`, with retries. All attempts of one operation have the same sequence number. */
   async run<Value>(attempt: Attempt<Value>, options: SessionOptions = {}): Promise<Value> {
-    accept(OPTIONS, options, 'options');
+    checkArgument(OPTIONS, options, 'options');
     if (this.#ended) {
       const message = 'This session was closed, so nothing was changed. Open another one.';
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
     const endMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    const turn = turnAfter(this.#last, options);
+    const turn = waitForEarlier(this.#last, options);
     const result = turn.then(() => this.#next(attempt, { ...options, timeoutMs: endMs - performance.now() }));
     // Keep no results here. Otherwise each promise would keep all earlier ones in memory.
     this.#last = Promise.allSettled([this.#last, result]).then(() => undefined);
@@ -103,7 +103,7 @@ export class Sequence {
   }
 
   async #next<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
-    if (this.#isLost) throw retry ? overtaken() : misused();
+    if (this.#isLost) throw retry ? overtakenError() : sequenceReusedError();
     const pending = this.#sequence > this.#settled;
     // The operation without an outcome may be that of the earlier holder.
     if (retry && !pending && !this.#isTakenOver)
@@ -115,7 +115,7 @@ export class Sequence {
     const isAnyones = retry || this.#isTakenOver;
     const once = (each: CallOptions, mayBeDone: boolean): Promise<Value> =>
       attempt(sequence, each, isAnyones ? 'any' : mayBeDone ? 'own' : 'none');
-    const value = await settled(once, options, retry).catch((error: unknown) => {
+    const value = await retryUntilSettled(once, options, retry).catch((error: unknown) => {
       this.#isLost = !isAnyones && error instanceof OperationError && error.code === 'SessionMisused';
       throw error;
     });
@@ -130,7 +130,7 @@ export class Sequence {
  * Resolves once all earlier operations have an outcome. Throws `Aborted` or `Timeout`; the operation was then not
  * started, unless it is a retry.
  */
-function turnAfter(
+function waitForEarlier(
   before: Promise<unknown>,
   { signal, timeoutMs = DEFAULT_TIMEOUT_MS, retry = false }: SessionOptions,
 ): Promise<void> {
@@ -140,8 +140,8 @@ function turnAfter(
     const onEnd = (): void => {
       const message =
         'The operation timed out while it waited for earlier ones of its session, so nothing was changed. Try again.';
-      const late = retry ? timedOut() : new OperationError('Timeout', 'notApplied', message);
-      reject(signal?.aborted === true ? aborted(signal, retry) : late);
+      const late = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
+      reject(signal?.aborted === true ? abortError(signal, retry) : late);
     };
     if (ends.aborted) return onEnd();
     ends.addEventListener('abort', onEnd, { once: true });
@@ -156,36 +156,42 @@ function turnAfter(
  * Retries `attempt` until the outcome is known or the timeout expires. `isRetry` says that an earlier call may have
  * taken effect, and `attempt` is told the same about earlier attempts.
  */
-export async function settled<Value>(
+export async function retryUntilSettled<Value>(
   attempt: (options: CallOptions, mayBeDone: boolean) => Promise<Value>,
   options: CallOptions,
-  isRepeat = false,
+  isRetry = false,
 ): Promise<Value> {
-  accept(CALL_OPTIONS, options, 'options');
+  checkArgument(CALL_OPTIONS, options, 'options');
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const endMs = performance.now() + timeoutMs;
-  for (let unknown = isRepeat; ; ) {
+  for (let unknown = isRetry; ; ) {
     const leftMs = Math.ceil(endMs - performance.now());
     try {
       return await attempt({ timeoutMs: Math.max(1, leftMs), ...(signal === undefined ? {} : { signal }) }, unknown);
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
       unknown ||= error.outcome === 'unknown';
-      const isOver = performance.now() + PAUSE_MS >= endMs;
-      if (!MAY_TRY_AGAIN.has(error.code) || isOver) throw unknown ? asUnknown(error, signal) : error;
+      const isOver = performance.now() + RETRY_DELAY_MS >= endMs;
+      if (!RETRYABLE_CODES.has(error.code) || isOver) throw unknown ? asUnknown(error, signal) : error;
     }
-    await sleep(PAUSE_MS, undefined, { ...(signal === undefined ? {} : { signal }) }).catch(() => {
-      if (signal !== undefined) throw unknown ? aborted(signal, true) : aborted(signal, false);
+    await sleep(RETRY_DELAY_MS, undefined, { ...(signal === undefined ? {} : { signal }) }).catch(() => {
+      if (signal !== undefined) throw unknown ? abortError(signal, true) : abortError(signal, false);
     });
   }
 }
 
-const MAY_TRY_AGAIN: ReadonlySet<string> = new Set(['NoLeader', 'NotApplied', 'TooManyRequests', 'Unknown', 'Timeout']);
+const RETRYABLE_CODES: ReadonlySet<string> = new Set([
+  'NoLeader',
+  'NotApplied',
+  'TooManyRequests',
+  'Unknown',
+  'Timeout',
+]);
 
 /** Converts the last attempt's error, because an earlier attempt may have taken effect. */
 function asUnknown(error: OperationError, signal: AbortSignal | undefined): OperationError {
   if (error.outcome === 'unknown') return error;
-  if (signal?.aborted === true) return aborted(signal, true);
+  if (signal?.aborted === true) return abortError(signal, true);
   const known = new OperationError(
     'Unknown',
     'unknown',
@@ -194,11 +200,11 @@ function asUnknown(error: OperationError, signal: AbortSignal | undefined): Oper
       cause: error,
     },
   );
-  return error.code === 'Timeout' ? timedOut() : known;
+  return error.code === 'Timeout' ? timeoutError() : known;
 }
 
 /** Another operation has this number, so this one was not and will not be executed. */
-export function misused(): OperationError {
+export function sequenceReusedError(): OperationError {
   const message =
     'Another operation of this session has the same number, so nothing was changed. Only one holder may use a session at ' +
     'a time, and must first retry the operation without an outcome.';
@@ -206,7 +212,7 @@ export function misused(): OperationError {
 }
 
 /** The outcome is unknown, because only the last operation of a session is recorded. */
-export function overtaken(): OperationError {
+export function overtakenError(): OperationError {
   const message =
     'Another holder has continued this session, but only one may use it at a time. It is unknown whether this operation was ' +
     'executed before.';

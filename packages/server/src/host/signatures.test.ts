@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { verifiedOnce } from './signatures.ts';
+import { withSignatureCache } from './signatures.ts';
 
 const VOTE = Buffer.from('vote');
 const SIGNATURE = Buffer.alloc(64, 1);
@@ -18,12 +18,12 @@ beforeEach(() => {
 });
 
 it('a valid signature is checked once, because view changes repeat it', () => {
-  const { verify } = verifiedOnce(1, keys);
+  const { verify } = withSignatureCache(1, keys);
   expect([verify(1, VOTE, SIGNATURE), verify(1, VOTE, SIGNATURE), checks]).toEqual([true, true, 1]);
 });
 
 it('a valid signature says nothing about another member, text or signature', () => {
-  const { verify } = verifiedOnce(1, keys);
+  const { verify } = withSignatureCache(1, keys);
   verify(1, VOTE, SIGNATURE);
   isValid = false;
   expect(verify(2, VOTE, SIGNATURE)).toBe(false);
@@ -34,7 +34,7 @@ it('a valid signature says nothing about another member, text or signature', () 
 });
 
 it('a wrong signature is checked each time, and old valid ones are forgotten', () => {
-  const { verify } = verifiedOnce(1, keys, 1);
+  const { verify } = withSignatureCache(1, keys, 1);
   isValid = false;
   for (let i = 0; i < 2; i++) expect(verify(1, VOTE, SIGNATURE)).toBe(false);
   isValid = true;
@@ -43,7 +43,7 @@ it('a wrong signature is checked each time, and old valid ones are forgotten', (
 });
 
 it('a member does not check its own signatures, which count for nobody else', () => {
-  const { sign, verify } = verifiedOnce(1, keys);
+  const { sign, verify } = withSignatureCache(1, keys);
   isValid = false;
   const signature = sign(VOTE);
   expect([verify(1, VOTE, signature), checks]).toEqual([true, 0]);

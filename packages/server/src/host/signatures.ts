@@ -15,7 +15,7 @@ export interface SigningKeys {
 
 type Signing = Pick<Signer, 'sign' | 'verify'>;
 
-const HOW =
+const KEYGEN_HINT =
   'Create one with: openssl genpkey -algorithm ed25519 -out m1.key; its public half: openssl pkey -in m1.key -pubout';
 const PROOF = Buffer.from('polder');
 const SIGNATURE_BYTES = 64;
@@ -43,7 +43,7 @@ export function sealsOf(
     throw invalid(`The private key does not belong to the public key of ${self.name} in publicKeys`);
   return {
     digest: (bytes) => createHash('sha256').update(bytes).digest('base64url'),
-    ...verifiedOnce(self.id, { sign: signs, verify: verifies }),
+    ...withSignatureCache(self.id, { sign: signs, verify: verifies }),
   };
 }
 
@@ -52,7 +52,7 @@ export function sealsOf(
  * of a view change would exceed the timeout, and trigger the next view change. Signatures of member `self` need no
  * verification.
  */
-export function verifiedOnce(self: number, keys: Signing, max = VERIFIED_MAX): Signing {
+export function withSignatureCache(self: number, keys: Signing, max = VERIFIED_MAX): Signing {
   const valid = new Set<string>();
   const remember = (name: string): void => {
     valid.add(name);
@@ -64,13 +64,13 @@ export function verifiedOnce(self: number, keys: Signing, max = VERIFIED_MAX): S
   return {
     sign: (bytes) => {
       const signature = keys.sign(bytes);
-      remember(nameOf(self, bytes, signature));
+      remember(cacheKey(self, bytes, signature));
       return signature;
     },
     verify: (member, bytes, signature) => {
       // A fixed length keeps the cache key unambiguous, because it hashes the signature and the bytes together.
       if (signature.length !== SIGNATURE_BYTES) return false;
-      const name = nameOf(member, bytes, signature);
+      const name = cacheKey(member, bytes, signature);
       if (valid.has(name)) return true;
       if (!keys.verify(member, bytes, signature)) return false;
       remember(name);
@@ -79,7 +79,7 @@ export function verifiedOnce(self: number, keys: Signing, max = VERIFIED_MAX): S
   };
 }
 
-function nameOf(member: number, bytes: Uint8Array, signature: Uint8Array): string {
+function cacheKey(member: number, bytes: Uint8Array, signature: Uint8Array): string {
   return `${member} ${createHash('sha256').update(signature).update(bytes).digest('base64url')}`;
 }
 
@@ -107,5 +107,5 @@ function read(what: string, create: () => KeyObject): KeyObject {
 }
 
 function invalid(why: string, cause?: unknown): PolderError {
-  return new PolderError('InvalidKey', `${why}. The member was not started. ${HOW}.`, { cause });
+  return new PolderError('InvalidKey', `${why}. The member was not started. ${KEYGEN_HINT}.`, { cause });
 }

@@ -11,7 +11,7 @@ import { DISK_SECONDS, Histogram } from '../metrics/histogram.ts';
 import { PeerProbe, type ProbedPeer } from '../metrics/peer-probe.ts';
 import { processMetrics } from '../metrics/process-metrics.ts';
 import { Progress } from '../metrics/progress.ts';
-import { Requests } from '../metrics/requests.ts';
+import { RequestMetrics } from '../metrics/requests.ts';
 import type { PeerTraffic, TransportCounters } from '../transport/counters.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import { DiskMeter } from './measured-file-system.ts';
@@ -35,7 +35,7 @@ export const SLOW_REQUEST_MS = 500;
 export class MemberTelemetry {
   /** Observer for the driver. */
   readonly progress: Progress;
-  readonly requests: Requests;
+  readonly requests: RequestMetrics;
   readonly events: DriverEvents;
   /** Provides the measured file system for the disk. */
   readonly disk: DiskMeter;
@@ -51,7 +51,7 @@ export class MemberTelemetry {
     this.progress = new Progress({ member, nowUs: monotonicUs, configuration });
     this.events = new DriverEvents(logger);
     this.disk = new DiskMeter(monotonicUs);
-    this.requests = new Requests({
+    this.requests = new RequestMetrics({
       member: name,
       progress: this.progress,
       nowUs: monotonicUs,
@@ -155,12 +155,12 @@ export class MemberTelemetry {
     out.counter(
       'polder_peer_frames_refused_total',
       'Rejected frames and handshakes, by reason.',
-      REFUSALS.map((reason) => [{ reason }, counters[reason]] as const),
+      REJECTION_REASONS.map((reason) => [{ reason }, counters[reason]] as const),
     );
   }
 }
 
-const REFUSALS = [
+const REJECTION_REASONS = [
   'garbage',
   'oversize',
   'checksum',

@@ -4,12 +4,12 @@ import type { Progress } from './progress.ts';
 export const PHASES = ['received', 'proposed', 'durable', 'replicated', 'committed', 'applied', 'answered'] as const;
 export type Phase = (typeof PHASES)[number];
 
-export interface Moment {
+export interface PhaseTime {
   readonly phase: Phase;
   readonly timeUs: number;
 }
 
-export interface Life {
+export interface ProposalTimes {
   /** The driver's id of the proposal. */
   readonly id: number;
   readonly receivedUs: number;
@@ -23,7 +23,7 @@ export interface Life {
  * Returns the times of a proposal's phases in order. `durable` and `replicated` may come in either order, because a
  * leader writes to its disk and to the network in parallel (dissertation §10.2.1).
  */
-export function momentsOf(life: Life, progress: Progress): Moment[] {
+export function phaseTimesOf(life: ProposalTimes, progress: Progress): PhaseTime[] {
   const { id, index, receivedUs, appliedUs, answeredUs } = life;
   const times: Record<Phase, number | null> = {
     received: receivedUs,
@@ -34,7 +34,7 @@ export function momentsOf(life: Life, progress: Progress): Moment[] {
     applied: index === 0 ? null : appliedUs,
     answered: answeredUs,
   };
-  const moments: Moment[] = [];
+  const moments: PhaseTime[] = [];
   for (const phase of PHASES) {
     const timeUs = times[phase];
     // Clamp the time, because a watermark merges steps that follow each other closely.
@@ -44,7 +44,7 @@ export function momentsOf(life: Life, progress: Progress): Moment[] {
 }
 
 /** Returns how long each phase took after the previous one, in milliseconds. The sum is the total time. */
-export function partsOf(moments: readonly Moment[]): Partial<Record<Phase, number>> {
+export function phaseDurationsOf(moments: readonly PhaseTime[]): Partial<Record<Phase, number>> {
   const parts: Partial<Record<Phase, number>> = {};
   let beforeUs = moments[0]?.timeUs ?? 0;
   for (const { phase, timeUs } of moments.slice(1)) {

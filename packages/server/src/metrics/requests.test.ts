@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Progress } from './progress.ts';
-import { Requests } from './requests.ts';
+import { RequestMetrics } from './requests.ts';
 import type { SlowRequest } from './slow-log.ts';
 
 type Line = SlowRequest & { readonly suppressed?: number };
@@ -24,7 +24,7 @@ function member(slowRequestMs = 500) {
   const nowUs = (): number => clock.us;
   const lines: Line[] = [];
   const progress = new Progress({ member: 1, nowUs, configuration: () => CONFIGURATION });
-  const requests = new Requests({
+  const requests = new RequestMetrics({
     member: 'm1',
     progress,
     nowUs,

@@ -2,13 +2,13 @@ import type { Logger } from 'pino';
 import { PendingMap } from '../base/pending-map.ts';
 
 import { Histogram, REQUEST_SECONDS } from './histogram.ts';
-import { momentsOf, partsOf } from './phases.ts';
+import { phaseDurationsOf, phaseTimesOf } from './phases.ts';
 import type { Progress } from './progress.ts';
 import { SlowLog } from './slow-log.ts';
 import { endProposalSpan, type ProposalSpan, startProposalSpan } from './tracing.ts';
 
 /** Notified when a call begins and when it ends. */
-export interface CallWatch<Value> {
+export interface CallObserver<Value> {
   asked(id: number): void;
   done(id: number, value: Value): void;
   failed(id: number, code: string): void;
@@ -39,7 +39,7 @@ interface Outcome {
 }
 
 /** Measures every request from its arrival to its response. */
-export class Requests {
+export class RequestMetrics {
   readonly seconds: Readonly<Record<RequestKind, Histogram>> = {
     proposal: new Histogram(REQUEST_SECONDS),
     read: new Histogram(REQUEST_SECONDS),
@@ -58,7 +58,7 @@ export class Requests {
   }
 
   /** Returns an observer for a `PendingCalls` object. */
-  watch(kind: RequestKind): CallWatch<{ readonly index: number }> {
+  watch(kind: RequestKind): CallObserver<{ readonly index: number }> {
     return {
       asked: (id) => this.asked(id, kind),
       done: (id, { index }) => this.done(id, index),
@@ -106,15 +106,15 @@ export class Requests {
     const answeredUs = nowUs();
     const { term, role } = status();
     const isProposal = kind === 'proposal';
-    const life = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, answeredUs };
-    const moments = momentsOf(life, progress);
+    const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, answeredUs };
+    const moments = phaseTimesOf(times, progress);
     if (span !== null) endProposalSpan(span, { member, index, term, leads: role === 'leader', reason, moments });
     if (answeredUs - receivedUs < this.#slowUs) return;
     this.#slowLog.write({
       kind,
       outcome: reason ?? 'done',
       totalMs: (answeredUs - receivedUs) / 1_000,
-      ...(isProposal ? { partsMs: partsOf(moments) } : {}),
+      ...(isProposal ? { partsMs: phaseDurationsOf(moments) } : {}),
       ...(index > 0 ? { index } : {}),
       term,
       role,

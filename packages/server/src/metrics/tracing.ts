@@ -12,7 +12,7 @@ import type {
   Tracer,
   TracerProvider,
 } from '@opentelemetry/api';
-import type { Moment } from './phases.ts';
+import type { PhaseTime } from './phases.ts';
 
 const SCOPE = '@polder/server';
 const API = Symbol.for('opentelemetry.js.api.1');
@@ -76,7 +76,7 @@ export interface ProposalEnd {
   /** Why the proposal failed, or null if it was applied. */
   readonly reason: string | null;
   /** Phases in order, from `received` to `answered`. */
-  readonly moments: readonly Moment[];
+  readonly moments: readonly PhaseTime[];
 }
 
 /**

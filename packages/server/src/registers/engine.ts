@@ -72,7 +72,7 @@ export class RegistersEngine {
       onDisk: (token, result) => this.#host.onDisk(token, result),
       onWake: () => this.#host.onWake(),
       onUnreachable: () => {},
-      turn: () => this.#turn(),
+      turn: () => this.#tick(),
     });
   }
 
@@ -83,7 +83,7 @@ export class RegistersEngine {
     const owner = { cluster, member: self.name, ...(fileSystem === undefined ? {} : { fileSystem }) };
     const disk =
       dataDirectory === undefined ? new MemoryDisk() : await FileDisk.open(join(dataDirectory, DIRECTORY), owner);
-    const engine = await RegistersEngine.#over(disk, memberHost, options);
+    const engine = await RegistersEngine.#create(disk, memberHost, options);
     const opened = new Promise<Error | null>((resolve) => {
       engine.#opened = resolve;
     });
@@ -91,7 +91,7 @@ export class RegistersEngine {
     const error = await opened;
     engine.#opened = null;
     if (error === null) {
-      disk.waitForRoom();
+      disk.waitWhenFull();
       return engine;
     }
     await engine.stop();
@@ -99,7 +99,7 @@ export class RegistersEngine {
   }
 
   /** Creates the engine. If that fails, the disk is released. */
-  static async #over(
+  static async #create(
     disk: FileDisk | MemoryDisk,
     memberHost: MemberHost,
     options: EngineOptions,
@@ -136,7 +136,7 @@ export class RegistersEngine {
   /** Cancels requests, and reports their outcomes before returning. */
   cancelNow(ids: Iterable<number>): void {
     for (const id of ids) this.#host.cancel(id);
-    this.#turn();
+    this.#tick();
   }
 
   status(): HostStatus {
@@ -153,7 +153,7 @@ export class RegistersEngine {
     await this.#disk.close();
   }
 
-  #turn(): void {
+  #tick(): void {
     this.#host.turn();
     if (this.#opened !== null && this.#host.status().phase === 'running') this.#opened(null);
   }

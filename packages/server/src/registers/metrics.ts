@@ -6,7 +6,7 @@ import { Histogram, REQUEST_SECONDS } from '../metrics/histogram.ts';
 
 type Outcome = 'ok' | 'degraded' | 'notApplied' | 'unknown';
 
-interface Standing {
+interface RegistersSample {
   /** The status, or null if the registers could not be opened. */
   readonly status: HostStatus | null;
   readonly failed: boolean;
@@ -38,7 +38,7 @@ export class RegisterMetrics {
     return { answered: (served) => end(served === level ? 'ok' : 'degraded'), failed: end };
   }
 
-  write({ status, failed, sizeBytes }: Standing, out: Exposition): void {
+  write({ status, failed, sizeBytes }: RegistersSample, out: Exposition): void {
     out.gauge('polder_registers_failed', 'Whether the registers have failed. 1 is yes, 0 is no.', failed ? 1 : 0);
     out.counter(
       'polder_registers_requests_total',

@@ -11,9 +11,9 @@ import {
   type Tag,
   type Terms,
 } from '@polder/core/registers';
-import { ANYTHING, COUNT, fields, type Kind, kind, TEXT, WAITING } from '../base/accepted.ts';
+import { ANYTHING, COUNT, fields, type Kind, kind, TEXT, WAITING } from '../base/arguments.ts';
+import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
-import { isUint8Array, ownCopy } from '../base/own-copy.ts';
 import { invalidRequest, RegisterError } from './error.ts';
 import type { RegistersService } from './registers-service.ts';
 import { type RegistersStatus, statusOf } from './registers-status.ts';
@@ -21,7 +21,7 @@ import { formatTag, parseTag } from './tag.ts';
 
 export type WeakerLevel = Exclude<Level, 'strong'>;
 
-interface Asking {
+interface RequestOptions {
   /** Timeout, after which the request ends with the outcome known so far. Default: 5,000. */
   readonly timeoutMs?: number;
   /** Cancels the request. A write that was already sent may still take effect; its outcome is then unknown. */
@@ -41,9 +41,9 @@ interface Strong {
   readonly degradeTo?: WeakerLevel;
 }
 
-export type RegisterReadOptions = Asking & ((Weaker & { readonly degradeTo?: never }) | Strong);
+export type RegisterReadOptions = RequestOptions & ((Weaker & { readonly degradeTo?: never }) | Strong);
 
-export type RegisterWriteOptions = Asking &
+export type RegisterWriteOptions = RequestOptions &
   (
     | (Weaker & { readonly degradeTo?: never; readonly tag?: never })
     | (Strong & { readonly tag?: never })
@@ -74,9 +74,9 @@ export interface RegisterSiblings extends Service {
 }
 
 /** Siblings have no newest value, so there is no strong level. */
-export type SiblingReadOptions = Asking & Weaker;
+export type SiblingReadOptions = RequestOptions & Weaker;
 
-export type SiblingWriteOptions = Asking & {
+export type SiblingWriteOptions = RequestOptions & {
   /** Default: eventual. */
   readonly level?: Exclude<WeakerLevel, 'weak'>;
   /** Context from the read whose values this write replaces. Without it nothing is replaced. */
@@ -95,11 +95,11 @@ const NOTHING_SEEN = new Uint8Array(0);
 const BYTES = kind(isUint8Array, 'a Uint8Array from an earlier response');
 const VALUE: Kind = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
 /** `parseTerms` validates the levels. */
-const ASKING = { ...WAITING, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
-const READING = fields<RegisterReadOptions>(ASKING);
-const RANGING = fields<RegisterRangeOptions>({ ...ASKING, limit: COUNT });
-const WRITING = fields<RegisterWriteOptions>({ ...ASKING, tag: TEXT });
-const WRITING_SIBLINGS = fields<SiblingWriteOptions>({ ...ASKING, context: BYTES });
+const REQUEST_FIELDS = { ...WAITING, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
+const READING = fields<RegisterReadOptions>(REQUEST_FIELDS);
+const RANGING = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
+const WRITING = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: TEXT });
+const WRITING_SIBLINGS = fields<SiblingWriteOptions>({ ...REQUEST_FIELDS, context: BYTES });
 
 export class RegistersClient {
   readonly #service: RegistersService | null;
@@ -130,7 +130,7 @@ export class RegistersClient {
 
   /** Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a retry. */
   async write(key: string, value: string | Uint8Array, options: RegisterWriteOptions = {}): Promise<RegisterWritten> {
-    accept(VALUE, value, 'value');
+    checkArgument(VALUE, value, 'value');
     return this.#write(key, typeof value === 'string' ? utf8(value) : value, options);
   }
 
@@ -141,9 +141,9 @@ export class RegistersClient {
 
   /** Throws `RegisterError`. */
   async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterRead> {
-    accept(TEXT, key, 'key');
-    accept(READING, options, 'options');
-    const answer = await this.#ask({ type: 'read', key, ...terms(options) }, options.signal);
+    checkArgument(TEXT, key, 'key');
+    checkArgument(READING, options, 'options');
+    const answer = await this.#send({ type: 'read', key, ...parseTerms(options) }, options.signal);
     assert(answer.type === 'read', 'a read is answered as one');
     const { type: _, tag, ...rest } = answer;
     return { ...rest, tag: tag === null ? null : formatTag(tag) };
@@ -151,10 +151,10 @@ export class RegistersClient {
 
   /** Reads a key that keeps siblings. Throws `RegisterError`. */
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
-    accept(TEXT, key, 'key');
-    accept(READING, options, 'options');
-    const asked = siblingTerms(options, options.level);
-    const answer = await this.#ask({ type: 'readSiblings', key, ...asked }, options.signal);
+    checkArgument(TEXT, key, 'key');
+    checkArgument(READING, options, 'options');
+    const asked = parseSiblingTerms(options, options.level);
+    const answer = await this.#send({ type: 'readSiblings', key, ...asked }, options.signal);
     assert(answer.type === 'siblings', 'siblings are answered as such');
     const { type: _, siblings, ...rest } = answer;
     return { ...rest, siblings: siblings.map(({ value, tag }) => ({ value, tag: formatTag(tag) })) };
@@ -166,7 +166,7 @@ export class RegistersClient {
     value: string | Uint8Array,
     options: SiblingWriteOptions = {},
   ): Promise<RegisterWritten> {
-    accept(VALUE, value, 'value');
+    checkArgument(VALUE, value, 'value');
     return this.#writeSibling(key, typeof value === 'string' ? utf8(value) : value, options);
   }
 
@@ -177,10 +177,10 @@ export class RegistersClient {
 
   /** Returns the keys with this prefix in ascending order. Throws `RegisterError`. */
   async range(prefix: string, options: RegisterRangeOptions = {}): Promise<RegisterRange> {
-    accept(TEXT, prefix, 'prefix');
-    accept(RANGING, options, 'options');
+    checkArgument(TEXT, prefix, 'prefix');
+    checkArgument(RANGING, options, 'options');
     const { limit = DEFAULT_LIMIT } = options;
-    const answer = await this.#ask({ type: 'range', prefix, limit, ...terms(options) }, options.signal);
+    const answer = await this.#send({ type: 'range', prefix, limit, ...parseTerms(options) }, options.signal);
     assert(answer.type === 'range', 'a range is answered as one');
     const { type: _, entries, ...rest } = answer;
     return { ...rest, entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })) };
@@ -198,62 +198,63 @@ export class RegistersClient {
   }
 
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWritten> {
-    accept(TEXT, key, 'key');
-    accept(WRITING, options, 'options');
+    checkArgument(TEXT, key, 'key');
+    checkArgument(WRITING, options, 'options');
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
-    const request = { type: 'write', key, value, tag, ...terms(options) } as const;
-    const answer = await this.#ask(request, options.signal, options.tag);
+    const request = { type: 'write', key, value, tag, ...parseTerms(options) } as const;
+    const answer = await this.#send(request, options.signal, options.tag);
     assert(answer.type === 'written', 'a write is answered as one');
     const { type: _, ...rest } = answer;
     return { ...rest, tag: formatTag(answer.tag) };
   }
 
   async #writeSibling(key: string, value: Uint8Array | null, options: SiblingWriteOptions): Promise<RegisterWritten> {
-    accept(TEXT, key, 'key');
-    accept(WRITING_SIBLINGS, options, 'options');
+    checkArgument(TEXT, key, 'key');
+    checkArgument(WRITING_SIBLINGS, options, 'options');
     const { context = NOTHING_SEEN, signal } = options;
-    const asked = siblingTerms(options, options.level);
-    if ((asked.level as WeakerLevel) === 'weak') throw invalidRequest('siblings must be written at level eventual or causal');
-    const answer = await this.#ask({ type: 'writeSibling', key, value, context, ...asked }, signal);
+    const asked = parseSiblingTerms(options, options.level);
+    if ((asked.level as WeakerLevel) === 'weak')
+      throw invalidRequest('siblings must be written at level eventual or causal');
+    const answer = await this.#send({ type: 'writeSibling', key, value, context, ...asked }, signal);
     assert(answer.type === 'written', 'a write is answered as one');
     const { type: _, ...rest } = answer;
     return { ...rest, tag: formatTag(answer.tag) };
   }
 
-  async #ask(
+  async #send(
     request: RegisterRequest,
     signal: AbortSignal | undefined,
-    repeated?: string,
+    retriedTag?: string,
   ): ReturnType<RegistersService['ask']> {
     this.#admit(request);
-    return ownCopy(await this.#served(repeated).ask(ownCopy(request), signal));
+    return deepClone(await this.#requireService(retriedTag).ask(deepClone(request), signal));
   }
 
   /** `retriedTag` is the tag of an earlier attempt, which may have taken effect. */
-  #served(repeated?: string): RegistersService {
+  #requireService(retriedTag?: string): RegistersService {
     if (this.#service !== null) return this.#service;
-    if (repeated === undefined) throw new RegisterError('NotServed', 'notApplied');
-    throw new RegisterError('NotServed', 'unknown', { tag: repeated });
+    if (retriedTag === undefined) throw new RegisterError('NotServed', 'notApplied');
+    throw new RegisterError('NotServed', 'unknown', { tag: retriedTag });
   }
 }
 
-function accept(of: Kind, value: unknown, name: string): void {
+function checkArgument(of: Kind, value: unknown, name: string): void {
   const wrong = of(value, name);
   if (wrong !== null) throw invalidRequest(wrong);
 }
 
 /** Throws `SiblingsOnly` for the level strong, which only callers without types can pass. */
-function siblingTerms<Asked extends WeakerLevel>(
-  options: Asking,
+function parseSiblingTerms<Asked extends WeakerLevel>(
+  options: RequestOptions,
   level: Asked | undefined,
 ): SiblingTerms & { level: Asked } {
-  const asked = terms({ ...options, ...(level === undefined ? {} : { level }) });
+  const asked = parseTerms({ ...options, ...(level === undefined ? {} : { level }) });
   if (asked.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
   return { ...asked, level: asked.level as Asked, degradeTo: null };
 }
 
 /** Throws `InvalidRequest`, which only callers without types can cause. */
-function terms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
+function parseTerms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))
       throw invalidRequest(`level must be one of ${LEVELS.join(', ')}, not ${argumentChecks.shown(each)}`);

@@ -10,7 +10,7 @@ import { closeMembers } from '@polder/test-support/in-process-cluster';
 import { setLinks } from '@polder/test-support/links';
 import { retryOn } from '@polder/test-support/waiting';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { failed } from '../api/registers/grpc-failure.ts';
+import { withGrpcErrors } from '../api/registers/grpc-failure.ts';
 import { type Member } from '../index.ts';
 import { startRegistersCluster } from '../testing/registers.ts';
 import { RegisterError } from './error.ts';
@@ -144,7 +144,7 @@ test('a failed call says in its status details what is known', async () => {
 test('a write with an unknown outcome returns its tag, and a status that clients do not retry', async () => {
   const tag = '1.0@1.1.1';
   const unknown = new RegisterError('NoMajority', 'unknown', { reached: [1], tag });
-  const error = await failed(() => Promise.reject(unknown)).catch((reason: unknown) => reason as GrpcError);
+  const error = await withGrpcErrors(() => Promise.reject(unknown)).catch((reason: unknown) => reason as GrpcError);
   expect(error.code).toBe(GrpcCode.unknown);
   const failures = error.details.map(({ value }) => Failure.decode(value));
   expect(failures).toEqual([{ outcome: Failure_Outcome.UNKNOWN, code: 'NoMajority', reached: [1n], tag }]);

@@ -15,7 +15,7 @@ import { asError } from '../base/errors.ts';
 import type { Exposition } from '../metrics/exposition.ts';
 import { type EngineOptions, type MemberHost, RegistersEngine } from './engine.ts';
 import { RegisterError, type RegisterErrorCode } from './error.ts';
-import { type FollowedCluster, Following } from './following.ts';
+import { type FollowedCluster, MembershipFollower } from './membership-follower.ts';
 import { RegisterMetrics } from './metrics.ts';
 import { formatTag } from './tag.ts';
 
@@ -58,7 +58,7 @@ export class RegistersService {
   readonly metrics = new RegisterMetrics();
   readonly #memberHost: RegistersHostingMember;
   readonly #options: Omit<ServiceOptions, 'first'>;
-  readonly #following: Following;
+  readonly #following: MembershipFollower;
   readonly #network: Network;
   readonly #waiting = new Map<number, Waiting>();
   #lastId = 0;
@@ -74,7 +74,7 @@ export class RegistersService {
     this.#memberHost = memberHost;
     this.#options = options;
     this.#network = memberHost.openChannel(CHANNELS.registers, (...received) => this.#engine?.receive(...received));
-    this.#following = new Following(memberHost, memberHost.options.self.id, {
+    this.#following = new MembershipFollower(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       move: (membership) => this.#engine?.move(membership),
       open: (first) => void this.#open(first),
@@ -134,15 +134,18 @@ export class RegistersService {
   }
 
   /** Returns why the cluster's members should not change to these yet, or null. */
-  refusalOfMembers(members: readonly number[]): string | null {
-    return this.#following.refusal(members);
+  whyRemovalMustWait(members: readonly number[]): string | null {
+    return this.#following.whyRemovalMustWait(members);
   }
 
   /** Throws `RegisterError`. The engine enforces the time limit. A signal cancels what can still be cancelled. */
   async ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
     const measured = this.metrics.begin(request);
     try {
-      const answer = await this.#ask(this.#isPreparing(request) ? await this.#hold(request, signal) : request, signal);
+      const answer = await this.#submit(
+        this.#isPreparing(request) ? await this.#hold(request, signal) : request,
+        signal,
+      );
       measured.answered(answer.level);
       return answer;
     } catch (error) {
@@ -169,11 +172,11 @@ export class RegistersService {
     return { ...request, timeoutUs: Math.max(1, Math.floor(leftMs() * 1_000)) };
   }
 
-  #ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
+  #submit(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
     const engine = this.#engine;
-    const refusal = this.#refusal(request, signal);
+    const refusal = this.#earlyRejection(request, signal);
     if (refusal !== null || engine === null)
-      return Promise.reject(refusal ?? this.#refused(request, this.isMember ? 'Starting' : 'NotServed'));
+      return Promise.reject(refusal ?? this.#rejectionError(request, this.isMember ? 'Starting' : 'NotServed'));
     const id = ++this.#lastId;
     const cancel = (): void => engine.cancel(id);
     const answered = new Promise<Answer>((resolve, reject) => {
@@ -184,14 +187,14 @@ export class RegistersService {
     return answered.finally(() => signal?.removeEventListener('abort', cancel));
   }
 
-  #refusal(request: RegisterRequest, signal: AbortSignal | undefined): RegisterError | null {
-    if (this.#stopped) return this.#refused(request, 'Stopped');
-    if (this.#failure !== null) return this.#refused(request, 'Failed');
-    if (signal?.aborted === true) return this.#refused(request, 'Cancelled');
-    if (!isWrite(request) && this.#lacksData) return this.#refused(request, 'NotServed');
+  #earlyRejection(request: RegisterRequest, signal: AbortSignal | undefined): RegisterError | null {
+    if (this.#stopped) return this.#rejectionError(request, 'Stopped');
+    if (this.#failure !== null) return this.#rejectionError(request, 'Failed');
+    if (signal?.aborted === true) return this.#rejectionError(request, 'Cancelled');
+    if (!isWrite(request) && this.#lacksData) return this.#rejectionError(request, 'NotServed');
     // Deletions are always accepted, because they free space later.
     const needsRoom = isWrite(request) && request.value !== null;
-    return needsRoom && this.#options.isFull() ? this.#refused(request, 'NoSpace') : null;
+    return needsRoom && this.#options.isFull() ? this.#rejectionError(request, 'NoSpace') : null;
   }
 
   /**
@@ -226,7 +229,7 @@ export class RegistersService {
    * Creates the error for a rejected request. Its outcome is unknown if it `mayHave` taken effect, or if it retries an
    * earlier write, about which the rejection says nothing.
    */
-  #refused(request: RegisterRequest, code: RegisterErrorCode, mayHave = false): RegisterError {
+  #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHave = false): RegisterError {
     const repeated = repeatedTag(request);
     const outcome = repeated !== null || (mayHave && isWrite(request)) ? 'unknown' : 'notApplied';
     const why = this.#failure?.message ?? 'they were not opened';
@@ -251,7 +254,7 @@ export class RegistersService {
     this.#failure = error;
     this.#memberHost.options.logger.error({ err: error }, 'the registers have failed; the replicated store continues');
     // Fail the requests that the engine can no longer complete.
-    for (const { request, reject } of this.#waiting.values()) reject(this.#refused(request, 'Failed', true));
+    for (const { request, reject } of this.#waiting.values()) reject(this.#rejectionError(request, 'Failed', true));
     this.#waiting.clear();
     void this.#engine?.stop();
   }

@@ -38,7 +38,9 @@ function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void 
   const entries = Object.entries(initial);
   const size = entries.reduce((sum, [key, value]) => sum + utf8(key).length + bytesOf(value).length, 0);
   if (entries.length > MAX_INITIAL_KEYS || size > MAX_INITIAL_BYTES) {
-    throw invalid(`initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after the start.`);
+    throw invalid(
+      `initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after the start.`,
+    );
   }
 }
 

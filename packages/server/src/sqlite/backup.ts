@@ -2,12 +2,15 @@ import { randomBytes } from 'node:crypto';
 import { renameSync, statSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { aborted, OperationError, timedOut, unread } from '../base/errors.ts';
+import { abortError, asReadError, OperationError, timeoutError } from '../base/errors.ts';
 import { syncDirectory, syncFile } from '../storage/disk/sync-directory.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import { type JobOptions, Subprocess } from './subprocess/subprocess.ts';
 
-/** Verifies all pages, and then writes the backup. The file has its name only when it is complete and durable. */
+/**
+ * Verifies all pages, and then writes the backup atomically: the file gets its name only once it is complete and
+ * durable.
+ */
 export async function writeBackup(
   machine: SqliteMachine,
   file: string,
@@ -17,8 +20,8 @@ export async function writeBackup(
   const endMs = performance.now() + timeoutMs;
   assertVacant(target);
   await machine.replica.verify(() => {
-    if (signal?.aborted === true) throw aborted(signal, false);
-    if (performance.now() > endMs) throw unread(timedOut());
+    if (signal?.aborted === true) throw abortError(signal, false);
+    if (performance.now() > endMs) throw asReadError(timeoutError());
   });
   const draft = `${target}.${randomBytes(4).toString('hex')}.part`;
   const subprocess = new Subprocess();

@@ -8,7 +8,7 @@ import { CONVERSION } from './migrations/migrate.ts';
 import { Rewriter } from './migrations/rewrite.ts';
 import { isCorruption } from './sql/database.ts';
 import type { Subprocess } from './subprocess/subprocess.ts';
-import type { Writes } from './write/writes.ts';
+import type { WriteRouter } from './write/writes.ts';
 
 const TICK_MS = 250;
 /** The scrub reads one slice in each tick, but starts over at most once in this many ticks. */
@@ -20,7 +20,7 @@ type Task = 'checkpoint' | 'shadow' | 'scrub' | 'verification' | 'upgrade' | 're
 
 export class Maintenance {
   readonly #member: SqliteMember;
-  readonly #writes: Writes;
+  readonly #writes: WriteRouter;
   readonly #subprocess: Subprocess;
   readonly #timer = setInterval(() => this.tick(), TICK_MS).unref();
   readonly #running = new Map<Task, Promise<void>>();
@@ -28,7 +28,7 @@ export class Maintenance {
   #scrubbedSlices = 0;
 
   /** `subprocess` also runs the queries, so that a checkpoint finds a gap between two of them. */
-  constructor(member: SqliteMember, writes: Writes, subprocess: Subprocess) {
+  constructor(member: SqliteMember, writes: WriteRouter, subprocess: Subprocess) {
     this.#member = member;
     this.#writes = writes;
     this.#subprocess = subprocess;
@@ -51,7 +51,7 @@ export class Maintenance {
     if (this.#running.has(task) || performance.now() < (this.#retryAtMs.get(task) ?? 0)) return;
     const { machine, closed, logger } = this.#member;
     const onError = (error: unknown): void => {
-      // The host reports damage itself.
+      // The host reports corruption itself.
       if (closed.aborted || machine?.isUsable !== true) return;
       logger.warn({ err: error, task }, 'background work on the database failed, and is retried');
       this.#retryAtMs.set(task, performance.now() + RETRY_MS);
@@ -89,7 +89,7 @@ export class Maintenance {
     const { replica } = machine;
     if (!replica.isCheckpointDue || !machine.mayApply) return;
     const job = { type: 'checkpoint', path: replica.path } as const;
-    // Without the child process, this thread does all the work.
+    // If the child process fails, this thread does the whole checkpoint.
     await replica.checkpoint(() => this.#subprocess.run(job, { timeoutMs: LONG_TIMEOUT_MS }).catch(() => undefined));
   }
 
@@ -103,7 +103,8 @@ export class Maintenance {
     const { host } = member;
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
-      // The core waits for every member. A database without data must not, because four of five members may found a cluster.
+      // Core raises the version only when every member supports it. An empty database must not wait for that, because
+      // four of five members may found a cluster.
       if (
         machine.legacy !== null ||
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)

@@ -1,10 +1,10 @@
 /** The parts of a member's host that the components of a replicated database use. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { stopped } from '../base/errors.ts';
+import { stoppingError } from '../base/errors.ts';
 import type { HostedOnDisk } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { CallOptions } from '../host/calls.ts';
-import { repairing } from '../host/not-serving.ts';
+import { repairingError } from '../host/not-serving.ts';
 import { PAGES_VERSION } from './machine/commands.ts';
 import type { SqliteMachine } from './machine/machine.ts';
 import { CALL_TIMEOUT_MS } from './write/calls.ts';
@@ -49,34 +49,40 @@ export class SqliteMember {
     this.#closed.abort();
   }
 
-  /** Null while the database is damaged or being repaired, and after closing. A copy from the leader replaces it by another. */
+  /**
+   * The state machine, or null while the database is corrupt or under repair, and after closing. A copy from the leader
+   * replaces it with a new instance.
+   */
   get machine(): SqliteMachine | null {
     if (this.closed.aborted || this.host.status().isRepairing) return null;
     const machine = this.host.machine.machine as SqliteMachine;
     return machine.isUsable ? machine : null;
   }
 
-  /** The machine if batches can be made on it. */
+  /** The state machine if batches can be made on it, otherwise null. */
   get writableMachine(): SqliteMachine | null {
     const { machine } = this;
     const usesPages = this.host.machine.rules.agreed >= PAGES_VERSION;
     return usesPages && machine?.mayApply === true && !machine.batches.isReplaying ? machine : null;
   }
 
-  /** Shows all that is applied to SQLite's connections. Throws `NoLeader` during a repair. */
+  /** Makes all applied batches visible to SQLite's connections. Throws `NoLeader` during a repair. */
   publish(): SqliteMachine {
     const { machine } = this;
-    if (machine === null) throw this.closed.aborted ? stopped() : repairing();
+    if (machine === null) throw this.closed.aborted ? stoppingError() : repairingError();
     this.host.machine.commit();
     return machine;
   }
 
-  /** Calls `use` once this member has applied all that was committed before the call. It waits for a leader until its time is over. */
+  /**
+   * Calls `use` once this member has applied everything that was committed before the call. It waits for a leader until
+   * the timeout.
+   */
   async whenCurrent<Value>(use: (machine: SqliteMachine) => Value, options: CallOptions): Promise<Value> {
     const endMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS);
     for (let limits = options; ; limits = { ...options, timeoutMs: endMs - performance.now() }) {
       try {
-        // The host calls this in its own turn, where an error would stop the member.
+        // The host calls this in its own tick, where an exception would stop the member.
         const { value: outcome } = await this.host.whenCurrent(() => attempt(() => use(this.publish())), limits);
         if ('error' in outcome) throw outcome.error;
         return outcome.value;

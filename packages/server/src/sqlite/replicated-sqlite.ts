@@ -1,10 +1,10 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
-import { accept, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAITING } from '../base/accepted.ts';
+import { checkArgument, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAITING } from '../base/arguments.ts';
 import { hostOnDisk, type OnDiskOptions } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { Health } from '../embed/state-machine/health.ts';
 import type { ReplicaStatus } from '../embed/state-machine/replicated.ts';
-import { answerOf } from '../embed/state-machine/replicated-machine.ts';
+import { runQuery } from '../embed/state-machine/replicated-machine.ts';
 import type { NotAsync } from '../embed/state-machine/state-machine.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { HostedMember } from '../host/hosted-member.ts';
@@ -27,7 +27,7 @@ import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, Stateme
 import { Subprocess } from './subprocess/subprocess.ts';
 import { assertOutsideTransaction } from './write/nesting.ts';
 import type { TransactionFunction } from './write/transaction-runner.ts';
-import { STATEMENTS, versionOf, Writes } from './write/writes.ts';
+import { STATEMENTS, versionOf, WriteRouter } from './write/writes.ts';
 
 type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 
@@ -38,14 +38,17 @@ export type SqliteOptions = Omit<
 
 /** A transaction that this program can call. */
 export interface Transaction<Args extends unknown[], Result> {
-  /** Resolves once the effect is on a majority's disks and visible at this member. */
+  /** Resolves once the transaction is durable on a majority and visible at this member. */
   (...args: Args): Promise<Result>;
-  /** The same transaction with a time limit or a signal. These end the wait, but the transaction may still happen. */
+  /** The same transaction with a timeout or a signal. These stop the waiting, but the transaction may still commit. */
   within(options: CallOptions): (...args: Args) => Promise<Result>;
 }
 
 export interface TransactionOptions {
-  /** The leader runs a call only if it has the same version. Default: the function's source text, without what it calls. */
+  /**
+   * The leader runs a call only if it has the same version. Default: the function's source text, which does not cover
+   * the functions that it calls.
+   */
   readonly version?: string;
 }
 
@@ -73,7 +76,7 @@ const MIGRATIONS = kind(
 /** A member of a replicated database. Created by `replicatedSqlite`. */
 export class ReplicatedSqlite extends HostedMember {
   readonly #member: SqliteMember;
-  readonly #writes: Writes;
+  readonly #writes: WriteRouter;
   readonly #maintenance: Maintenance;
   readonly #queries = new Subprocess(SUBPROCESS_IDLE_MS);
   /** Migrations and backups, whose child processes must be gone before the directory is released. */
@@ -82,7 +85,7 @@ export class ReplicatedSqlite extends HostedMember {
   constructor(hosted: Hosted, listener: MachineListener) {
     super(hosted.host);
     const member = new SqliteMember(hosted);
-    const writes = new Writes(member);
+    const writes = new WriteRouter(member);
     const maintenance = new Maintenance(member, writes, this.#queries);
     this.#member = member;
     this.#writes = writes;
@@ -105,7 +108,7 @@ export class ReplicatedSqlite extends HostedMember {
     return this.#member.replicated.status();
   }
 
-  /** Makes this member's database durable now and shortens its log, so that the next start is quick. */
+  /** Makes this member's database durable now and compacts its log, so that the next start is fast. */
   snapshot(options: CallOptions = {}): Promise<void> {
     return this.#member.replicated.snapshot(options);
   }
@@ -115,25 +118,25 @@ export class ReplicatedSqlite extends HostedMember {
     return this.#member.replicated.metrics();
   }
 
-  /** Returns the most important of these metrics as values. */
+  /** Returns the most important metrics as an object. */
   health(): Health {
     return this.#member.replicated.health();
   }
 
   /**
-   * Defines a transaction. Its arguments travel to the leader, which calls `run`; if the leader lacks this version, this member
-   * does. `run` may use the clock and randomness, because only its effect is replicated. But it may run more than once before
-   * it has that effect, so it must change nothing outside the database. It may be asynchronous if it waits only for its own
-   * statements. If it throws, nothing changes and the caller gets the error.
+   * Defines a named transaction. Its arguments are sent to the leader, which calls `run`; if the leader lacks this
+   * version, this member does. `run` may use the clock and randomness, because only its effect is replicated. It may be
+   * retried before it takes effect, so it must have no side effects outside the database. It may be asynchronous if it
+   * awaits only its own statements. If it throws, the transaction is rolled back and the caller gets the error.
    */
   transaction<Args extends unknown[], Result>(
     name: string,
     run: (sql: Sql, ...args: Args) => Result,
     options: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    accept(TEXT, name, 'name');
-    accept(FUNCTION, run, 'run');
-    accept(TRANSACTION_OPTIONS, options, 'options');
+    checkArgument(TEXT, name, 'name');
+    checkArgument(FUNCTION, run, 'run');
+    checkArgument(TRANSACTION_OPTIONS, options, 'options');
     const definition = this.#writes.define(
       name,
       options.version ?? versionOf(run),
@@ -142,7 +145,7 @@ export class ReplicatedSqlite extends HostedMember {
     const within =
       (limits: CallOptions) =>
       async (...args: Args): Promise<Awaited<Result>> => {
-        accept(CALL_OPTIONS, limits, 'options');
+        checkArgument(CALL_OPTIONS, limits, 'options');
         return (await this.#writes.calls.call(definition, args, limits)) as Awaited<Result>;
       };
     return Object.assign(within({}), { within });
@@ -154,9 +157,9 @@ export class ReplicatedSqlite extends HostedMember {
     values: readonly SQLInputValue[] = [],
     options: SqliteReadOptions & StatementOptions = {},
   ): Promise<StatementResult> {
-    accept(TEXT, text, 'text');
-    accept(VALUES, values, 'values');
-    accept(STATEMENT_OPTIONS, options, 'options');
+    checkArgument(TEXT, text, 'text');
+    checkArgument(VALUES, values, 'values');
+    checkArgument(STATEMENT_OPTIONS, options, 'options');
     const { readBigInts = false, local = false, ...limits } = options;
     const statement = { text, values: copyValues(values), readBigInts };
     if (isSelect(text) || isReportingPragma(text)) {
@@ -171,19 +174,19 @@ export class ReplicatedSqlite extends HostedMember {
 
   /** Runs the statements as one transaction. */
   async batch(statements: readonly BoundStatement[], options: CallOptions = {}): Promise<StatementResult[]> {
-    accept(BOUND_STATEMENTS, statements, 'statements');
-    accept(CALL_OPTIONS, options, 'options');
+    checkArgument(BOUND_STATEMENTS, statements, 'statements');
+    checkArgument(CALL_OPTIONS, options, 'options');
     checkStandalone(statements[0]?.text ?? '');
     return (await this.#writes.calls.call(STATEMENTS, [statements], options)) as StatementResult[];
   }
 
   /**
-   * Runs the migrations that the database lacks, in order, each atomically and once in the cluster. A string is recognized by
-   * its content, whatever its line ends. Throws `MigrationFailed` or `MigrationRefused`, and after ten minutes `Timeout`.
+   * Runs the pending migrations in order, each atomically and once per cluster. A plain string is identified by its
+   * content, ignoring line endings. Throws `MigrationFailed` or `MigrationRefused`, and after ten minutes `Timeout`.
    */
   async migrate(migrations: string | Migration | readonly Migration[], options: MigrateOptions = {}): Promise<void> {
-    accept(typeof migrations === 'string' ? TEXT : MIGRATIONS, migrations, 'migrations');
-    accept(MIGRATE_OPTIONS, options, 'options');
+    checkArgument(typeof migrations === 'string' ? TEXT : MIGRATIONS, migrations, 'migrations');
+    checkArgument(MIGRATE_OPTIONS, options, 'options');
     const planned = planMigrations(migrations, options.baseline);
     await this.#rewrite(options, (rewriter) => migrate(this.#member, rewriter, planned));
   }
@@ -193,9 +196,9 @@ export class ReplicatedSqlite extends HostedMember {
     await this.migrate(await readMigrations(folder), options);
   }
 
-  /** Rebuilds the database, which frees its unused pages. Like a migration, it holds up writes but not reads. */
+  /** Rebuilds the database, which frees its unused pages. Like a migration, it blocks writes but not reads. */
   async vacuum(options: CallOptions = {}): Promise<void> {
-    accept(CALL_OPTIONS, options, 'options');
+    checkArgument(CALL_OPTIONS, options, 'options');
     await this.#rewrite(options, (rewriter) => rewriter.perform(VACUUM));
   }
 
@@ -209,16 +212,16 @@ export class ReplicatedSqlite extends HostedMember {
     return operation.finally(() => this.#longOperations.delete(operation));
   }
 
-  /** Calls `query` with the data of this moment, whichever member this is. It blocks this process while it runs. */
+  /** Runs `query` as a linearizable read, on any member. It blocks the event loop while it runs. */
   async read<Result>(
     query: (sql: Sql) => Result & NotAsync<Result, 'a query must not be asynchronous'>,
     options: SqliteReadOptions = {},
   ): Promise<Result> {
-    accept(FUNCTION, query, 'query');
-    accept(READ_OPTIONS, options, 'options');
+    checkArgument(FUNCTION, query, 'query');
+    checkArgument(READ_OPTIONS, options, 'options');
     const answer = await this.#whenReadable(
       (machine) =>
-        answerOf(
+        runQuery(
           () => null,
           () => machine.reader.read(query),
         ),
@@ -229,15 +232,18 @@ export class ReplicatedSqlite extends HostedMember {
     throw answer.error;
   }
 
-  /** Returns the rows of one `select`, which runs in a child process. So it may take long, and its time limit interrupts it. */
+  /**
+   * Returns the rows of one `select`, which runs in a child process. Use it for slow queries: it does not block the
+   * event loop, and its timeout interrupts it.
+   */
   async query(
     text: string,
     values: readonly SQLInputValue[] = [],
     options: SqliteReadOptions & StatementOptions = {},
   ): Promise<Row[]> {
-    accept(TEXT, text, 'text');
-    accept(VALUES, values, 'values');
-    accept(STATEMENT_OPTIONS, options, 'options');
+    checkArgument(TEXT, text, 'text');
+    checkArgument(VALUES, values, 'values');
+    checkArgument(STATEMENT_OPTIONS, options, 'options');
     checkStatement(text, 'read');
     checkStandalone(text);
     const { readBigInts = false, signal, timeoutMs = QUERY_TIMEOUT_MS } = options;
@@ -248,12 +254,12 @@ export class ReplicatedSqlite extends HostedMember {
   }
 
   /**
-   * Writes a copy of the data into a new file, an ordinary SQLite database, while transactions go on. Throws `NotEmpty` if the
-   * file exists. `restoreSqlite` begins a new cluster with it.
+   * Writes a copy of the data to a new file, an ordinary SQLite database, without blocking transactions. Throws
+   * `NotEmpty` if the file exists. `restoreSqlite` starts a new cluster from it.
    */
   async backup(file: string, options: SqliteReadOptions = {}): Promise<void> {
-    accept(TEXT, file, 'file');
-    accept(READ_OPTIONS, options, 'options');
+    checkArgument(TEXT, file, 'file');
+    checkArgument(READ_OPTIONS, options, 'options');
     const { timeoutMs = BACKUP_TIMEOUT_MS } = options;
     const signal = AbortSignal.any([this.#member.closed, ...(options.signal === undefined ? [] : [options.signal])]);
     await this.#inSubprocess({ ...options, timeoutMs }, (machine, leftMs) =>
@@ -261,7 +267,7 @@ export class ReplicatedSqlite extends HostedMember {
     );
   }
 
-  /** Starts again if a copy from the leader, or the conversion, has removed the file meanwhile. */
+  /** Retries if a copy from the leader, or the conversion, has removed the file meanwhile. */
   async #inSubprocess<Value>(
     options: SqliteReadOptions & { timeoutMs: number },
     read: (machine: SqliteMachine, leftMs: number) => Promise<Value>,
@@ -288,7 +294,7 @@ export class ReplicatedSqlite extends HostedMember {
   }
 }
 
-/** The caller may reuse its array and its buffers before a read runs. */
+/** Copies the values, because the caller may reuse its array and its buffers before a read runs. */
 function copyValues(values: readonly SQLInputValue[]): SQLInputValue[] {
   return values.map((value) =>
     ArrayBuffer.isView(value) ? new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice() : value,

@@ -5,8 +5,8 @@ import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { PolderError, SessionTable } from '@polder/core';
-import { accept, fields, TEXT, WAITING } from '../base/accepted.ts';
-import { firstRecord, newDirectory } from '../embed/state-machine/backup.ts';
+import { checkArgument, fields, TEXT, WAITING } from '../base/arguments.ts';
+import { createDataDirectory, firstRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
 import { syncFile } from '../storage/disk/sync-directory.ts';
@@ -20,20 +20,20 @@ import { Subprocess } from './subprocess/subprocess.ts';
 
 /** Name of the replicated state, by which members recognize each other. */
 export const STATE_NAME = 'sqlite';
-/** A WAL may hold commits that the main file lacks, and a journal what undoes an unfinished one. */
+/** A WAL may hold commits that the main file lacks, and a rollback journal may be needed to undo an unfinished one. */
 const SUFFIXES = ['', '-wal', '-journal'];
-/** Offset in the database's header. 1 stands for 65,536. */
+/** Offset of the page size in the database header. The value 1 stands for 65,536. */
 const PAGE_SIZE_AT = 16;
 const TIMEOUT_MS = 3_600_000;
 
 export interface RestoreSqliteOptions extends CallOptions {
-  /** A file from `backup`, or any other SQLite database that nobody uses. Its WAL or journal must lie beside it. */
+  /** A file from `backup`, or any other SQLite database that is not in use. Its WAL or journal must be next to it. */
   readonly file: string;
   /** Must be missing or empty. */
   readonly dataDirectory: string;
-  /** Name of the member, as it will be started. Default: that of a member without others. */
+  /** The name under which the member will be started. Default: "m1", the name of a single member. */
   readonly name?: string;
-  /** Name of the cluster, as its members will be started. Default: "polder". */
+  /** The cluster name with which the members will be started. Default: "polder". */
   readonly cluster?: string;
 }
 
@@ -48,16 +48,16 @@ const OPTIONS = fields<RestoreSqliteOptions>(
  * be restored from the same file. Throws `NotEmpty`, `DamagedDatabase`, and the errors of the file system and of `FileDisk.open`.
  */
 export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void> {
-  accept(OPTIONS, options, 'options');
+  checkArgument(OPTIONS, options, 'options');
   const { dataDirectory, name = 'm1', cluster = 'polder' } = options;
   const file = await realpath(options.file);
   await checkSize(file);
   const suffixes = SUFFIXES.filter((suffix) => existsSync(`${file}${suffix}`));
   const owner = { cluster, member: name, state: machineKind(STATE_NAME) };
-  await newDirectory(
+  await createDataDirectory(
     dataDirectory,
     owner,
-    () => sumOf(suffixes.map((suffix) => `${file}${suffix}`)),
+    () => checksumFiles(suffixes.map((suffix) => `${file}${suffix}`)),
     async (directory, term) => {
       const store = join(directory, firstStore(term));
       const path = join(store, REPLICA_FILE);
@@ -105,12 +105,12 @@ async function adopt(path: string, { file, signal, timeoutMs = TIMEOUT_MS }: Res
 function damagedDatabase(file: string, evidence: string, cause?: unknown): PolderError {
   return new PolderError(
     'DamagedDatabase',
-    `${file} is no intact SQLite database: ${evidence}. Nothing was restored. Use another copy.`,
+    `${file} is not an intact SQLite database: ${evidence}. Nothing was restored. Use another copy.`,
     { cause },
   );
 }
 
-async function sumOf(files: readonly string[]): Promise<number> {
+async function checksumFiles(files: readonly string[]): Promise<number> {
   const hash = createHash('sha256');
   for (const file of files) for await (const piece of createReadStream(file)) hash.update(piece as Uint8Array);
   return hash.digest().readUInt32LE();

@@ -6,7 +6,7 @@ import { encodeKvRequest, KvStateMachine } from '@polder/core/kv';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { exposedFiles, unsyncedAfter } from '@polder/test-support/written-files';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { AuthNote } from '../api/auth/auth-note.ts';
+import { AuthCache } from '../api/auth/auth-cache.ts';
 import { startMember } from '../embed/member/member.ts';
 import { restoreReplicated } from '../embed/state-machine/backup.ts';
 import { type Replicated, startReplicated } from '../embed/state-machine/replicated.ts';
@@ -62,7 +62,7 @@ function enabledAuth(): KvStateMachine['auth'] {
 const WRITES: Record<string, (directory: string) => unknown> = {
   'a new data directory with new parents': async (directory) =>
     (await FileDisk.open(join(directory, 'new', 'data'), OWNER)).close(),
-  'the stored users': (directory) => new AuthNote(directory).keep(enabledAuth()),
+  'the stored users': (directory) => new AuthCache(directory).keep(enabledAuth()),
   'a backup of a state machine': (directory) => counter.backup(join(directory, 'backup')),
   'a restored state machine': (directory) =>
     restoreReplicated({ file: backups.counter, dataDirectory: join(directory, 'data') }),

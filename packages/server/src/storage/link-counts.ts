@@ -1,9 +1,9 @@
 /**
- * Verifies the links of long keys (piece.ts). A link needs no checksum of its own: its bytes name the level behind it, and its count is
+ * Verifies the links of long keys (long-keys.ts). A link needs no checksum of its own: its bytes name the level behind it, and its count is
  * the number of keys there. So damage to either makes the two disagree.
  */
 import { corruptStore } from '@polder/core/kv';
-import { afterLevel, LINK_BYTES } from './piece.ts';
+import { afterLevel, LINK_BYTES } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount } from './store-state.ts';
 
@@ -12,7 +12,7 @@ const LARGE_LEVEL = 64;
 const MAX_REMEMBERED = 10_000;
 const verified = new WeakMap<ReadView, Set<string>>();
 
-/** `level`: the one behind the link. `stored`: the link's value. Throws `CorruptStore`. */
+/** `level` is the level behind the link, and `stored` the link's value. Throws `CorruptStore`. */
 export function verifyLink(view: ReadView, tableName: string, level: Uint8Array, stored: Uint8Array): void {
   const expected = decodeCount(stored);
   const name = `${tableName} ${Buffer.from(level).toString('latin1')} ${expected}`;

@@ -5,14 +5,14 @@
 
 /** Up to this length a loop is faster than creating a view of the source. */
 const LOOP_BYTES = 32;
-/** Small, because a single key that stays in use keeps all of it in memory. */
+/** Slabs are small, because a single live key keeps its whole slab in memory. */
 const SLAB_BYTES = 4 * 1024;
 const LARGE_BYTES = SLAB_BYTES / 8;
 
 let slab = new Uint8Array(SLAB_BYTES);
 let used = 0;
 
-function copied(source: Uint8Array, start: number, length: number): Uint8Array {
+function copyBytes(source: Uint8Array, start: number, length: number): Uint8Array {
   if (length > LARGE_BYTES) return new Uint8Array(source.subarray(start, start + length));
   if (used + length > SLAB_BYTES) {
     slab = new Uint8Array(SLAB_BYTES);
@@ -32,11 +32,11 @@ export const BYTES: object = {
       target.set(key, start);
       return start + key.length;
     },
-    readKey: (source: Uint8Array, start: number, end: number): Uint8Array => copied(source, start, end - start),
+    readKey: (source: Uint8Array, start: number, end: number): Uint8Array => copyBytes(source, start, end - start),
   },
   encoder: {
     encode: (value: Uint8Array): Uint8Array => value,
     /** LMDB sets `length` to that of the value, although its memory is larger. */
-    decode: (source: Uint8Array): Uint8Array => copied(source, 0, source.length),
+    decode: (source: Uint8Array): Uint8Array => copyBytes(source, 0, source.length),
   },
 };

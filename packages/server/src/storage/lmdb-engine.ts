@@ -12,7 +12,7 @@ import { corruptStore, EMPTY_TREE, type Engine, isCorruptStore, type NewTransact
 import { realFileSystem } from './disk/file-system.ts';
 import { syncDirectory } from './disk/sync-directory.ts';
 import {
-  checkRoomToCopy,
+  checkSpaceToCopy,
   commitFailure,
   copyFailure,
   isNearlyFull,
@@ -31,9 +31,9 @@ export interface LmdbEngineOptions {
   /** Path of the file. LMDB adds a second one with the suffix `-lock`. */
   readonly path: string;
   readonly trees: readonly string[];
-  /** Those of `trees` that the file gets only with the first transaction that names them. Default: none. */
+  /** The subset of `trees` that is created lazily, by the first transaction that names them. Default: none. */
   readonly lateTrees?: readonly string[];
-  /** Owner of the data. A file of another owner is refused. */
+  /** Owner of the data. A file of another owner is rejected. */
   readonly owner: string;
   /** Called with the result of each `commit`. */
   readonly deliver: (token: number, result: DiskResult) => void;
@@ -49,7 +49,10 @@ export interface Defragmented {
   readonly afterBytes: number;
 }
 
-/** Enough for most transactions. Larger ones use more, which is released. The system provides only what is written to. */
+/**
+ * Size of the transaction buffer, enough for most. Larger transactions grow it temporarily. Untouched pages cost no
+ * memory.
+ */
 const MEMORY_BYTES = 32 * 1024 * 1024;
 
 export class LmdbEngine implements Engine {
@@ -76,7 +79,7 @@ export class LmdbEngine implements Engine {
   /** Transactions wait for it while a defragmentation replaces the file. It rejects if writing is no longer safe. */
   #gate: Promise<void> | null = null;
   #copy: StoreCopy | null = null;
-  /** Work besides transactions, for which `close` waits. It never rejects. */
+  /** Background work other than transactions, for which `close` waits. It never rejects. */
   #background: Promise<unknown> = Promise.resolve();
 
   private constructor(options: LmdbEngineOptions, file: LmdbFile, pageCheck: PageCheck) {
@@ -160,7 +163,7 @@ export class LmdbEngine implements Engine {
       await this.#file.writer.write(this.#operations(transaction));
     } catch (error) {
       const failure = await commitFailure(path, error, await wasNearlyFull);
-      if (failure.code === 'ENOSPC') await this.#giveBack();
+      if (failure.code === 'ENOSPC') await this.#truncateUnused();
       if (failure.code === 'CorruptStore') this.#damage ??= new PolderError(failure.code, failure.message);
       return deliver(token, failure);
     }
@@ -169,10 +172,10 @@ export class LmdbEngine implements Engine {
   }
 
   /**
-   * Shortens the file after a failed transaction. LMDB would keep the added space for its next transaction, but the log
-   * needs it now. Nothing else writes to the file, and nothing reads after its last page.
+   * Truncates the file after a failed transaction. LMDB would keep the added space for its next transaction, but the
+   * log needs it now. Nothing else writes to the file, and nothing reads beyond its last page.
    */
-  async #giveBack(): Promise<void> {
+  async #truncateUnused(): Promise<void> {
     // If this fails, LMDB uses the space later.
     await truncate(this.#options.path, this.sizeBytes).catch(() => undefined);
   }
@@ -210,10 +213,10 @@ export class LmdbEngine implements Engine {
     try {
       signal.throwIfAborted();
       const beforeBytes = this.sizeBytes;
-      await checkRoomToCopy(path, this.usedBytes);
+      await checkSpaceToCopy(path, this.usedBytes);
       await removeCopy(path);
       const copy = new StoreCopy(path, trees);
-      // The copy must learn of every write of a transaction, so it begins between two.
+      // The copy must see every write of a transaction, so it starts between two transactions.
       await this.#betweenCommits(async () => void (this.#copy = copy));
       while (!copy.hasPassed(this.#tableNames)) await this.#copyRound(copy, signal);
       await this.#betweenCommits(async () => {
@@ -293,7 +296,7 @@ export class LmdbEngine implements Engine {
   async close(): Promise<void> {
     if (this.#closing.signal.aborted) return;
     this.#closing.abort();
-    // Nobody may settle the last transaction any more.
+    // The driver may never settle the last transaction now.
     this.#settled.resolve();
     await this.#background;
     await this.#written;

@@ -3,7 +3,7 @@ import { statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { type DiskResult, PolderError } from '@polder/core';
 import { corruptStore, isCorruptStore } from '@polder/core/kv';
-import { aborted, OperationError } from '../base/errors.ts';
+import { abortError, OperationError } from '../base/errors.ts';
 
 /**
  * With less free space than this, a failed write counts as "disk full", because LMDB reports an incomplete write as an
@@ -64,7 +64,7 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
   const damage = writeFailure(path, cause, isFull);
   if (isCorruptStore(damage)) return damage;
   if (code === MDB_INVALID || cause.message.includes('MDB_INVALID')) {
-    return new PolderError('ForeignStore', `${path} is not one of Polder’s stores. ${AWAY}`, { cause });
+    return new PolderError('ForeignStore', `${path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`, { cause });
   }
   if (code === MDB_VERSION_MISMATCH || cause.message.includes('MDB_VERSION')) {
     return new PolderError('UnknownFormat', `${path} was written by another version of LMDB. Use that version.`, {
@@ -96,7 +96,7 @@ export function stateReplaced(): PolderError {
 }
 
 /** Throws `NoSpace` unless `bytes` more fit on the disk and leave some for the log. */
-export async function checkRoomToCopy(path: string, bytes: number): Promise<void> {
+export async function checkSpaceToCopy(path: string, bytes: number): Promise<void> {
   if (await isNearlyFull(path, bytes + FULL_BELOW_BYTES)) throw noSpaceToCopy(path);
 }
 
@@ -111,7 +111,7 @@ export async function copyFailure(path: string, error: unknown, signal: AbortSig
   const isFull = [ENOSPC, EDQUOT].includes(codeOf(cause)) || (await isNearlyFull(path));
   const known = writeFailure(path, cause, isFull);
   if (known instanceof PolderError) return known;
-  if (signal.aborted) return aborted(signal, false);
+  if (signal.aborted) return abortError(signal, false);
   if (isFull) return noSpaceToCopy(path, { cause });
   return new PolderError('DiskError', `Cannot defragment ${path}: ${cause.message}. Check the disk.`, { cause });
 }
@@ -128,11 +128,11 @@ function noSpaceFor(path: string, options?: ErrorOptions): PolderError {
  * Checks the free space before a store is created. Without space for its first pages, LMDB would crash the process.
  * Throws `DiskFull`.
  */
-export async function checkRoomFor(path: string): Promise<void> {
+export async function checkSpaceFor(path: string): Promise<void> {
   if (await isNearlyFull(path, NEW_STORE_BYTES)) throw noSpaceFor(path);
 }
 
-export const AWAY = 'Move it elsewhere, and start the member from its own data directory.';
+export const FOREIGN_STORE_ADVICE = 'Move it elsewhere, and start the member from its own data directory.';
 
 /** Waits for the cause of a failed batch, which LMDB reports a moment later. */
 export async function causeOf(error: unknown): Promise<Error> {

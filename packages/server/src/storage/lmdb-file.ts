@@ -4,7 +4,7 @@ import { corruptStore } from '@polder/core/kv';
 import { type Database, open, type RootDatabase } from 'lmdb';
 import { FILE_MODE } from './disk/file-system.ts';
 import { BYTES } from './lmdb-bytes.ts';
-import { AWAY } from './lmdb-errors.ts';
+import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
 import { checkOwner, differInOneBit, encodeOwner, isNameAmong, type State, tableKeyOf } from './store-state.ts';
 
@@ -15,7 +15,9 @@ export const STATE_KEY = utf8('state');
 const OWNER_KEY = utf8('owner');
 /** Address space that is reserved at first. LMDB extends it when needed. */
 const MAP_BYTES = 1024 * 1024 * 1024;
-/** Each state that a long read or a backup still shows needs one. The default of 126 can be used up by slow clients. */
+/**
+ * Each state that a long read or a backup holds open needs a reader slot. Slow clients can use up the default of 126.
+ */
 const MAX_READERS = 4_096;
 /** LMDB's own pages at the start of the file. */
 const META_PAGES = 2;
@@ -28,7 +30,7 @@ interface TableStats {
   readonly entryCount: number;
 }
 
-/** Returns the names of a tree's two tables: for its keys, and for the rest of its long keys (piece.ts). */
+/** Returns the names of a tree's two tables: for its keys, and for the rest of its long keys (long-keys.ts). */
 export function tablesOf(tree: string): readonly [keys: string, longKeys: string] {
   return [tree, `${tree} long`];
 }
@@ -67,7 +69,7 @@ export class LmdbFile {
     if (unknown !== undefined) {
       const isDamaged = names.some((name) => differInOneBit(unknown, tableKeyOf(name)));
       if (isDamaged) throw corruptStore(path, 'the name of a table is invalid');
-      throw new PolderError('ForeignStore', `${path} contains tables that are not Polder’s. ${AWAY}`);
+      throw new PolderError('ForeignStore', `${path} contains tables that are not Polder’s. ${FOREIGN_STORE_ADVICE}`);
     }
     this.openTables([META]);
     const meta = this.table(META);

@@ -6,7 +6,7 @@ import { fstatSync, readSync } from 'node:fs';
 import { endianness } from 'node:os';
 import { compareBytes, PolderError } from '@polder/core';
 import { corruptStore } from '@polder/core/kv';
-import { AWAY } from './lmdb-errors.ts';
+import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 
 const MAGIC = 0xbeefc0de;
 const VERSION = 2;
@@ -37,15 +37,16 @@ interface Walk {
   entries: number;
 }
 
-/** The keys that a page may have: [low, high). null: no bound. */
+/** The key range of a page, [low, high). A null bound is open. */
 interface Bounds {
   readonly low: Buffer | null;
   readonly high: Buffer | null;
 }
 
 /**
- * Verifies the meta pages immediately, and returns steps that each verify one page of the newest transaction. While LMDB has the file
- * open, a read transaction must keep those pages. Both throw `CorruptStore`; the call also `ForeignStore` and `UnknownFormat`.
+ * Verifies the meta pages immediately, and returns steps that each verify one page of the newest transaction. While
+ * LMDB has the file open, a read transaction must pin those pages. The steps throw `CorruptStore`; the call itself also
+ * throws `ForeignStore` and `UnknownFormat`.
  */
 export function verifyPages(path: string, fd: number, scope: 'catalog' | 'all'): Iterable<void> {
   return HAS_KNOWN_LAYOUT ? new PageVerifier(path, fd).steps(scope) : [];
@@ -89,12 +90,14 @@ class PageVerifier {
     for (const list of this.#freeLists) yield this.#checkFreeList(list);
   }
 
-  /** A file is somebody else's only if neither meta page has the magic, and it does not begin with zeros as a wiped one does. */
+  /**
+   * A file is foreign only if neither meta page has the magic, and it does not begin with zeros as a wiped one does.
+   */
   #checkIsLmdb(first: Buffer): void {
     if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
     if (first.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && u64(first, PAGE.number) === 0) return;
     if (PAGE_SIZES.some((size) => hasMagic(this.#readPadded(size)))) return;
-    throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${AWAY}`);
+    throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`);
   }
 
   #newestMeta(first: Buffer, second: Buffer): Buffer {
@@ -107,7 +110,7 @@ class PageVerifier {
       const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && u64(meta, META.mapSize) <= MAX_MAP_BYTES;
       this.#expect(isMeta && hasSizes, page);
     }
-    // Transactions write the two pages in turn.
+    // Transactions alternate between the two meta pages.
     const [even, odd] = [u64(first, META.txn), u64(second, META.txn)];
     this.#expect(even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0), 0);
     return odd > even ? second : first;

@@ -24,7 +24,7 @@ export interface LmdbStorageOptions {
 export interface StorageUsage {
   /** Size of the files. */
   readonly allocatedBytes: number;
-  /** Part of it that contains data. The rest is free for reuse. */
+  /** The part that contains data. The rest is free for reuse. */
   readonly usedBytes: number;
 }
 

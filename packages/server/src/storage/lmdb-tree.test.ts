@@ -3,7 +3,7 @@ import { compareBytes, type DiskResult } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
-import { LINK_BYTES, levelBehind, TOP } from './piece.ts';
+import { LINK_BYTES, levelBehind, TOP } from './long-keys.ts';
 
 const EMPTY = new Uint8Array(0);
 const SHORT = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));

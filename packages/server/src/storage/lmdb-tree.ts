@@ -3,7 +3,7 @@ import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { readFailure } from './lmdb-errors.ts';
 import { type Table, tablesOf } from './lmdb-file.ts';
-import { afterLevel, boundBehind, inLevel, LINK_BYTES, levelBehind, placeOf, TOP } from './piece.ts';
+import { afterLevel, boundBehind, inLevel, LINK_BYTES, levelBehind, locateKey, TOP } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 
 export interface TreeSize {
@@ -45,7 +45,7 @@ export class LmdbTree implements Tree {
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
-    const { level, piece } = placeOf(key);
+    const { level, piece } = locateKey(key);
     try {
       return this.#table(level).get(inLevel(level, piece), this.#view.options);
     } catch (error) {
@@ -54,7 +54,7 @@ export class LmdbTree implements Tree {
   }
 
   has(key: Uint8Array): boolean {
-    const { level, piece } = placeOf(key);
+    const { level, piece } = locateKey(key);
     return this.#read(() => this.#table(level).doesExist(inLevel(level, piece), ANY, this.#view.options));
   }
 
@@ -121,7 +121,7 @@ export class LmdbTree implements Tree {
   }
 
   /**
-   * Visits the keys of a level in order. Returns false if `visit` has stopped. `leading`: the links to this level,
+   * Visits the keys of a level in order. Returns false if `visit` has stopped. `leading` holds the links to this level,
    * which are joined only when a key is needed.
    */
   #walk(
@@ -147,7 +147,7 @@ export class LmdbTree implements Tree {
         const ends = direction === 'ascending' ? isBeyond(piece, to) : compareBytes(piece, from) < 0;
         if (ends) return true;
         if (direction === 'descending' && isBeyond(piece, to)) continue;
-        if (!visit(leading.length === 0 ? piece : joined([...leading, piece]), value)) return false;
+        if (!visit(leading.length === 0 ? piece : concatBytes([...leading, piece]), value)) return false;
         continue;
       }
       const behind = levelBehind(level, piece);
@@ -177,7 +177,7 @@ function shortRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Arra
   return to === null ? { start } : { start, end: to.subarray(0, LINK_BYTES) };
 }
 
-function joined(pieces: readonly Uint8Array[]): Uint8Array {
+function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pieces.reduce((length, piece) => length + piece.length, 0));
   let at = 0;
   for (const piece of pieces) {

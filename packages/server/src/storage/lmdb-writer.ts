@@ -4,30 +4,31 @@
  * LMDB starts a thread a moment after the first operation. The thread executes whatever is queued, and commits as soon as
  * nothing is left. So this class starts the thread only when everything is queued:
  *
- *   queue some operations ── next turn ── queue some more ── … ── start the thread ── durable
+ *   queue some operations ── yield ── queue some more ── … ── start the thread ── durable
  */
 import { performance } from 'node:perf_hooks';
 import { assert, utf8 } from '@polder/core';
 import type { RootDatabase } from 'lmdb';
-import { nextTurn } from '../base/next-turn.ts';
+import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { causeOf } from './lmdb-errors.ts';
 
-/** LMDB's types lack it. */
+/** The part of LMDB's environment that its types lack. */
 interface Env {
   startWriting?(...args: readonly unknown[]): void;
 }
 
 /**
- * LMDB's options for this, which its types lack. With more than 300,000 queued operations it would otherwise stop the event
- * loop to wait for its thread.
+ * The LMDB options that this needs, which its types lack. With more than 300,000 queued operations it would otherwise
+ * block the event loop to wait for its thread.
  */
 export const QUEUE_OPTIONS: object = { eventTurnBatching: false, batchStartThreshold: Number.POSITIVE_INFINITY };
 
 /**
- * A put takes several turns, and waits for a step in each. So steps are short, unless the member is so busy that they would
- * fall behind. Between these limits, a step lasts as long as the other work since the step before.
+ * A put takes several event loop iterations, and waits for a step in each. So steps are short, unless the member is so
+ * busy that they would fall behind. Between these limits, a step lasts as long as the other work since the previous
+ * step.
  */
-const STEP_MS = { least: 0.5, most: 2 } as const;
+const STEP_MS = { min: 0.5, max: 2 } as const;
 
 export class LmdbWriter {
   readonly #root: RootDatabase<Uint8Array, Uint8Array>;
@@ -59,15 +60,15 @@ export class LmdbWriter {
     let failure: unknown = null;
     try {
       for (let more = true, pausedMs = performance.now(); more; ) {
-        const stepMs = Math.min(Math.max(performance.now() - pausedMs, STEP_MS.least), STEP_MS.most);
+        const stepMs = Math.min(Math.max(performance.now() - pausedMs, STEP_MS.min), STEP_MS.max);
         const step = (): void => void (more = queueStep(operations, stepMs));
         written.push(this.#root.batch(step));
         pausedMs = performance.now();
-        if (more) await nextTurn();
+        if (more) await yieldToEventLoop();
       }
     } catch (error) {
       failure = error;
-      written.push(this.#spoil());
+      written.push(this.#poisonTransaction());
     }
     complete();
     await Promise.all(written).catch(async (error: unknown) => {
@@ -76,8 +77,11 @@ export class LmdbWriter {
     });
   }
 
-  /** Makes the transaction fail, because queued operations cannot be removed. LMDB refuses to replace a table by a value. */
-  #spoil(): Promise<boolean> {
+  /**
+   * Makes the transaction fail, because queued operations cannot be withdrawn. LMDB rejects a put that overwrites a
+   * table.
+   */
+  #poisonTransaction(): Promise<boolean> {
     return this.#root.put(utf8(`${this.#table}\0`), new Uint8Array(1));
   }
 }

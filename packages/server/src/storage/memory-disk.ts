@@ -2,11 +2,11 @@
 import { randomInt } from 'node:crypto';
 import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/core';
 
-/** Appended pieces of a file. So a log can grow without being copied. */
+/** The appended chunks of a file, so that a log can grow without being copied. */
 type Pieces = Uint8Array[];
 
 export class MemoryDisk implements Disk {
-  /** Random for each process, because a member without a directory never returns (zoo rule R26). */
+  /** Random for each process, because a member without a directory cannot come back as itself (zoo rule R26). */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
   readonly #files = new Map<string, Pieces>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
@@ -18,7 +18,7 @@ export class MemoryDisk implements Disk {
   }
 
   /** Memory always has space. */
-  waitForRoom(): void {}
+  waitWhenFull(): void {}
 
   /** Executes the operation immediately and delivers its result later, in the order of submission. */
   submit(token: number, operation: DiskOperation): void {

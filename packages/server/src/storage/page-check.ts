@@ -10,9 +10,9 @@ import { type FileHandle, open, readFile, rm, writeFile } from 'node:fs/promises
 import { basename, dirname, join } from 'node:path';
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
-import { nextTurn } from '../base/next-turn.ts';
+import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import { FILE_MODE } from './disk/file-system.ts';
-import { checkRoomFor } from './lmdb-errors.ts';
+import { checkSpaceFor } from './lmdb-errors.ts';
 import { verifyPages } from './lmdb-pages.ts';
 
 const MARKER_FILE = 'page-check';
@@ -46,7 +46,7 @@ export class PageCheck {
     try {
       file = await open(this.#path, 'r');
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return checkRoomFor(this.#path);
+      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return checkSpaceFor(this.#path);
       throw error;
     }
     try {
@@ -56,7 +56,7 @@ export class PageCheck {
       this.#hasFoundFile = true;
       const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
       const isWhole = size <= this.#smallBytes || marker === this.#markerOf('checking');
-      await runSteps(verifyPages(this.#path, file.fd, isWhole ? 'all' : 'catalog'), nextTurn);
+      await runSteps(verifyPages(this.#path, file.fd, isWhole ? 'all' : 'catalog'), yieldToEventLoop);
       this.#isPending = !isWhole && marker !== this.#markerOf('closed');
       if (this.#isPending || marker !== '') await this.#mark(this.#isPending ? 'checking' : null);
     } finally {

@@ -1,4 +1,4 @@
-/** Watches the free space for a member's data, and refuses writes before the disk is full. */
+/** Monitors the free space for a member's data, and rejects writes before the disk is full. */
 import { statfs } from 'node:fs/promises';
 import { unreachable } from '@polder/core';
 import { type KvRequest, LEASE_BYTES } from '@polder/core/kv';
@@ -9,7 +9,7 @@ export interface DiskSpace {
 }
 
 export interface SpaceMonitorOptions {
-  /** null: everything is in memory. */
+  /** The data directory, or null if everything is in memory. */
   readonly directory: string | null;
   /** Returns the size of all data: all versions of the keys, and what is stored beside them. */
   readonly usedBytes: () => number;
@@ -27,7 +27,7 @@ export interface SpaceMonitorOptions {
   /** Called when the disk is nearly full, and when it has space again. */
   readonly onDisk?: (isShort: boolean) => void;
   /**
-   * Called with the reason when writes are refused for another cause than the disk, and with null when they are
+   * Called with the reason when writes are rejected for a cause other than the disk, and with null when they are
    * accepted again.
    */
   readonly onFull?: (why: string | null) => void;
@@ -39,21 +39,21 @@ export interface SpaceMonitorOptions {
 /** etcd's default `--quota-backend-bytes`. */
 export const QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 /**
- * Writes are refused when less than this is free, or less than a twentieth of a small disk. Elections, deletions and
+ * Writes are rejected when less than this is free, or less than a twentieth of a small disk. Elections, deletions and
  * compactions still need space, and a member whose log has none stops.
  */
 export const RESERVE_BYTES = 64 * 1024 * 1024;
 const EVERY_MS = 1_000;
 /**
- * The disk is also checked after this member's requests have used this fraction of the reserve. Each request is written
- * to the log, to the store, and perhaps by other members on the same disk.
+ * The disk is also checked after this member's requests have used 1/N of the reserve. Each request is written to the
+ * log, to the store, and perhaps by other members on the same disk.
  */
 const CHECK_SHARE = 8;
 /** Accepted data is written to the log and to the store. */
 const COPIES = 2;
 
 /**
- * The quota counts as free again below this share. Otherwise a store near the limit would log a message all the time.
+ * Hysteresis: the quota counts as free again below this fraction. Otherwise a store near the limit would flood the log.
  */
 const FREE_AGAIN_SHARE = 0.95;
 
@@ -106,12 +106,12 @@ export class SpaceMonitor {
     return this.whyFull !== null;
   }
 
-  /** Why writes are refused, and what to do about it; null: they are accepted. */
+  /** Why writes are rejected and what to do about it, or null. */
   get whyFull(): string | null {
     return this.shortage ?? (this.#options.isAlarmed?.() === true ? ALARM : null);
   }
 
-  /** The same without an alarm that a client raised. */
+  /** Like `whyFull`, but ignoring an alarm that a client raised. */
   get shortage(): string | null {
     const { usedBytes, quotaBytes, storeIsFull } = this.#options;
     if (this.#diskIsShort) return DISK;
@@ -145,8 +145,8 @@ export class SpaceMonitor {
   }
 
   /**
-   * Checks the disk, unless a check is in progress; a network disk may not answer. Twice the reserve must be free
-   * before writes are accepted again.
+   * Checks the disk, unless a check is in progress; a network disk may hang. Twice the reserve must be free before
+   * writes are accepted again.
    */
   check(): Promise<void> {
     this.#checking ??= this.#checkDisk().finally(() => {

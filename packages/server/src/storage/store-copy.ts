@@ -5,7 +5,7 @@
 import { rm } from 'node:fs/promises';
 import { compareBytes } from '@polder/core';
 import { corruptStore } from '@polder/core/kv';
-import { checkRoomToCopy } from './lmdb-errors.ts';
+import { checkSpaceToCopy } from './lmdb-errors.ts';
 import { LmdbFile, type Table } from './lmdb-file.ts';
 import type { ReadView } from './read-view.ts';
 
@@ -28,14 +28,14 @@ type Location = readonly [table: string, key: Uint8Array];
 export class StoreCopy {
   readonly file: LmdbFile;
   readonly #path: string;
-  /** The last copied key of each table that is begun; null: the table is complete. */
+  /** The last copied key of each table that has been started, or null if the table is complete. */
   readonly #cursors = new Map<string, Uint8Array | null>();
   /** Entries that the transaction in progress writes. */
   #unsettled: Location[] = [];
   /** Entries that settled transactions have written since the last round began. */
   #changed: Location[] = [];
 
-  /** `path`: of the original. */
+  /** `path` is the path of the original. */
   constructor(path: string, trees: readonly string[]) {
     this.#path = path;
     this.file = new LmdbFile(copyPathOf(path), trees);
@@ -61,7 +61,7 @@ export class StoreCopy {
     this.#changed = [];
     view.share();
     try {
-      await checkRoomToCopy(this.#path, ROUND_BYTES);
+      await checkSpaceToCopy(this.#path, ROUND_BYTES);
       this.file.openTables(tables);
       await this.file.writer.write(this.#operations(view, tables, changed));
     } finally {
@@ -90,7 +90,7 @@ export class StoreCopy {
     let leftBytes = maxBytes;
     const range = { start: last ?? FIRST_KEY, exclusiveStart: last !== null, ...view.options };
     for (const { key, value } of view.file.table(name).getRange(range)) {
-      // The copy would sort a damaged key in elsewhere, where reads of its true place could not notice it.
+      // The copy would sort a corrupt key elsewhere, where reads of its true position could not detect it.
       if (last !== null && compareBytes(last, key) >= 0) throw corruptStore(this.#path, 'keys are out of order');
       last = key;
       // LMDB fills its pages completely when keys arrive in ascending order.

@@ -1,7 +1,7 @@
 /** Encodes the records beside a store's trees: its owner, and what each transaction stores with its data. */
 import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/core';
 import { corruptStore } from '@polder/core/kv';
-import { AWAY } from './lmdb-errors.ts';
+import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import type { TreeSize } from './lmdb-tree.ts';
 import { unknownFormat } from './unknown-format.ts';
 
@@ -9,7 +9,7 @@ const MAGIC = 'polder store';
 const FORMAT = 1;
 
 export interface State {
-  /** null: there was no transaction yet. */
+  /** The driver's record, or null before the first transaction. */
   readonly record: Uint8Array | null;
   readonly sizes: ReadonlyMap<string, TreeSize>;
 }
@@ -25,8 +25,8 @@ export function encodeOwner(owner: string): Uint8Array {
 }
 
 /**
- * Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record's checksum is the owner itself, which the data directory names
- * too. Another member's differs in a random number, so not in a single bit.
+ * Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. The record needs no checksum, because the data directory
+ * names the owner too. Another member's record differs in a random number, so a single differing bit means corruption.
  */
 export function checkOwner(path: string, owner: string, bytes: Uint8Array | undefined): void {
   if (bytes !== undefined && isDamagedOwner(bytes, encodeOwner(owner)))
@@ -44,7 +44,7 @@ export function checkOwner(path: string, owner: string, bytes: Uint8Array | unde
   }
   if (found === owner) return;
   const whose = found === null ? 'is not one of Polder’s stores' : `belongs to ${found}, not to ${owner}`;
-  throw new PolderError('ForeignStore', `${path} ${whose}. ${AWAY}`);
+  throw new PolderError('ForeignStore', `${path} ${whose}. ${FOREIGN_STORE_ADVICE}`);
 }
 
 function isDamagedOwner(stored: Uint8Array, expected: Uint8Array): boolean {

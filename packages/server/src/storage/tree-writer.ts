@@ -2,11 +2,11 @@ import { type Change, corruptStore } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { tablesOf } from './lmdb-file.ts';
 import type { TreeSize } from './lmdb-tree.ts';
-import { inLevel, levelBehind, placeOf, TOP } from './piece.ts';
+import { inLevel, levelBehind, locateKey, TOP } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount, encodeCount } from './store-state.ts';
 
-/** Queues one operation of a transaction. `bytes` null: the key is removed. */
+/** Queues one operation of a transaction. If `bytes` is null, the key is removed. */
 export type WriteEntry = (table: string, key: Uint8Array, bytes: Uint8Array | null) => void;
 
 /** Adds the changes of one tree to the current batch and counts its keys. */
@@ -27,7 +27,7 @@ export class TreeWriter {
   }
 
   write({ key, bytes, existed }: Change): void {
-    const { level, piece, links } = placeOf(key);
+    const { level, piece, links } = locateKey(key);
     this.#write(this.#table(level), inLevel(level, piece), bytes);
     const more = bytes === null ? (existed ? -1 : 0) : existed ? 0 : 1;
     this.#keys += more;

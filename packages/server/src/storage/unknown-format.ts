@@ -2,9 +2,9 @@ import { PolderError } from '@polder/core';
 
 const COPY =
   'with the version that wrote it, and copy the data to a cluster of this version with "polder copy" or "etcdctl make-mirror". ' +
-  'Revisions begin anew there.';
+  'Revisions restart there.';
 
-/** Says how to move data of another format. `path`: the file or directory that has it. */
+/** Returns the error that explains how to migrate data of another format at `path`. */
 export function unknownFormat(path: string, found: number, current: number): PolderError {
   const advice = found < current ? `Start it ${COPY}` : 'A later version wrote it: use that one.';
   const what = `${path} has format ${found}, but this version of Polder reads ${current}.`;

@@ -1,6 +1,6 @@
 import { DEFAULT_LIMITS, decodeKvRequest, type KvRequest, type KvResult } from '@polder/core/kv';
 import { describe, expect, it } from 'vitest';
-import { cutOff } from '../base/errors.ts';
+import { noQuorumError } from '../base/errors.ts';
 import { COMPACTION_STEP, type KvHost, MemberStore, type StoreParts } from './member-store.ts';
 
 const NEWEST = 10 ** 6;
@@ -68,7 +68,7 @@ it('a physical compaction that loses its leader after it was applied does not cl
   const host = {
     options: { cluster: 'polder' },
     machine: { revision: () => NEWEST, compactRevision: () => 0, versions: { isCompacting: true } },
-    whenCurrent: () => Promise.reject(cutOff()),
+    whenCurrent: () => Promise.reject(noQuorumError()),
     propose: async () => ({ value: DONE }),
   };
   const compacted = new MemberStore(host as unknown as KvHost, PARTS).propose({ ...compact(1), physical: true });

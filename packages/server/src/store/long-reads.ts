@@ -1,8 +1,8 @@
 /** Runs long reads in steps, and yields to the event loop between them. */
 import { performance } from 'node:perf_hooks';
 import type { KeyValue, KvResult, LongQuery, LongRange } from '@polder/core/kv';
-import { aborted, timedOut, unread } from '../base/errors.ts';
-import { nextTurn } from '../base/next-turn.ts';
+import { abortError, asReadError, timeoutError } from '../base/errors.ts';
+import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
 import type { CallOptions } from '../host/calls.ts';
 
 /** Maximum number of keys in a buffered response. Each takes about 500 bytes. */
@@ -12,15 +12,15 @@ const MAX_KEYS = 2_000_000;
  * Calls `step` once per event loop iteration until it returns a value. Each step should take about a millisecond.
  * Throws what `step` throws, `Aborted` and `Timeout`.
  */
-export async function inSteps<Value>(
+export async function runInSteps<Value>(
   step: () => Value | null,
   { signal, timeoutMs }: CallOptions = {},
 ): Promise<Value> {
   const endsMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
   for (;;) {
-    await nextTurn();
-    if (signal?.aborted === true) throw unread(aborted(signal, true));
-    if (performance.now() > endsMs) throw unread(timedOut());
+    await yieldToEventLoop();
+    if (signal?.aborted === true) throw asReadError(abortError(signal, true));
+    if (performance.now() > endsMs) throw asReadError(timeoutError());
     const value = step();
     if (value !== null) return value;
   }
@@ -29,30 +29,30 @@ export async function inSteps<Value>(
 let last: Promise<unknown> = Promise.resolve();
 
 /** Runs memory-intensive reads one at a time. */
-export function inOrder<Value>(read: () => Promise<Value>): Promise<Value> {
+export function runExclusively<Value>(read: () => Promise<Value>): Promise<Value> {
   const value = last.then(read);
   last = value.catch(() => undefined);
   return value;
 }
 
 /** Completes a query, and closes it. */
-export async function finished(query: LongQuery, options: CallOptions): Promise<KvResult> {
+export async function completeQuery(query: LongQuery, options: CallOptions): Promise<KvResult> {
   try {
-    return await inOrder(() => inSteps(() => query.next(), options));
+    return await runExclusively(() => runInSteps(() => query.next(), options));
   } finally {
     query.close();
   }
 }
 
 /** Reads a long range into memory, and closes it. `convert` is called for each pair. */
-export async function wholeRange(
+export async function readWholeRange(
   range: LongRange,
   options: CallOptions,
   convert: (pair: KeyValue) => KeyValue = (pair) => pair,
 ): Promise<KvResult> {
   const kvs: KeyValue[] = [];
   try {
-    const outcome = await inSteps(() => {
+    const outcome = await runInSteps(() => {
       for (const pair of range.next()) kvs.push(convert(pair));
       if (kvs.length > MAX_KEYS) return { problem: 'requestTooLarge', more: false, count: 0 } as const;
       return range.isDone ? range.outcome : null;

@@ -18,8 +18,8 @@ import {
   ROOT,
   type VersionsView,
 } from '@polder/core/kv';
-import { noSpace, OperationError, stopped } from '../base/errors.ts';
-import type { CallOptions, Placed } from '../host/calls.ts';
+import { noSpaceError, OperationError, stoppingError } from '../base/errors.ts';
+import type { CallOptions, WithPosition } from '../host/calls.ts';
 import type { Host, ProposeOptions } from '../host/host.ts';
 import { id64, type StoreMember } from '../host/membership/cluster-members.ts';
 import type { SpaceMonitor } from '../storage/space-monitor.ts';
@@ -27,14 +27,14 @@ import { checkNotCorrupt } from './integrity/alarms.ts';
 import { defragmentStore } from './integrity/defragment.ts';
 import { checkRequest, KvError } from './kv-errors.ts';
 import type { ClientLimits } from './limits.ts';
-import { finished, wholeRange } from './long-reads.ts';
+import { completeQuery, readWholeRange } from './long-reads.ts';
 import type {
   Alarms,
   Store,
-  StoreAnswer,
   StoreOrigin,
   StoreReading,
   StoreReadOptions,
+  StoreResponse,
   StoreStatus,
   StoreWatches,
 } from './store.ts';
@@ -67,7 +67,7 @@ export const PERMISSIONS = {
 /**
  * Authorizes requests. Right after a start, this may use newer auth data than the state that is still being replayed.
  */
-export type Rights = Pick<KvMachine, 'refusal'>;
+export type Authorizer = Pick<KvMachine, 'refusal'>;
 
 export interface StoreParts {
   readonly space: SpaceMonitor;
@@ -78,7 +78,7 @@ export interface StoreParts {
 
 interface Client {
   readonly caller: Caller;
-  readonly rights: Rights;
+  readonly rights: Authorizer;
 }
 
 /** Revisions that one compaction entry removes; most revisions hold one version. */
@@ -99,17 +99,17 @@ export class MemberStore implements Store {
   }
 
   /** Returns the store as this client may use it. */
-  for(caller: Caller, rights: Rights): MemberStore {
+  for(caller: Caller, rights: Authorizer): MemberStore {
     return new MemberStore(this.#host, this.#parts, { caller, rights });
   }
 
-  async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreAnswer> {
+  async propose(request: KvRequest, options: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
     // Nothing else is awaited before the request is encoded, because a caller in this process may then reuse its bytes.
-    if (this.#client !== null) await this.#permit(request, options);
-    const asked = this.#inCallersName(request);
+    if (this.#client !== null) await this.#authorize(request, options);
+    const asked = this.#withCaller(request);
     checkNotCorrupt(this.alarms.corruption, asked);
-    if (!this.#parts.space.admits(asked)) throw noSpace();
+    if (!this.#parts.space.admits(asked)) throw noSpaceError();
     const own = ownRequestOf(asked);
     if (own.type === 'compact') await this.#compactInSteps(asked, options);
     const { term, index, value } = await this.#host.propose(encodeKvRequest(asked), options);
@@ -136,7 +136,7 @@ export class MemberStore implements Store {
    * Keeps unauthorized requests out of the log. Requests in the log are authorized again when they are executed. Throws
    * a `KvError`.
    */
-  async #permit(request: KvRequest, options: CallOptions): Promise<void> {
+  async #authorize(request: KvRequest, options: CallOptions): Promise<void> {
     const own = ownRequestOf(request);
     if (own.type !== 'auth' && this.refusal(own) === null) return;
     // The permission may be newer than this member's state.
@@ -176,12 +176,12 @@ export class MemberStore implements Store {
     }
   }
 
-  read(request: KvRequest, options: StoreReadOptions = {}): StoreAnswer | Promise<StoreAnswer> {
+  read(request: KvRequest, options: StoreReadOptions = {}): StoreResponse | Promise<StoreResponse> {
     const begun = this.begin(request, options);
-    const whole = (reading: StoreReading): StoreAnswer | Promise<StoreAnswer> => {
+    const whole = (reading: StoreReading): StoreResponse | Promise<StoreResponse> => {
       const { result } = reading;
       if (result.type !== 'long') return { ...reading, result };
-      return wholeRange(result, options).then((range) => ({ ...reading, result: range }));
+      return readWholeRange(result, options).then((range) => ({ ...reading, result: range }));
     };
     return begun instanceof Promise ? begun.then(whole) : whole(begun);
   }
@@ -189,18 +189,18 @@ export class MemberStore implements Store {
   /** Serves short serializable reads synchronously, because they need only this member's own state. */
   begin(request: KvRequest, options: StoreReadOptions = {}): StoreReading | Promise<StoreReading> {
     checkRequest(request, this.limits);
-    const asked = this.#inCallersName(request);
+    const asked = this.#withCaller(request);
     const host = this.#host;
     host.checkState();
     const answerOf = ({
       term,
       index,
       value,
-    }: Placed<ReturnType<KvMachine['read']>>): StoreReading | Promise<StoreReading> => {
+    }: WithPosition<ReturnType<KvMachine['read']>>): StoreReading | Promise<StoreReading> => {
       if (value.type !== 'steps') return { term, index, result: value };
-      return finished(value, options).then((result) => ({ term, index, result }));
+      return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
-    if (options.serializable === true) return answerOf(host.placed(host.machine.read(asked)));
+    if (options.serializable === true) return answerOf(host.withPosition(host.machine.read(asked)));
     return host.whenCurrent(() => host.machine.read(asked), options).then(answerOf);
   }
 
@@ -219,7 +219,7 @@ export class MemberStore implements Store {
 
   versions(): VersionsView {
     this.#require('versions');
-    if (this.watches.isStopped) throw stopped();
+    if (this.watches.isStopped) throw stoppingError();
     this.#host.checkState();
     return this.#host.machine.versions.view();
   }
@@ -299,7 +299,7 @@ export class MemberStore implements Store {
   }
 
   /** Adds the caller's identity, with which every member authorizes the request when it executes it. */
-  #inCallersName(request: KvRequest): KvRequest {
+  #withCaller(request: KvRequest): KvRequest {
     if (this.#client === null) return request;
     assert(request.type !== 'client', 'a client makes requests only in its own name');
     return { type: 'client', caller: this.#client.caller, request };

@@ -2,18 +2,18 @@
 import { performance } from 'node:perf_hooks';
 import type { PolderError } from '@polder/core';
 import { type Watch, type Watchable, Watches, type WatchOptions } from '@polder/core/kv';
-import { OperationError, stopped } from '../base/errors.ts';
+import { OperationError, stoppingError } from '../base/errors.ts';
 import type { MemberEvents } from '../host/member-event-emitter.ts';
-import { repairing } from '../host/not-serving.ts';
+import { repairingError } from '../host/not-serving.ts';
 import type { StoreWatches } from './store.ts';
-import { TurnQueue } from './turn-queue.ts';
+import { UniqueQueue } from './unique-queue.ts';
 
 /** Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
 /** The limit is logged again only after this fraction of the watches was free. */
 const FREE_SHARE = 0.1;
 /** Time budget for reads per event loop iteration. */
-const TURN_MS = 1;
+const READ_BUDGET_MS = 1;
 
 export interface WatchLimitOptions {
   readonly max?: number | undefined;
@@ -31,7 +31,7 @@ export class MemberWatches implements StoreWatches {
   readonly #watches: Watches;
   readonly #events: MemberEvents;
   /** Queues of waiting readers: those that are up to date, and those that are behind. */
-  readonly #reads = { current: new TurnQueue<() => void>(), behind: new TurnQueue<() => void>() };
+  readonly #reads = { current: new UniqueQueue<() => void>(), behind: new UniqueQueue<() => void>() };
   #isReading = false;
   #isStopped = false;
   #isFull = false;
@@ -57,8 +57,8 @@ export class MemberWatches implements StoreWatches {
   }
 
   open(options: WatchOptions, onNews: () => void): Watch {
-    if (this.#isStopped) throw stopped();
-    if (this.#isPaused) throw repairing();
+    if (this.#isStopped) throw stoppingError();
+    if (this.#isPaused) throw repairingError();
     if (this.#watches.size >= this.max) throw this.#tooMany();
     if (this.#watches.size < this.max * (1 - FREE_SHARE)) this.#isFull = false;
     return this.#watches.open(options, onNews);
@@ -71,7 +71,7 @@ export class MemberWatches implements StoreWatches {
     return new OperationError('TooManyWatches', 'notApplied', message);
   }
 
-  inTurn(read: () => void, isBehind = false): void {
+  scheduleRead(read: () => void, isBehind = false): void {
     this.#reads[isBehind ? 'behind' : 'current'].add(read);
     this.#schedule();
   }
@@ -79,7 +79,7 @@ export class MemberWatches implements StoreWatches {
   #schedule(): void {
     if (this.#isReading || this.#isPaused || this.#reads.current.size + this.#reads.behind.size === 0) return;
     this.#isReading = true;
-    setImmediate(this.#readInTurn);
+    setImmediate(this.#runReads);
   }
 
   /** Notifies all readers that no more events will come. */
@@ -96,8 +96,8 @@ export class MemberWatches implements StoreWatches {
     this.#schedule();
   };
 
-  readonly #readInTurn = (): void => {
-    const untilMs = performance.now() + TURN_MS;
+  readonly #runReads = (): void => {
+    const untilMs = performance.now() + READ_BUDGET_MS;
     const { current, behind } = this.#reads;
     // Each queue gets at least one read, so that frequent changes do not starve the watches that are catching up.
     for (const reads of [current, behind]) {

@@ -25,9 +25,9 @@ describe('an argument', () => {
     const { revision } = member.status();
     // The call of a program without types.
     const calls: readonly [string, (...given: never[]) => Promise<unknown>, ...unknown[]][] = [
-      ['value must be text or a Uint8Array, and is missing', (k: string, v: string) => member.put(k, v), 'key'],
-      ['key must be text', (k: string) => member.get(k), 5],
-      ['key must be a string, with no half of a surrogate pair', (k: string) => member.put(k, 'v'), 'half \ud800'],
+      ['value must be a string or a Uint8Array, and is missing', (k: string, v: string) => member.put(k, v), 'key'],
+      ['key must be a string', (k: string) => member.get(k), 5],
+      ['key must be a string without lone surrogates', (k: string) => member.put(k, 'v'), 'half \ud800'],
       [
         'options.timeoutMs must be a number of milliseconds',
         (o: object) => member.put('k', 'v', o),

@@ -14,8 +14,8 @@ import {
   type ResponseOp,
   upperBound,
 } from '@polder/core/kv';
-import { accept, COUNT, OBJECT } from '../base/accepted.ts';
-import { isUint8Array, ownCopy } from '../base/own-copy.ts';
+import { COUNT, checkArgument, OBJECT } from '../base/arguments.ts';
+import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { CallOptions } from '../host/calls.ts';
 import type { CatchUp } from '../host/catch-up.ts';
 import type { ProposeOptions } from '../host/host.ts';
@@ -33,11 +33,12 @@ import {
   type TxnInput,
   txnRequest,
 } from './kv-requests.ts';
-import { LeaderNotice } from './leader-notice.ts';
+import { LeaderlessNotifier } from './leaderless-notifier.ts';
 import { HeldLease } from './lease/held-lease.ts';
 import type { LeaseKeeper } from './lease/lease-keeper.ts';
-import { wholeRange } from './long-reads.ts';
+import { readWholeRange } from './long-reads.ts';
 import type { KvHost, MemberStore } from './member-store.ts';
+import type { StoreResponse } from './store.ts';
 import {
   BYTES,
   GET_OPTIONS,
@@ -51,8 +52,7 @@ import {
   TRANSACTION,
   WATCH_OPTIONS,
   WRITE_OPTIONS,
-} from './request-kinds.ts';
-import type { StoreAnswer } from './store.ts';
+} from './validators.ts';
 import { WatchedEvents } from './watched-events.ts';
 
 export interface ReadOptions extends CallOptions {
@@ -132,22 +132,22 @@ export class StoreClient extends HostedMember {
   }
 
   async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResult> {
-    const { result } = await this.#ask(putRequest(key, value, options), options);
+    const { result } = await this.#proposeOnceCaughtUp(putRequest(key, value, options), options);
     const { header, prevKv } = responseOf(result, 'put');
-    return { revision: header.revision, previous: prevKv === null ? null : ownCopy(prevKv) };
+    return { revision: header.revision, previous: prevKv === null ? null : deepClone(prevKv) };
   }
 
   /** Resolves with null if the key does not exist. Use `range` to also get the store's revision. */
   async get(key: Bytes, options: ReadOptions & Pick<RangeInput, 'revision'> = {}): Promise<KeyValue | null> {
-    accept(BYTES, key, 'key');
-    accept(GET_OPTIONS, options, 'options');
+    checkArgument(BYTES, key, 'key');
+    checkArgument(GET_OPTIONS, options, 'options');
     const request = rangeRequest({ key: bytesOf(key) }, options);
     return responseOf(await this.#read(request, options), 'range').kvs[0] ?? null;
   }
 
   async range(span: Span, options: ReadOptions & RangeInput = {}): Promise<RangeResult> {
-    accept(SPAN, span, 'span');
-    accept(RANGE_OPTIONS, options, 'options');
+    checkArgument(SPAN, span, 'span');
+    checkArgument(RANGE_OPTIONS, options, 'options');
     const response = responseOf(await this.#read(rangeRequest(spanOf(span), options), options), 'range');
     const { kvs, more, count, header } = response;
     return { kvs, more, count, revision: header.revision };
@@ -160,14 +160,14 @@ export class StoreClient extends HostedMember {
   }
 
   async txn(input: TxnInput, options: ProposeOptions = {}): Promise<TxnResult> {
-    accept(TRANSACTION, input, 'transaction');
+    checkArgument(TRANSACTION, input, 'transaction');
     const { header, succeeded, responses } = responseOf(await this.propose(txnRequest(input), options), 'txn');
     return { revision: header.revision, succeeded, responses };
   }
 
   /** Removes the history before this revision, which can no longer be read. */
   async compact(revision: number, options: ProposeOptions = {}): Promise<void> {
-    accept(COUNT, revision, 'revision');
+    checkArgument(COUNT, revision, 'revision');
     responseOf(await this.propose({ type: 'compact', revision }, options), 'compact');
   }
 
@@ -176,7 +176,7 @@ export class StoreClient extends HostedMember {
    * Attach keys with `put(key, value, { lease })`.
    */
   async grantLease(grant: GrantOptions, options: ProposeOptions = {}): Promise<HeldLease> {
-    accept(GRANT, grant, 'grant');
+    checkArgument(GRANT, grant, 'grant');
     const asked = new Moment();
     const request = this.#leases.grantRequest(NO_LEASE, Math.ceil(grant.ttlSeconds));
     const { lease } = responseOf(await this.propose(request, options), 'leaseGrant');
@@ -189,8 +189,8 @@ export class StoreClient extends HostedMember {
    * `grantLease` are renewed automatically.
    */
   async keepAlive(lease: LeaseId | LeaseReference, options: CallOptions = {}): Promise<number> {
-    accept(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
-    accept(KEEP_ALIVE, { lease, ...options }, 'options');
+    checkArgument(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
+    checkArgument(KEEP_ALIVE, { lease, ...options }, 'options');
     return this.#leases.keepAlive(leaseIdOf(lease), options);
   }
 
@@ -200,38 +200,38 @@ export class StoreClient extends HostedMember {
    * `Stopped`.
    */
   watch(which: Bytes | Span, options: WatchInput = {}): WatchedEvents {
-    accept(KEY_OR_SPAN, which, 'which');
-    accept(WATCH_OPTIONS, options, 'options');
+    checkArgument(KEY_OR_SPAN, which, 'which');
+    checkArgument(WATCH_OPTIONS, options, 'options');
     const { fromRevision = 0, previous = false, signal, onWaiting } = options;
     const range = rangeOf(which);
     checkRequest({ type: 'range', ...range });
-    const keys = ownCopy({ from: range.key, to: upperBound(range.key, range.rangeEnd) });
+    const keys = deepClone({ from: range.key, to: upperBound(range.key, range.rangeEnd) });
     const hasLeader = (): boolean => this.#store.status().leader !== 0;
-    const notice = onWaiting === undefined ? undefined : new LeaderNotice(hasLeader, onWaiting);
+    const notice = onWaiting === undefined ? undefined : new LeaderlessNotifier(hasLeader, onWaiting);
     const wanted = { keys, fromRevision, withPrevious: previous };
     return new WatchedEvents(this.#store.watches, wanted, signal, notice, this.#catchUp);
   }
 
   /** Executes a request in etcd's form. */
   async propose(request: KvRequest, options: ProposeOptions): Promise<KvResult> {
-    accept(WRITE_OPTIONS, options, 'options');
+    checkArgument(WRITE_OPTIONS, options, 'options');
     return this.#propose(request, options);
   }
 
   async read(request: RequestOp, options: ReadOptions): Promise<KvResult> {
-    accept(READ_OPTIONS, options, 'options');
+    checkArgument(READ_OPTIONS, options, 'options');
     return this.#read(request, options);
   }
 
   async #propose(request: KvRequest, options: ProposeOptions): Promise<KvResult> {
-    return ownCopy((await this.#ask(request, options)).result);
+    return deepClone((await this.#proposeOnceCaughtUp(request, options)).result);
   }
 
   /**
    * Proposes a request. While the member is catching up, new watches are deferred, so writes wait too: a watch must see
    * the writes that the program makes after opening it.
    */
-  async #ask(request: KvRequest, options: ProposeOptions): Promise<StoreAnswer> {
+  async #proposeOnceCaughtUp(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
     const untilMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     // The caller may reuse its bytes meanwhile.
@@ -247,22 +247,22 @@ export class StoreClient extends HostedMember {
     const own = decodeKvRequest(encodeKvRequest(request));
     if (local && !this.#catchUp.isDone) await this.#catchUp.wait(waiting);
     const { result } = await this.#store.begin(own, { ...waiting, serializable: local });
-    return result.type === 'long' ? wholeRange(result, waiting, ownCopy) : ownCopy(result);
+    return result.type === 'long' ? readWholeRange(result, waiting, deepClone) : deepClone(result);
   }
 }
 
 export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): PutRequest {
-  accept(BYTES, key, 'key');
-  accept(BYTES, value, 'value');
-  accept(PUT_OPTIONS, options, 'options');
+  checkArgument(BYTES, key, 'key');
+  checkArgument(BYTES, value, 'value');
+  checkArgument(PUT_OPTIONS, options, 'options');
   const { previous = false, lease } = options;
   const put = { type: 'put', key: bytesOf(key), value: bytesOf(value), prevKv: previous } as const;
   return lease === undefined ? put : { ...put, lease: leaseIdOf(lease) };
 }
 
 export function deleteRequest(which: Bytes | Span, options: WriteOptions = {}): DeleteRangeRequest {
-  accept(KEY_OR_SPAN, which, 'which');
-  accept(WRITE_OPTIONS, options, 'options');
+  checkArgument(KEY_OR_SPAN, which, 'which');
+  checkArgument(WRITE_OPTIONS, options, 'options');
   return { type: 'deleteRange', ...rangeOf(which), prevKv: options.previous ?? false };
 }
 

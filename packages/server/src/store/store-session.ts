@@ -23,24 +23,24 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '@polder/core/kv';
-import { accept, fields, WAITING } from '../base/accepted.ts';
+import { checkArgument, fields, WAITING } from '../base/arguments.ts';
+import { deepClone } from '../base/deep-clone.ts';
 import { OperationError } from '../base/errors.ts';
-import { ownCopy } from '../base/own-copy.ts';
 import type { CallOptions } from '../host/calls.ts';
 import {
-  type Claim,
-  misused,
-  overtaken,
+  type AcceptedDuplicates,
+  overtakenError,
+  retryUntilSettled,
   Sequence,
   type SessionOptions,
   type SessionToken,
-  settled,
+  sequenceReusedError,
   tokenOf,
 } from '../host/session.ts';
 import { responseOf } from './kv-errors.ts';
 import { type Bytes, bytesOf, type Span, type TxnInput, txnRequest } from './kv-requests.ts';
-import { TRANSACTION } from './request-kinds.ts';
 import { deleteRequest, putRequest, type StoreClient } from './store-client.ts';
+import { TRANSACTION } from './validators.ts';
 
 export const SESSION_PREFIX = 'polder/sessions/';
 
@@ -62,9 +62,9 @@ export async function openStoreSession(
   token: SessionToken | undefined,
   options: CallOptions,
 ): Promise<StoreSession> {
-  accept(fields<CallOptions>(WAITING), options, 'options');
+  checkArgument(fields<CallOptions>(WAITING), options, 'options');
   if (token === undefined || token === null) return new StoreSession(store, await newSession(store, options), true);
-  accept(TOKEN, token, 'token');
+  checkArgument(TOKEN, token, 'token');
   return new StoreSession(store, token, false);
 }
 
@@ -76,10 +76,10 @@ async function newSession(store: StoreClient, options: CallOptions): Promise<Ses
   const open: TxnRequest = {
     type: 'txn',
     compare: [absent],
-    success: [mark(key, { sequence: 0, succeeded: true, checksum: 0, holder: 0 })],
+    success: [putRecord(key, { sequence: 0, succeeded: true, checksum: 0, holder: 0 })],
     failure: [{ type: 'range', key }],
   };
-  return settled(async (each) => {
+  return retryUntilSettled(async (each) => {
     const { header, responses } = responseOf(await store.propose(open, each), 'txn');
     const [made] = responses;
     const madeAt = made?.type === 'range' ? made.kvs[0]?.createRevision : header.revision;
@@ -96,7 +96,7 @@ export class StoreSession implements AsyncDisposable {
   readonly #store: StoreClient;
   readonly #sequence: Sequence;
   readonly #key: Uint8Array;
-  readonly #madeAt: number;
+  readonly #createRevision: number;
   readonly #holder = randomInt(1, 2 ** 32);
 
   /** `opened` is true for a new session, and false for one that is resumed from another holder. */
@@ -105,7 +105,7 @@ export class StoreSession implements AsyncDisposable {
     this.#store = store;
     this.#sequence = new Sequence(token, opened);
     this.#key = keyOf(name);
-    this.#madeAt = Number(madeAt);
+    this.#createRevision = Number(madeAt);
   }
 
   /** Pass this to another process or member to continue the session there: `await member.session(token)`. */
@@ -122,7 +122,7 @@ export class StoreSession implements AsyncDisposable {
   }
 
   async txn(input: TxnInput, options?: SessionOptions): Promise<OnceResult> {
-    accept(TRANSACTION, input, 'transaction');
+    checkArgument(TRANSACTION, input, 'transaction');
     return this.#once(txnRequest(input), options);
   }
 
@@ -131,11 +131,11 @@ export class StoreSession implements AsyncDisposable {
    * rejected.
    */
   async close(options: CallOptions = {}): Promise<void> {
-    accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
+    checkArgument(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end((next) => {
       const success: RequestOp[] = [{ type: 'deleteRange', key: this.#key }];
-      const close: TxnRequest = { type: 'txn', compare: this.#before(next), success, failure: [] };
-      return settled((each) => this.#store.propose(close, each), options);
+      const close: TxnRequest = { type: 'txn', compare: this.#preconditions(next), success, failure: [] };
+      return retryUntilSettled((each) => this.#store.propose(close, each), options);
     });
   }
 
@@ -144,21 +144,21 @@ export class StoreSession implements AsyncDisposable {
   }
 
   /** Conditions for an operation: the session exists, and it has executed no operation with this or a higher number. */
-  #before(sequence: number): Compare[] {
+  #preconditions(sequence: number): Compare[] {
     return [
-      { key: this.#key, target: 'create', result: 'equal', createRevision: this.#madeAt },
+      { key: this.#key, target: 'create', result: 'equal', createRevision: this.#createRevision },
       { key: this.#key, target: 'value', result: 'less', value: numberOf(sequence) },
     ];
   }
 
   #once(request: TxnRequest, options?: SessionOptions): Promise<OnceResult> {
     // Copy the request now, because its caller may change the bytes while it waits for earlier operations.
-    const own = ownCopy(request);
+    const own = deepClone(request);
     return this.#sequence.run((sequence, each, claim) => this.#attempt({ sequence, claim }, own, each), options);
   }
 
   async #attempt(
-    { sequence, claim }: { readonly sequence: number; readonly claim: Claim },
+    { sequence, claim }: { readonly sequence: number; readonly claim: AcceptedDuplicates },
     request: TxnRequest,
     options: CallOptions,
   ): Promise<OnceResult> {
@@ -167,31 +167,35 @@ export class StoreSession implements AsyncDisposable {
     const mine: TxnRequest = {
       type: 'txn',
       compare,
-      success: [...success, mark(this.#key, { ...done, succeeded: true })],
-      failure: [...failure, mark(this.#key, { ...done, succeeded: false })],
+      success: [...success, putRecord(this.#key, { ...done, succeeded: true })],
+      failure: [...failure, putRecord(this.#key, { ...done, succeeded: false })],
     };
     const look: RangeRequest = { type: 'range', key: this.#key };
-    const whole: TxnRequest = { type: 'txn', compare: this.#before(sequence), success: [mine], failure: [look] };
+    const whole: TxnRequest = { type: 'txn', compare: this.#preconditions(sequence), success: [mine], failure: [look] };
     const answer = responseOf(await this.#store.propose(whole, options), 'txn');
     const [inner] = answer.responses;
     if (inner?.type === 'txn') {
       const { revision } = answer.header;
       return { revision, succeeded: inner.succeeded, responses: inner.responses.slice(0, -1) };
     }
-    const { holder, ...result } = earlier(done, this.#madeAt, inner?.type === 'range' ? inner.kvs[0] : undefined);
-    if (claim !== 'any' && holder !== this.#holder) throw misused();
+    const { holder, ...result } = earlierOutcome(
+      done,
+      this.#createRevision,
+      inner?.type === 'range' ? inner.kvs[0] : undefined,
+    );
+    if (claim !== 'any' && holder !== this.#holder) throw sequenceReusedError();
     return result;
   }
 }
 
-interface Mark {
+interface SessionRecord {
   readonly sequence: number;
   readonly succeeded: boolean;
   readonly checksum: number;
   readonly holder: number;
 }
 
-function mark(key: Uint8Array, { sequence, succeeded, checksum, holder }: Mark): RequestOp {
+function putRecord(key: Uint8Array, { sequence, succeeded, checksum, holder }: SessionRecord): RequestOp {
   const value = new Uint8Array(17);
   value.set(numberOf(sequence));
   const view = new DataView(value.buffer);
@@ -216,8 +220,8 @@ function keyOf(name: string): Uint8Array {
 }
 
 /** Returns the outcome that an earlier attempt left, and its holder. The holder is 0 if an earlier version wrote it. */
-function earlier(
-  { sequence, checksum }: Pick<Mark, 'sequence' | 'checksum'>,
+function earlierOutcome(
+  { sequence, checksum }: Pick<SessionRecord, 'sequence' | 'checksum'>,
   madeAt: number,
   found: KeyValue | undefined,
 ): OnceResult & { readonly holder: number } {
@@ -226,8 +230,8 @@ function earlier(
     throw new OperationError('SessionEnded', 'unknown', message);
   }
   const view = new DataView(found.value.buffer, found.value.byteOffset, found.value.byteLength);
-  if (Number(view.getBigUint64(0)) !== sequence) throw overtaken();
-  if (view.getUint32(9) !== checksum) throw misused();
+  if (Number(view.getBigUint64(0)) !== sequence) throw overtakenError();
+  if (view.getUint32(9) !== checksum) throw sequenceReusedError();
   const holder = view.byteLength > 13 ? view.getUint32(13) : 0;
   return { revision: found.modRevision, succeeded: view.getUint8(8) === 1, responses: null, holder };
 }

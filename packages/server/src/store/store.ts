@@ -21,14 +21,14 @@ import type { MembershipRequest } from '../host/membership/request.ts';
 import type { CorruptionAlarms } from './integrity/alarms.ts';
 
 /** A result of the replicated state machine, and its position in the log. */
-export interface StoreAnswer {
+export interface StoreResponse {
   readonly term: number;
   readonly index: number;
   readonly result: KvResult;
 }
 
 /** A result, or a long range that is still to be read. */
-export interface StoreReading extends Omit<StoreAnswer, 'result'> {
+export interface StoreReading extends Omit<StoreResponse, 'result'> {
   readonly result: KvResult | LongRange;
 }
 
@@ -107,7 +107,7 @@ export interface StoreWatches {
    * Queues `read`. Each reader takes a small batch at a time, so that the member is not blocked. Readers that are
    * `isBehind` have their own queue, so that they do not delay the others.
    */
-  inTurn(read: () => void, isBehind?: boolean): void;
+  scheduleRead(read: () => void, isBehind?: boolean): void;
 }
 
 /** The members with etcd's alarm NOSPACE, by their etcd ids. */
@@ -135,9 +135,9 @@ export interface StoreReadOptions extends CallOptions {
  * still take effect.
  */
 export interface Store {
-  propose(request: KvRequest, options?: ProposeOptions): Promise<StoreAnswer>;
+  propose(request: KvRequest, options?: ProposeOptions): Promise<StoreResponse>;
   /** Serves short serializable reads synchronously. */
-  read(request: KvRequest, options?: StoreReadOptions): StoreAnswer | Promise<StoreAnswer>;
+  read(request: KvRequest, options?: StoreReadOptions): StoreResponse | Promise<StoreResponse>;
   /** Like `read`, but returns a long range unread. The caller reads it with `runInSteps`, and closes it. */
   begin(request: KvRequest, options?: StoreReadOptions): StoreReading | Promise<StoreReading>;
   /** A read barrier: resolves once a quorum has confirmed that this member's state is up to date. */

@@ -5,7 +5,7 @@ import { utf8 } from '@polder/core';
 import { KvStateMachine, type WatchEvent } from '@polder/core/kv';
 import { afterEach, describe, expect, it } from 'vitest';
 import { LocalNetwork, type Member, type MemberOptions, startMember, text } from '../index.ts';
-import { LeaderNotice } from './leader-notice.ts';
+import { LeaderlessNotifier } from './leaderless-notifier.ts';
 import { MemberWatches } from './member-watches.ts';
 import { WatchedEvents } from './watched-events.ts';
 
@@ -104,7 +104,7 @@ describe('a watch', () => {
       if (!isWaiting) ended.abort();
     };
     // It comes back once it was missed.
-    const notice = new LeaderNotice(() => told.length > 0, onWaiting, 10);
+    const notice = new LeaderlessNotifier(() => told.length > 0, onWaiting, 10);
     const events = new WatchedEvents(watches, { keys, fromRevision: 0, withPrevious: false }, ended.signal, notice);
     await expect(take(events, 1)).rejects.toMatchObject({ code: 'Aborted' });
     expect(told).toEqual([true, false]);

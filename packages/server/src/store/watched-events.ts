@@ -1,8 +1,8 @@
 import type { Watch, WatchEvent, WatchOptions } from '@polder/core/kv';
-import { OperationError, stopped } from '../base/errors.ts';
-import { ownCopy } from '../base/own-copy.ts';
+import { deepClone } from '../base/deep-clone.ts';
+import { OperationError, stoppingError } from '../base/errors.ts';
 import type { CatchUp } from '../host/catch-up.ts';
-import type { LeaderNotice } from './leader-notice.ts';
+import type { LeaderlessNotifier } from './leaderless-notifier.ts';
 import type { StoreWatches } from './store.ts';
 
 /** The next events were compacted (code `Compacted`). Read the current keys, then watch from `fromRevision`. */
@@ -25,7 +25,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   readonly #watches: StoreWatches;
   #watch: Watch;
   readonly #signal: AbortSignal | undefined;
-  readonly #notice: LeaderNotice | undefined;
+  readonly #notice: LeaderlessNotifier | undefined;
   readonly #events: AsyncGenerator<WatchedEvent, void, void>;
   readonly #begins: Promise<void> | null;
   #isOver = false;
@@ -40,10 +40,10 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     watches: StoreWatches,
     options: WatchOptions,
     signal: AbortSignal | undefined,
-    notice?: LeaderNotice,
-    catchUp?: Pick<CatchUp, 'isBehind' | 'look'>,
+    notice?: LeaderlessNotifier,
+    catchUp?: Pick<CatchUp, 'isBehind' | 'nextPoll'>,
   ) {
-    if (signal?.aborted === true) throw ended(signal);
+    if (signal?.aborted === true) throw watchAborted(signal);
     this.#notice = notice;
     this.#watches = watches;
     this.#signal = signal;
@@ -68,9 +68,9 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     return this.#events.return();
   }
 
-  async #beginOnceCurrent(catchUp: Pick<CatchUp, 'isBehind' | 'look'>, options: WatchOptions): Promise<void> {
+  async #beginOnceCurrent(catchUp: Pick<CatchUp, 'isBehind' | 'nextPoll'>, options: WatchOptions): Promise<void> {
     const isWanted = (): boolean => !this.#isOver && !this.#watches.isStopped && this.#signal?.aborted !== true;
-    while (isWanted() && catchUp.isBehind) await catchUp.look();
+    while (isWanted() && catchUp.isBehind) await catchUp.nextPoll();
     if (!isWanted()) return;
     this.#watch.close();
     this.#watch = this.#watches.open(options, () => this.#onNews());
@@ -79,10 +79,10 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   async *#read(): AsyncGenerator<WatchedEvent, void, void> {
     try {
       await this.#begins;
-      while (this.#goesOn()) {
+      while (this.#shouldContinue()) {
         if (this.#hasNews) {
-          await new Promise<void>((resolve) => this.#watches.inTurn(resolve, this.#watch.isBehind));
-          if (this.#goesOn()) yield* this.#readPiece();
+          await new Promise<void>((resolve) => this.#watches.scheduleRead(resolve, this.#watch.isBehind));
+          if (this.#shouldContinue()) yield* this.#readBatch();
         } else {
           const timer = this.#notice?.schedule(() => this.#wake());
           await new Promise<void>((resolve) => {
@@ -98,21 +98,21 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   }
 
   /** Returns false if the reader has ended the watch. */
-  #goesOn(): boolean {
+  #shouldContinue(): boolean {
     if (this.#isOver) return false;
-    if (this.#signal?.aborted === true) throw ended(this.#signal);
-    if (this.#watches.isStopped) throw stopped();
+    if (this.#signal?.aborted === true) throw watchAborted(this.#signal);
+    if (this.#watches.isStopped) throw stoppingError();
     return true;
   }
 
-  #readPiece(): readonly WatchedEvent[] {
+  #readBatch(): readonly WatchedEvent[] {
     this.#hasNews = false;
     const news = this.#watch.read();
     if (news.type === 'compacted') throw new CompactedError(news.from);
     if (news.more) this.#hasNews = true;
     // A batch never ends within a revision.
     return news.events.map((event, at, { [at + 1]: next }) => {
-      return { ...ownCopy(event), isLast: next?.revision !== event.revision };
+      return { ...deepClone(event), isLast: next?.revision !== event.revision };
     });
   }
 
@@ -134,7 +134,7 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   }
 }
 
-function ended(signal: AbortSignal): OperationError {
+function watchAborted(signal: AbortSignal): OperationError {
   // The reason of a signal can be any value.
   const cause = signal.reason as unknown;
   return new OperationError('Aborted', 'notApplied', 'The watch was aborted by its signal.', { cause });

@@ -6,15 +6,15 @@ import type { ProposeOptions } from '../host/host.ts';
 import type { MemberEvents } from '../host/member-event-emitter.ts';
 import type { StoreMember } from '../host/membership/cluster-members.ts';
 import { checkRequest } from '../store/kv-errors.ts';
-import { finished, wholeRange } from '../store/long-reads.ts';
+import { completeQuery, readWholeRange } from '../store/long-reads.ts';
 import { MemberWatches } from '../store/member-watches.ts';
 import type {
   Alarms,
   Store,
-  StoreAnswer,
   StoreOrigin,
   StoreReading,
   StoreReadOptions,
+  StoreResponse,
   StoreStatus,
 } from '../store/store.ts';
 
@@ -45,7 +45,7 @@ export class MemoryStore implements Store {
   stuck = false;
   snapshotsOpen = 0;
 
-  async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreAnswer> {
+  async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
     checkRequest(request, this.limits);
     await this.#gate(signal);
     this.#index++;
@@ -60,16 +60,16 @@ export class MemoryStore implements Store {
     return { term: 7, index: this.#index, result };
   }
 
-  async read(request: KvRequest, options: StoreReadOptions = {}): Promise<StoreAnswer> {
+  async read(request: KvRequest, options: StoreReadOptions = {}): Promise<StoreResponse> {
     const { result, ...place } = await this.begin(request, options);
-    return { ...place, result: result.type === 'long' ? await wholeRange(result, options) : result };
+    return { ...place, result: result.type === 'long' ? await readWholeRange(result, options) : result };
   }
 
   async begin(request: KvRequest, { serializable = false, signal }: StoreReadOptions = {}): Promise<StoreReading> {
     checkRequest(request, this.limits);
     if (!serializable) await this.#gate(signal);
     const result = this.machine.read(request);
-    return { term: 7, index: this.#index, result: result.type === 'steps' ? await finished(result, {}) : result };
+    return { term: 7, index: this.#index, result: result.type === 'steps' ? await completeQuery(result, {}) : result };
   }
 
   async confirm({ signal }: CallOptions): Promise<void> {

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { CHANNELS } from '../base/channels.ts';
 import { Connection, HANDSHAKE_TIMEOUT_MS } from './connection.ts';
 import type { TransportCounters } from './counters.ts';
-import { encodeHello, encodeRefusal, type RefusalCode } from './handshake.ts';
+import { encodeHello, encodeRejection, type RejectionCode } from './handshake.ts';
 
 const ABOUT = { name: 'm', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 2 };
 const IDENTITY = { cluster: 'test', directory: 9, about: ABOUT, joins: false };
@@ -25,7 +25,7 @@ function connectionOf(side: 'dialled' | 'accepted') {
     dialled: side === 'dialled',
     to: side === 'dialled' ? 2 : 0,
     ours: { ...IDENTITY, member: 1 },
-    expect: { cluster: 'test', member: 1, refuses: () => null },
+    expect: { cluster: 'test', member: 1, checkPeer: () => null },
     counters: counters as TransportCounters,
     logger: { debug() {}, info() {}, warn() {} },
     onOpen() {},
@@ -70,6 +70,6 @@ test('the dialling side closes a connection that another cluster has accepted', 
 
 test('a refusal with a code of a later release closes the connection without throwing', () => {
   const { socket, counters, receive } = connectionOf('dialled');
-  receive(encodeRefusal({ code: 'Later' as RefusalCode, message: '' }));
+  receive(encodeRejection({ code: 'Later' as RejectionCode, message: '' }));
   expect([socket.destroyed, counters.garbage]).toEqual([true, 1]);
 });

@@ -10,18 +10,18 @@ import { CHANNELS } from '../base/channels.ts';
 import type { TransportCounters } from './counters.ts';
 import {
   ANYONE,
+  checkHello,
+  checkVersion,
   decodeHello,
-  decodeRefusal,
+  decodeRejection,
   type Expectation,
   encodeHelloAndGreeting,
-  encodeRefusal,
+  encodeRejection,
+  type HandshakeRejection,
   type Hello,
   MAX_HANDSHAKE_FRAME_BYTES,
   PREAMBLE_BYTES,
   preambleVersion,
-  type Refusal,
-  refuseHello,
-  refuseVersion,
 } from './handshake.ts';
 import type { TransportLogger } from './logger.ts';
 
@@ -46,7 +46,7 @@ export interface ConnectionOptions {
   readonly onOpen: (hello: Hello) => void;
   readonly onFrame: (hello: Hello, channel: number, payload: Uint8Array) => void;
   /** Called when the other side rejects the handshake. */
-  readonly onRefused?: (refusal: Refusal) => void;
+  readonly onRejected?: (rejection: HandshakeRejection) => void;
   /** Called once, whatever ended the connection. `opened` says whether the handshake had succeeded. */
   readonly onClose: (opened: boolean) => void;
 }
@@ -58,21 +58,21 @@ export class Connection {
   #preambleFilled = 0;
   #hello: Hello | null = null;
   /** The hello of a connecting process, while its greeting may still follow. */
-  #guest: Hello | null = null;
+  #pendingHello: Hello | null = null;
   #closed = false;
   readonly #timer: NodeJS.Timeout;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
     const { socket } = options;
-    const why = options.dialled && options.to !== ANYONE ? silent(options.to) : 'no handshake in time';
-    this.#timer = setTimeout(() => this.#cut('handshakeTimeouts', why), HANDSHAKE_TIMEOUT_MS);
+    const why = options.dialled && options.to !== ANYONE ? describeSilence(options.to) : 'no handshake in time';
+    this.#timer = setTimeout(() => this.#abort('handshakeTimeouts', why), HANDSHAKE_TIMEOUT_MS);
     socket.setNoDelay(true);
     socket.on('data', (chunk: Uint8Array) => this.#onData(chunk));
     // 'close' follows every error.
     socket.on('error', (error) => this.#onError(error));
     socket.on('close', () => this.#onClose());
-    if (options.dialled) this.#introduce(options.to, true);
+    if (options.dialled) this.#sendHello(options.to, true);
   }
 
   get isOpen(): boolean {
@@ -113,7 +113,7 @@ export class Connection {
     socket.end(() => socket.destroy());
   }
 
-  #introduce(to: number, greets: boolean): void {
+  #sendHello(to: number, greets: boolean): void {
     const { socket, ours, greeting = null } = this.#options;
     socket.write(encodeHelloAndGreeting({ ...ours, to }, greets ? greeting : null));
   }
@@ -139,30 +139,31 @@ export class Connection {
       if (version === null) {
         const speaksTls = this.#preamble[0] === TLS_HANDSHAKE;
         const hint = speaksTls ? '; it uses TLS and this member does not, but all members must use the same' : '';
-        return this.#cut('garbage', `the other side does not speak the peer protocol${hint}`);
+        return this.#abort('garbage', `the other side does not speak the peer protocol${hint}`);
       }
-      const refusal = refuseVersion(version);
-      if (refusal !== null) return this.#refuse(refusal);
+      const rejection = checkVersion(version);
+      if (rejection !== null) return this.#reject(rejection);
     }
     this.#reader.push(rest, (result) => {
       if (!this.#closed) this.#onResult(result);
     });
-    if (!this.#closed) this.#answerGuest(null);
+    if (!this.#closed) this.#completeHandshake(null);
   }
 
   #onResult(result: ReadResult): void {
     if (result.type === 'fault') {
       const counter = result.fault === 'empty' ? 'garbage' : result.fault;
-      return this.#cut(counter, `invalid frame: ${result.fault}`);
+      return this.#abort(counter, `invalid frame: ${result.fault}`);
     }
-    if (result.channel === CHANNELS.greetings && this.#guest !== null) return this.#answerGuest(result.payload);
-    this.#answerGuest(null);
+    if (result.channel === CHANNELS.greetings && this.#pendingHello !== null)
+      return this.#completeHandshake(result.payload);
+    this.#completeHandshake(null);
     if (this.#closed) return;
     if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);
     const control = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
     // Frames flow in only one direction, except for the greeting in response to a probe.
     const isAnswered = !this.#options.dialled || this.#options.to === ANYONE;
-    if (!isAnswered || control) return this.#cut('garbage', 'unexpected frame');
+    if (!isAnswered || control) return this.#abort('garbage', 'unexpected frame');
     this.#options.onFrame(this.#hello, result.channel, result.payload);
   }
 
@@ -170,51 +171,51 @@ export class Connection {
     const { dialled, counters, logger, to } = this.#options;
     try {
       if (dialled && channel === CHANNELS.rejection) {
-        const refusal = decodeRefusal(payload);
+        const rejection = decodeRejection(payload);
         counters.refusedByPeer++;
-        logger.warn({ peer: to, code: refusal.code }, `rejected by member ${to}: ${refusal.message}`);
-        this.#options.onRefused?.(refusal);
+        logger.warn({ peer: to, code: rejection.code }, `rejected by member ${to}: ${rejection.message}`);
+        this.#options.onRejected?.(rejection);
         return this.#end();
       }
-      if (channel !== CHANNELS.hello) return this.#cut('garbage', 'the first frame is not a hello');
+      if (channel !== CHANNELS.hello) return this.#abort('garbage', 'the first frame is not a hello');
       const hello = decodeHello(payload);
-      if (dialled) this.#judge(hello, null);
-      else this.#guest = hello;
+      if (dialled) this.#checkHello(hello, null);
+      else this.#pendingHello = hello;
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'MalformedBytes')) throw error;
-      this.#cut('garbage', error.message);
+      this.#abort('garbage', error.message);
     }
   }
 
-  #answerGuest(greeting: Uint8Array | null): void {
-    const guest = this.#guest;
-    this.#guest = null;
-    if (guest !== null) this.#judge(guest, greeting);
+  #completeHandshake(greeting: Uint8Array | null): void {
+    const guest = this.#pendingHello;
+    this.#pendingHello = null;
+    if (guest !== null) this.#checkHello(guest, greeting);
   }
 
-  #judge(hello: Hello, greeting: Uint8Array | null): void {
+  #checkHello(hello: Hello, greeting: Uint8Array | null): void {
     const { dialled, expect, onOpen } = this.#options;
-    const refusal = refuseHello(hello, expect, greeting);
-    if (refusal !== null) return this.#refuse(refusal);
+    const rejection = checkHello(hello, expect, greeting);
+    if (rejection !== null) return this.#reject(rejection);
     clearTimeout(this.#timer);
     this.#hello = hello;
     this.#reader.maxBytes = MAX_FRAME_BYTES;
-    if (!dialled) this.#introduce(hello.member, hello.to === ANYONE);
+    if (!dialled) this.#sendHello(hello.member, hello.to === ANYONE);
     onOpen(hello);
   }
 
   /** Closes the connection. If the other side opened it, it is told why. */
-  #refuse(refusal: Refusal): void {
+  #reject(rejection: HandshakeRejection): void {
     const { counters, logger, dialled, socket } = this.#options;
-    counters[refusal.code]++;
-    const level = refusal.isExpected === true ? 'debug' : 'warn';
-    logger[level]({ code: refusal.code, remote: remoteOf(socket) }, `peer rejected: ${refusal.message}`);
+    counters[rejection.code]++;
+    const level = rejection.isExpected === true ? 'debug' : 'warn';
+    logger[level]({ code: rejection.code, remote: remoteOf(socket) }, `peer rejected: ${rejection.message}`);
     this.#closed = true;
     if (dialled) socket.destroy();
-    else socket.end(encodeRefusal(refusal), () => socket.destroy());
+    else socket.end(encodeRejection(rejection), () => socket.destroy());
   }
 
-  #cut(counter: 'garbage' | 'oversize' | 'checksum' | 'handshakeTimeouts', why: string): void {
+  #abort(counter: 'garbage' | 'oversize' | 'checksum' | 'handshakeTimeouts', why: string): void {
     const { counters, logger, socket } = this.#options;
     counters[counter]++;
     logger.warn({ counter, remote: remoteOf(socket) }, `peer connection cut: ${why}`);
@@ -233,7 +234,7 @@ export class Connection {
   }
 }
 
-export function silent(member: number): string {
+export function describeSilence(member: number): string {
   return `member ${member} is silent`;
 }
 

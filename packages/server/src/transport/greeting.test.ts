@@ -52,8 +52,8 @@ it('a member is judged by the greeting after its hello, and learns why it is ref
   two.transport.setPeers([addressOf(1, one)]);
   await until(() => two.transport.counters.refusedByPeer > 0);
   expect(one.received).toEqual(['no']);
-  expect(one.warnings).toEqual(['peer refused: not like this']);
-  expect(two.warnings).toEqual(['refused by member 1: not like this']);
+  expect(one.warnings).toEqual(['peer rejected: not like this']);
+  expect(two.warnings).toEqual(['rejected by member 1: not like this']);
 });
 
 it('members of the first release and later ones understand each other', async () => {

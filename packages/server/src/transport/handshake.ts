@@ -15,9 +15,14 @@ export const MAX_CLUSTER_BYTES = 256;
 
 const MAGIC = utf8('POLDER');
 
-export type RefusalCode = 'WrongCluster' | 'WrongMember' | 'DirectoryMismatch' | 'VersionMismatch';
+export type RejectionCode = 'WrongCluster' | 'WrongMember' | 'DirectoryMismatch' | 'VersionMismatch';
 
-const REFUSAL_CODES: readonly RefusalCode[] = ['WrongCluster', 'WrongMember', 'DirectoryMismatch', 'VersionMismatch'];
+const REJECTION_CODES: readonly RejectionCode[] = [
+  'WrongCluster',
+  'WrongMember',
+  'DirectoryMismatch',
+  'VersionMismatch',
+];
 
 export interface Hello {
   readonly cluster: string;
@@ -34,8 +39,8 @@ export interface Hello {
 /** The addressee of a probe, which only asks who listens at an address. */
 export const ANYONE = 0;
 
-export interface Refusal {
-  readonly code: RefusalCode;
+export interface HandshakeRejection {
+  readonly code: RejectionCode;
   /** What differs, and what to do about it. */
   readonly message: string;
   /** True if the rejecting member has already logged its reason, so that it needs no warning. It is not sent. */
@@ -77,21 +82,22 @@ export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null
   return bytes;
 }
 
-export function encodeRefusal(refusal: Refusal): Uint8Array {
+export function encodeRejection(rejection: HandshakeRejection): Uint8Array {
   const writer = new ByteWriter();
-  writer.string(refusal.code);
-  writer.string(refusal.message);
+  writer.string(rejection.code);
+  writer.string(rejection.message);
   return withPreamble(wrapFrame(CHANNELS.rejection, writer.finish()), PROTOCOL_VERSION);
 }
 
 /** Throws `MalformedBytes`. */
-export function decodeRefusal(payload: Uint8Array): Refusal {
+export function decodeRejection(payload: Uint8Array): HandshakeRejection {
   const reader = new ByteReader(payload);
   const name = reader.string();
   const message = reader.string();
   reader.end();
-  const code = REFUSAL_CODES.find((known) => known === name);
-  if (code === undefined) throw new PolderError('MalformedBytes', 'the peer rejected the connection with an unknown code');
+  const code = REJECTION_CODES.find((known) => known === name);
+  if (code === undefined)
+    throw new PolderError('MalformedBytes', 'the peer rejected the connection with an unknown code');
   return { code, message };
 }
 
@@ -108,12 +114,12 @@ export interface Expectation {
   readonly cluster: string;
   readonly member: number;
   /** Returns why the other side is rejected, or null. `greeting` is the frame that followed its hello. */
-  readonly refuses: (hello: Hello, greeting: Uint8Array | null) => Refusal | null;
+  readonly checkPeer: (hello: Hello, greeting: Uint8Array | null) => HandshakeRejection | null;
   /** Returns why peers may look for this member under another number, or null. */
-  readonly renumbering?: () => Refusal | null;
+  readonly renumbering?: () => HandshakeRejection | null;
 }
 
-export function refuseVersion(version: number): Refusal | null {
+export function checkVersion(version: number): HandshakeRejection | null {
   if (version === PROTOCOL_VERSION) return null;
   return {
     code: 'VersionMismatch',
@@ -121,7 +127,7 @@ export function refuseVersion(version: number): Refusal | null {
   };
 }
 
-export function refuseHello(hello: Hello, expect: Expectation, greeting: Uint8Array | null): Refusal | null {
+export function checkHello(hello: Hello, expect: Expectation, greeting: Uint8Array | null): HandshakeRejection | null {
   if (hello.cluster !== expect.cluster) {
     return {
       code: 'WrongCluster',
@@ -134,21 +140,21 @@ export function refuseHello(hello: Hello, expect: Expectation, greeting: Uint8Ar
       expect.renumbering?.() ?? wrongMember(`${what}. Unless that member is being replaced, check the peer addresses.`)
     );
   }
-  return expect.refuses(hello, greeting);
+  return expect.checkPeer(hello, greeting);
 }
 
-export function wrongMember(message: string): Refusal {
+export function wrongMember(message: string): HandshakeRejection {
   return { code: 'WrongMember', message };
 }
 
 /** The peer's certificate belongs to another host, or the peer has moved. */
-export function wrongHost(member: number, hosts: readonly string[]): Refusal {
+export function wrongHost(member: number, hosts: readonly string[]): HandshakeRejection {
   const known = `Member ${member} has the address ${hosts.join(' and ')}, but its certificate is for another host`;
   return wrongMember(`${known}. Give it the right certificate, or, if it has moved, run "polder member update" first.`);
 }
 
 /** The process has the member's name but another data directory than the known one (zoo rule R26). */
-export function wrongDirectory({ member, directory }: Hello, known: number): Refusal {
+export function wrongDirectory({ member, directory }: Hello, known: number): HandshakeRejection {
   const message =
     `Member ${member} has data directory ${directory}, but the one with ${known} is already connected. ` +
     'Two processes have the same number. Give this one another number.';

@@ -1,9 +1,9 @@
 import { performance } from 'node:perf_hooks';
 
 /** Minimum interval between two identical warnings. Members retry connections every second. */
-const AGAIN_MS = 10 * 60_000;
+const MIN_INTERVAL_MS = 10 * 60_000;
 /** Maximum number of different warnings to remember. */
-const TEXTS_MAX = 1_000;
+const MAX_MESSAGES = 1_000;
 
 /** The parts of pino that the transport uses. */
 export interface TransportLogger {
@@ -13,7 +13,7 @@ export interface TransportLogger {
 }
 
 /** Rate-limits identical warnings, and logs the suppressed ones at debug level. `clear` resets the limit. */
-export class RareWarnings implements TransportLogger {
+export class RateLimitedLogger implements TransportLogger {
   readonly #logger: TransportLogger;
   readonly #warnedMs = new Map<string, number>();
 
@@ -31,9 +31,9 @@ export class RareWarnings implements TransportLogger {
 
   warn(fields: object, message: string): void {
     const nowMs = performance.now();
-    if (nowMs < (this.#warnedMs.get(message) ?? Number.NEGATIVE_INFINITY) + AGAIN_MS)
+    if (nowMs < (this.#warnedMs.get(message) ?? Number.NEGATIVE_INFINITY) + MIN_INTERVAL_MS)
       return this.debug(fields, message);
-    if (this.#warnedMs.size >= TEXTS_MAX) this.clear();
+    if (this.#warnedMs.size >= MAX_MESSAGES) this.clear();
     this.#warnedMs.set(message, nowMs);
     this.#logger.warn(fields, message);
   }

@@ -14,7 +14,7 @@ export interface PeerSockets {
   isAt(socket: Socket, host: string): boolean;
 }
 
-export const CLEAR: PeerSockets = {
+export const PLAIN_TCP: PeerSockets = {
   createServer,
   connect: ({ host, port }) => connect({ host, port }),
   isAt: () => true,
@@ -38,7 +38,7 @@ export function tlsSockets(certificates: Certificates): PeerSockets {
         port,
         minVersion: 'TLSv1.2',
         checkServerIdentity: (called, certificate) => {
-          const code = certificates.refusal(certificate.raw);
+          const code = certificates.whyRejected(certificate.raw);
           return code === null ? checkServerIdentity(called, certificate) : Object.assign(new Error(code), { code });
         },
       });

@@ -2,11 +2,11 @@ import { connect, type Socket } from 'node:net';
 import { MAX_FRAME_BYTES, utf8, wrapFrame } from '@polder/core';
 import { afterEach, expect, test } from 'vitest';
 import { encodeHello, PROTOCOL_VERSION } from './handshake.ts';
+import { KEEP_ALIVE_FRAME } from './keep-alive.ts';
 import type { TransportLogger } from './logger.ts';
 import type { Address } from './peer.ts';
-import { CLEAR } from './peer-sockets.ts';
+import { PLAIN_TCP } from './peer-sockets.ts';
 import { PeerTransport, type PeerTransportOptions } from './peer-transport.ts';
-import { SIGN } from './signs-of-life.ts';
 
 interface Received {
   from: number;
@@ -288,10 +288,10 @@ test('a peer that does not read uses limited memory: further frames are dropped 
 });
 
 test('members without messages stay connected', async () => {
-  const { one, two } = await joined({ signEveryMs: 5 }, { signEveryMs: 5 });
+  const { one, two } = await joined({ keepAliveMs: 5 }, { keepAliveMs: 5 });
   const { counters } = one.transport;
   const before = counters.bytesReceived;
-  await one.until(() => counters.bytesReceived > before + 20 * SIGN.length);
+  await one.until(() => counters.bytesReceived > before + 20 * KEEP_ALIVE_FRAME.length);
   expect(counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
   expect(one.received).toEqual([]);
 });
@@ -315,7 +315,7 @@ test('the member says when its port refuses further connections', async () => {
 });
 
 test('a silent member is disconnected, unless it never sent signs of life', async () => {
-  const one = new Probe(1, [], { signEveryMs: 5 });
+  const one = new Probe(1, [], { keepAliveMs: 5 });
   await one.transport.listen();
   const { port } = one.transport;
   let isOldLeft = false;
@@ -323,13 +323,13 @@ test('a silent member is disconnected, unless it never sent signs of life', asyn
     isOldLeft = true;
   });
   await one.until(() => one.received.length === 1);
-  await stranger(port, Buffer.concat([hello(1), SIGN]));
+  await stranger(port, Buffer.concat([hello(1), KEEP_ALIVE_FRAME]));
   expect(one.warnings.join()).toContain('member 2 is silent');
   expect(isOldLeft).toBe(false);
 });
 
 test('a member that falls silent right after it has connected is disconnected', async () => {
-  const { one } = await joined({ signEveryMs: 5 }, { signEveryMs: 1_000_000 });
+  const { one } = await joined({ keepAliveMs: 5 }, { keepAliveMs: 1_000_000 });
   await one.until(() => one.warnings.join().includes('member 2 is silent'));
 });
 
@@ -342,8 +342,8 @@ test('an attempt to connect that gets no answer is replaced, because TCP would w
     process.nextTick(() => socket.emit('connectionAttempt'));
     return socket;
   };
-  const toOther = (address: Address): Socket => (isLost || address.port === 1 ? CLEAR.connect(address) : lost());
-  const sockets = { ...CLEAR, connect: toOther };
+  const toOther = (address: Address): Socket => (isLost || address.port === 1 ? PLAIN_TCP.connect(address) : lost());
+  const sockets = { ...PLAIN_TCP, connect: toOther };
   const { one } = await pair({ sockets });
   await one.until(() => one.transport.reachable().includes(2));
   expect(one.warnings.join()).toContain('member 2 is silent');

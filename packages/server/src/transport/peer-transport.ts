@@ -8,22 +8,22 @@ import { newCounters, type PeerTraffic, type TransportCounters } from './counter
 import {
   ANYONE,
   type Expectation,
+  type HandshakeRejection,
   type Hello,
   MAX_CLUSTER_BYTES,
-  type Refusal,
   wrongDirectory,
   wrongHost,
   wrongMember,
 } from './handshake.ts';
+import {} from './keep-alive.ts';
 import type { LinkDirection, LinkFault } from './link-faults.ts';
-import { RareWarnings, type TransportLogger } from './logger.ts';
+import { RateLimitedLogger, type TransportLogger } from './logger.ts';
 import type { MemberContext } from './member-context.ts';
 import { type Address, type ConnectionHandlers, Peer } from './peer.ts';
-import { CLEAR, type PeerSockets } from './peer-sockets.ts';
-import {} from './signs-of-life.ts';
+import { type PeerSockets, PLAIN_TCP } from './peer-sockets.ts';
 
 const MAX_QUEUE_BYTES = 16 * 1024 * 1024;
-const MAX_STRANGERS = 64;
+const MAX_PENDING_HANDSHAKES = 64;
 /** Maximum number of connected members that are not in this member's configuration: new or removed ones. */
 const MAX_GUESTS = 32;
 /** Idle time before TCP keep-alive probes start. It matters only for releases that send no keep-alive frames. */
@@ -68,16 +68,16 @@ export interface PeerTransportOptions {
     /** What this member reports in addition to its hello. */
     greeting(): Uint8Array;
     /** Returns why a connecting member is rejected, or null. `greeting` is the frame that followed its hello. */
-    refusal(hello: Hello, greeting: Uint8Array | null): Refusal | null;
+    refusal(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
     /** Returns why peers may look for this member under another number, or null. */
-    renumbering?(): Refusal | null;
+    renumbering?(): HandshakeRejection | null;
   };
   /** Called when the connection for sending opens or closes. */
   readonly onLink?: (peer: number, up: boolean) => void;
   /** Returns a number in [0, 1), for jitter and for lossy links. */
   readonly random?: () => number;
   /** Interval between keep-alives. Default: 1 s. */
-  readonly signEveryMs?: number;
+  readonly keepAliveMs?: number;
   /** Maximum bytes queued for a slow peer. Further frames are dropped; there is no backpressure on the sender. */
   readonly maxQueueBytes?: number;
 }
@@ -97,19 +97,19 @@ export class PeerTransport implements Network {
   readonly #server: Server;
   /** All accepted connections, including those before their handshake. */
   readonly #accepted = new Set<Socket>();
-  #strangers = 0;
+  #pendingHandshakes = 0;
   /** Warnings about connecting processes. */
-  readonly #warnings: RareWarnings;
+  readonly #warnings: RateLimitedLogger;
   #state: 'new' | 'listening' | 'closed' = 'new';
 
   constructor(options: PeerTransportOptions) {
     assert(utf8(options.cluster).length <= MAX_CLUSTER_BYTES, 'the cluster id is short');
     this.#options = options;
     this.#counters = newCounters();
-    this.#warnings = new RareWarnings(options.logger);
+    this.#warnings = new RateLimitedLogger(options.logger);
     this.counters = this.#counters;
     this.#random = options.random ?? Math.random;
-    this.#sockets = options.sockets ?? CLEAR;
+    this.#sockets = options.sockets ?? PLAIN_TCP;
     this.setPeers(options.peers);
     this.#server = this.#sockets.createServer((socket) => this.#onConnection(socket));
     this.#server.maxConnections = MAX_ACCEPTED;
@@ -190,7 +190,7 @@ export class PeerTransport implements Network {
           resolve({ ...hello, greeting });
           connection.close();
         },
-        onRefused: ({ code, message }) => refuse(code, message),
+        onRejected: ({ code, message }) => refuse(code, message),
         onClose: () => {
           clearTimeout(timer);
           // The first release closes the connection without a greeting.
@@ -202,8 +202,8 @@ export class PeerTransport implements Network {
   }
 
   #addPeer(id: number, known: boolean): Peer {
-    const { logger, maxQueueBytes = MAX_QUEUE_BYTES, onLink, signEveryMs } = this.#options;
-    const mayAnswer = ({ member }: Hello): Refusal | null =>
+    const { logger, maxQueueBytes = MAX_QUEUE_BYTES, onLink, keepAliveMs } = this.#options;
+    const mayAnswer = ({ member }: Hello): HandshakeRejection | null =>
       member === id ? null : wrongMember(`Expected member ${id} but found ${member}. Check the peer addresses.`);
     const peer = new Peer(
       {
@@ -213,12 +213,12 @@ export class PeerTransport implements Network {
         counters: this.#counters,
         random: this.#random,
         connect: (address) => this.#sockets.connect(address),
-        converse: (socket, handlers, warnings) => {
+        handshake: (socket, handlers, warnings) => {
           const common = { ...this.#connectionOptions(socket, mayAnswer), logger: warnings };
           return new Connection({ ...common, dialled: true, to: id, ...handlers });
         },
         onLink: (up) => onLink?.(id, up),
-        ...(signEveryMs === undefined ? {} : { signEveryMs }),
+        ...(keepAliveMs === undefined ? {} : { keepAliveMs }),
       },
       known,
     );
@@ -316,13 +316,13 @@ export class PeerTransport implements Network {
 
   #onConnection(socket: Socket): void {
     if (this.#state !== 'listening' && this.#state !== 'new') return void socket.destroy();
-    if (this.#strangers >= MAX_STRANGERS) {
+    if (this.#pendingHandshakes >= MAX_PENDING_HANDSHAKES) {
       this.#counters.tooManyStrangers++;
-      this.#warnOfLimit(MAX_STRANGERS);
+      this.#warnOfLimit(MAX_PENDING_HANDSHAKES);
       socket.on('error', () => {});
       return void socket.destroy();
     }
-    this.#strangers++;
+    this.#pendingHandshakes++;
     let peer: Peer | null = null;
     socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
     socket.once('error', ({ code }: NodeJS.ErrnoException) => {
@@ -330,32 +330,29 @@ export class PeerTransport implements Network {
     });
     const handlers: ConnectionHandlers = {
       onOpen: (hello) => {
-        this.#strangers--;
+        this.#pendingHandshakes--;
         // A probe needs nothing but the handshake.
         if (hello.to === ANYONE) return connection.finish();
         peer = this.#admit(hello, connection);
       },
       onClose: (opened) => {
-        if (!opened) this.#strangers--;
+        if (!opened) this.#pendingHandshakes--;
         if (peer?.incoming !== connection) return;
         peer.incoming = null;
         if (!peer.known) this.#forget(peer);
       },
     };
     const refusal = (hello: Hello, greeting: Uint8Array | null) =>
-      this.#refusal(hello, socket) ?? this.#options.admission?.refusal(hello, greeting) ?? null;
+      this.#checkPeer(hello, socket) ?? this.#options.admission?.refusal(hello, greeting) ?? null;
     const options = { ...this.#connectionOptions(socket, refusal), logger: this.#warnings };
     const connection: Connection = new Connection({ ...options, dialled: false, to: 0, ...handlers });
   }
 
   #warnOfLimit(maximum: number): void {
-    this.#warnings.warn(
-      { maximum },
-      'the peer port rejects connections: too many are open. Find out who opens them',
-    );
+    this.#warnings.warn({ maximum }, 'the peer port rejects connections: too many are open. Find out who opens them');
   }
 
-  #refusal(hello: Hello, socket: Socket): Refusal | null {
+  #checkPeer(hello: Hello, socket: Socket): HandshakeRejection | null {
     const { member, about } = hello;
     if (member === this.#options.member) {
       return wrongMember(`This member also has the number ${member}. Give each process its own number.`);
@@ -386,7 +383,7 @@ export class PeerTransport implements Network {
     return peer;
   }
 
-  #connectionOptions(socket: Socket, refuses: Expectation['refuses']) {
+  #connectionOptions(socket: Socket, checkPeer: Expectation['checkPeer']) {
     const { cluster, member, directory, host, about, joins, logger, admission } = this.#options;
     const { port } = this.#options;
     const peerPort = port === 0 && this.#state === 'listening' ? this.port : port;
@@ -400,7 +397,7 @@ export class PeerTransport implements Network {
         about: { ...about, peerHost: host, peerPort },
       },
       ...(admission === undefined ? {} : { greeting: admission.greeting() }),
-      expect: { cluster, member, refuses, renumbering: () => admission?.renumbering?.() ?? null },
+      expect: { cluster, member, checkPeer, renumbering: () => admission?.renumbering?.() ?? null },
       counters: this.#counters,
       logger,
       onFrame: (hello: Hello, channel: number, payload: Uint8Array) => this.#onFrame(hello, channel, payload),
@@ -410,7 +407,7 @@ export class PeerTransport implements Network {
   #onFrame(hello: Hello, channel: number, payload: Uint8Array): void {
     const peer = this.#peers.get(hello.member);
     if (peer === undefined || hello.to === ANYONE) return;
-    if (channel === CHANNELS.keepAlive) return peer.onSign();
+    if (channel === CHANNELS.keepAlive) return peer.onKeepAlive();
     const passed = peer.inbound.pass(payload.length, () => {
       if (this.#state === 'closed') return;
       this.#counters.framesReceived++;

@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 import { assert, framePieces } from '@polder/core';
-import { type Connection, silent } from './connection.ts';
+import { type Connection, describeSilence } from './connection.ts';
 import type { PeerTraffic, TransportCounters } from './counters.ts';
 import type { Hello } from './handshake.ts';
+import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_MS } from './keep-alive.ts';
 import { FaultyLink } from './link-faults.ts';
-import { RareWarnings, type TransportLogger } from './logger.ts';
-import { SIGN, SIGN_EVERY_MS, SignsOfLife } from './signs-of-life.ts';
+import { RateLimitedLogger, type TransportLogger } from './logger.ts';
 
 const BACKOFF_MIN_MS = 50;
 const BACKOFF_MAX_MS = 1_000;
@@ -33,9 +33,9 @@ export interface PeerOptions {
   readonly maxQueueBytes: number;
   readonly connect: (address: Address) => Socket;
   /** Performs the handshake on a new outgoing connection. */
-  readonly converse: (socket: Socket, handlers: ConnectionHandlers, logger: TransportLogger) => Connection;
+  readonly handshake: (socket: Socket, handlers: ConnectionHandlers, logger: TransportLogger) => Connection;
   readonly onLink: (up: boolean) => void;
-  readonly signEveryMs?: number;
+  readonly keepAliveMs?: number;
 }
 
 /** The connections to and from one peer. It reconnects with exponential backoff until it is closed. */
@@ -67,10 +67,10 @@ export class Peer {
   #dials = false;
   #failures = 0;
   #retry: NodeJS.Timeout | null = null;
-  readonly #signs = new SignsOfLife();
-  #signTimer: NodeJS.Timeout | null = null;
+  readonly #failureDetector = new FailureDetector();
+  #keepAliveTimer: NodeJS.Timeout | null = null;
   /** Rate-limits the warnings that each connection attempt would repeat. */
-  readonly #warnings: RareWarnings;
+  readonly #warnings: RateLimitedLogger;
 
   constructor(options: PeerOptions, known: boolean) {
     this.id = options.id;
@@ -78,7 +78,7 @@ export class Peer {
     this.#options = options;
     this.inbound = new FaultyLink(options.random);
     this.outbound = new FaultyLink(options.random);
-    this.#warnings = new RareWarnings(options.logger);
+    this.#warnings = new RateLimitedLogger(options.logger);
   }
 
   /** Whether both directions work, as far as this side knows. */
@@ -89,7 +89,7 @@ export class Peer {
 
   /** Whether a process that is connected as this member has recently sent a keep-alive or other data. */
   get isHeard(): boolean {
-    return this.#signs.isHeard(this.incoming);
+    return this.#failureDetector.isHeard(this.incoming);
   }
 
   get traffic(): PeerTraffic {
@@ -124,13 +124,13 @@ export class Peer {
   startDialling(): void {
     if (this.#dials) return;
     this.#dials = true;
-    this.#signTimer = setInterval(() => this.#giveSign(), this.#options.signEveryMs ?? SIGN_EVERY_MS);
+    this.#keepAliveTimer = setInterval(() => this.#sendKeepAlive(), this.#options.keepAliveMs ?? KEEP_ALIVE_MS);
     this.#dial();
   }
 
   /** Called when the peer has sent a keep-alive. */
-  onSign(): void {
-    if (this.incoming !== null) this.#signs.onSign(this.incoming);
+  onKeepAlive(): void {
+    if (this.incoming !== null) this.#failureDetector.onKeepAlive(this.incoming);
   }
 
   /** Drops the connections to a silent peer. Only new connections can show whether it is back. */
@@ -170,17 +170,17 @@ export class Peer {
   close(): void {
     this.#dials = false;
     if (this.#retry !== null) clearTimeout(this.#retry);
-    if (this.#signTimer !== null) clearInterval(this.#signTimer);
+    if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
     if (this.#outgoing?.isOpen === true) this.#outgoing.finish();
     else this.#outgoing?.close();
     this.inbound.close();
     this.outbound.close();
   }
 
-  #giveSign(): void {
-    if (this.#outgoing?.isOpen === true) this.#outgoing.write(SIGN);
-    if (!this.#signs.isMissed(this.incoming)) return;
-    this.#warnings.warn({ peer: this.id }, `peer connection cut: ${silent(this.id)}`);
+  #sendKeepAlive(): void {
+    if (this.#outgoing?.isOpen === true) this.#outgoing.write(KEEP_ALIVE_FRAME);
+    if (!this.#failureDetector.isTimedOut(this.incoming)) return;
+    this.#warnings.warn({ peer: this.id }, `peer connection cut: ${describeSilence(this.id)}`);
     this.reconnect();
   }
 
@@ -192,25 +192,25 @@ export class Peer {
     const address = this.#nextAddress();
     if (address === undefined) return;
     this.#dialled = address;
-    const { counters, logger, connect, converse, onLink, id } = this.#options;
+    const { counters, logger, connect, handshake, onLink, id } = this.#options;
     const onOpen = (): void => {
       this.#failures = 0;
       this.#warnings.clear();
       counters.connectionsMade++;
       logger.info({ peer: id }, 'peer connected');
       // The first keep-alive arms the peer's failure detector, so that it notices even an immediate network failure.
-      this.#outgoing?.write(SIGN);
+      this.#outgoing?.write(KEEP_ALIVE_FRAME);
       onLink(true);
     };
     const handlers = { onOpen, onClose: (opened: boolean) => this.#onClosed(opened) };
     const socket = connect(address);
     this.#dialledMs = performance.now();
-    this.#outgoing = converse(socket, handlers, this.#warnings);
+    this.#outgoing = handshake(socket, handlers, this.#warnings);
     // Start the timeout after the DNS lookup, which may be slow.
     socket.once('connectionAttempt', () => {
       const timer = setTimeout(() => {
         counters.handshakeTimeouts++;
-        this.#warnings.warn({ peer: id }, `no connection: ${silent(id)}`);
+        this.#warnings.warn({ peer: id }, `no connection: ${describeSilence(id)}`);
         socket.destroy();
       }, CONNECT_MS);
       for (const event of ['connect', 'close']) socket.once(event, () => clearTimeout(timer));

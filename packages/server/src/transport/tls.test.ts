@@ -52,7 +52,7 @@ async function listening(
     about: { name: `m${member}`, clientHost: '', clientPort: 0 },
     peers: [],
     logger,
-    signEveryMs: 5,
+    keepAliveMs: 5,
     onFrame: (from, _, frame) => void frames.push(`${from} ${Buffer.from(frame).toString()}`),
     ...tls,
   });
@@ -124,7 +124,7 @@ test('a member with a revoked certificate can neither connect nor be connected t
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 2: its certificate was revoked');
   expect(two.counters.bytesReceived).toBe(0);
   two.setPeers([at(1, one)]);
-  await expect.poll(() => warnings.join('\n')).toContain('a connection was refused: its certificate was revoked');
+  await expect.poll(() => warnings.join('\n')).toContain('a connection was rejected: its certificate was revoked');
   expect([one.counters.bytesReceived, one.reachable(), two.reachable()]).toEqual([0, [], []]);
 });
 
@@ -140,7 +140,7 @@ test('a member whose certificate lacks the allowed name can neither connect nor 
     const why = 'its certificate does not have the allowed name';
     await expect.poll(() => warnings.join('\n')).toContain(`no connection to member 2: ${why}`);
     other.setPeers([at(1, strict)]);
-    await expect.poll(() => warnings.join('\n')).toContain(`a connection was refused: ${why}`);
+    await expect.poll(() => warnings.join('\n')).toContain(`a connection was rejected: ${why}`);
     await expect.poll(() => strict.reachable()).toEqual([3]);
   }
 });

@@ -1,11 +1,11 @@
-/** Finds out which user a client is, by token, password or certificate. */
+/** Authenticates clients by token, password or certificate. */
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { type Caller, NOBODY } from '@polder/core/kv';
-import { unicode } from '../../base/unicode.ts';
+import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
 import { responseOf } from '../../store/kv-errors.ts';
-import type { KvHost, MemberStore, Rights } from '../../store/member-store.ts';
+import type { Authorizer, KvHost, MemberStore } from '../../store/member-store.ts';
 import type { LoginService } from '../etcd/auth.ts';
 import { etcdError } from '../etcd/errors.ts';
 import type { Claims, JsonWebTokens } from './json-web-tokens.ts';
@@ -26,17 +26,17 @@ export interface Requester {
   readonly path: string;
   /** Remote address of the connection. */
   readonly address: string;
-  /** Common name in the client's certificate, if it counts as a user name. */
+  /** Common name in the client's certificate, if certificates identify users. */
   readonly certificateName: string | null;
 }
 
 /** Caller for an unknown token. It has no permissions, because no user has existed since revision 0. */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CONFIRM_TIMEOUT_MS = 2_000;
-/** Password checks take turns, so a hundred simultaneous clients need several seconds. */
+/** Password checks run one at a time, so a hundred concurrent clients need several seconds. */
 const PASSWORD_TIMEOUT_MS = 30_000;
 const TOKEN_BYTES = 24;
-/** If a name contains colons, it is unclear where the password begins. This many possibilities are tried. */
+/** If a name contains colons, it is ambiguous where the password begins. This many splits are tried. */
 const MAX_NAMES_TRIED = 4;
 
 export class Access {
@@ -46,9 +46,9 @@ export class Access {
   readonly #webTokens: JsonWebTokens | null;
   readonly #passwords: Passwords;
   readonly #startGuard: StartGuard;
-  readonly #rights: Rights = { refusal: (...asked) => this.#startGuard.users.refusal(...asked) };
+  readonly #rights: Authorizer = { refusal: (...asked) => this.#startGuard.users.refusal(...asked) };
 
-  /** `webTokens` null: logins are announced in the log, and `tokens` has them. */
+  /** If `webTokens` is null, logins are replicated through the log and kept in `tokens`. */
   constructor(
     host: GuardedHost & Pick<KvHost, 'nowUs'>,
     services: MemberServices,
@@ -62,7 +62,7 @@ export class Access {
     this.#webTokens = webTokens;
     this.#passwords = passwords;
     this.#startGuard = new StartGuard(host);
-    // Tokens from the replayed log may have expired long ago. Those that follow are from logins since this member started.
+    // Tokens from the replayed log may have expired long ago, so accept only logins since this member started.
     tokens.clear();
     const replayedThrough = host.status().lastIndex;
     tokens.onUsersChanged = () => {
@@ -115,7 +115,7 @@ export class Access {
 
   async #confirmClaims(claims: Claims, path: string): Promise<Caller> {
     await this.#confirm();
-    // As in etcd, a token of another issuer may name a revision that is yet to come.
+    // As in etcd, a token from another issuer may name a future revision.
     const revision = Math.min(claims.revision, this.#startGuard.users.auth.revision);
     return this.#bySignature({ ...claims, revision }, path);
   }
@@ -129,20 +129,17 @@ export class Access {
     return this.#confirm().then(() => ({ user: name, since: this.#startGuard.users.auth.user(name)?.since ?? 0 }));
   }
 
-  /**
-   * Checks passwords against this member's own state. So an administrator can still log in to a member that has lost
-   * the others.
-   */
+  /** Checks passwords against this member's own state, so that an administrator can log in even without a quorum. */
   async #byPassword(encoded: string, requester: Requester): Promise<Caller> {
     const { auth } = this.#startGuard.users;
     if (!auth.enabled) return NOBODY;
-    const text = unicode(Buffer.from(encoded, 'base64'));
+    const text = decodeStrictUtf8(Buffer.from(encoded, 'base64'));
     if (text === null) return UNKNOWN_CALLER;
     const signal = AbortSignal.timeout(PASSWORD_TIMEOUT_MS);
     for (const [name, password] of this.#splitCredentials(text)) {
       // Read the user before checking, because the password may change meanwhile.
       const user = auth.user(name);
-      const isRight = await this.#isRight(name, password, signal, requester.address);
+      const isRight = await this.#checkPassword(name, password, signal, requester.address);
       if (isRight && user !== undefined) return { user: name, since: user.since };
     }
     return UNKNOWN_CALLER;
@@ -159,9 +156,10 @@ export class Access {
     return known.length === 0 ? [all[0] ?? [text, '']] : known.slice(0, MAX_NAMES_TRIED);
   }
 
-  #isRight(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
+  #checkPassword(name: string, password: string, signal: AbortSignal, address: string): Promise<boolean> {
     const user = this.#startGuard.users.auth.user(name);
-    // Guesses wait for each other: those from one address for one user, and those from one address for unknown users.
+    // Checks are queued per address and user, and all unknown users share one queue, so that guessing delays mainly the
+    // guesser.
     const who = `${address} ${user === undefined ? '' : name}`;
     return this.#passwords.matches(user?.password ?? null, password, signal, who);
   }
@@ -171,7 +169,7 @@ export class Access {
     return this.#tokens.callerOf(this.#host.nowUs(), token) ?? UNKNOWN_CALLER;
   }
 
-  /** Waits until this member is up to date, but not for long. */
+  /** Waits briefly until this member is up to date. */
   #confirm(): Promise<void> {
     return this.#services.store.confirm({ timeoutMs: CONFIRM_TIMEOUT_MS }).catch(() => undefined);
   }
@@ -181,19 +179,19 @@ export class Access {
   }
 
   write(out: Exposition): void {
-    out.gauge('polder_password_checks_waiting', 'Password checks that wait.', this.#passwords.turns.waiting);
+    out.gauge('polder_password_checks_waiting', 'Password checks that wait.', this.#passwords.queue.waiting);
   }
 
   /** `onFull` is called with a log message when too many password checks wait. */
   reportTo(onFull: (message: string) => void): void {
-    this.#passwords.turns.onFull = onFull;
+    this.#passwords.queue.onFull = onFull;
   }
 
   hash(password: string, signal: AbortSignal): Promise<Uint8Array> {
     return this.#passwords.hash(password, signal);
   }
 
-  /** Returns a login service for clients at `address`. Logins take turns by address. */
+  /** Returns a login service for clients at `address`. Logins are queued fairly by address. */
   from(address: string): LoginService {
     return {
       hash: (...given) => this.hash(...given),
@@ -208,15 +206,16 @@ export class Access {
   async logIn(name: string, password: string, signal: AbortSignal, address = ''): Promise<string> {
     const { store } = this.#services;
     for (;;) {
-      // Also before a retry: a repair may have emptied the machine, which then looks as if authentication were off.
+      // Confirm before each retry too: a repair may have emptied the machine, which then looks as if authentication
+      // were off.
       await store.confirm({ signal });
       this.#startGuard.onCurrent();
       const { auth } = this.#host.machine;
       if (!auth.enabled) throw etcdError('authNotEnabled');
-      // If the password changes while it is checked, the token is of an old revision.
+      // If the password changes during the check, the token gets the old revision and is invalid.
       const { revision } = auth;
       const user = auth.user(name);
-      const isRight = await this.#isRight(name, password, signal, address);
+      const isRight = await this.#checkPassword(name, password, signal, address);
       if (isRight && user !== undefined) {
         if (this.#webTokens !== null) return this.#webTokens.issue({ username: name, revision });
         const token = randomBytes(TOKEN_BYTES).toString('base64url');

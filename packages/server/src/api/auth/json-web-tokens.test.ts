@@ -137,7 +137,7 @@ test('a setting that cannot work is refused, and the error names the reason', ()
     ],
     [
       `${RS256.replace(rsa.pub, writePair('other', generateKeyPairSync('rsa', { modulusLength: 2_048 })).pub)}`,
-      'do not belong',
+      'do not match',
     ],
     ['jwt,sign-method=RS256,priv-key=/no/such/file', 'cannot read priv-key /no/such/file (ENOENT)'],
     [`${RS256},ttl=soon`, 'ttl must be a duration'],

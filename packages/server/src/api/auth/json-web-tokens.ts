@@ -1,6 +1,6 @@
 /**
- * Signed tokens for logins, as in etcd (`--auth-token jwt,…`): the same settings, algorithms and claims. Each member
- * checks them by itself, so they need no log entry and outlive restarts.
+ * Signed login tokens, with the same settings, algorithms and claims as etcd's `--auth-token jwt,…`. Each member
+ * verifies them locally, so they need no log entry and survive restarts.
  */
 import { readFileSync } from 'node:fs';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
@@ -8,14 +8,14 @@ import { PolderError } from '@polder/core';
 import { parseDuration } from '@polder/resilience/duration';
 import { type SigningKeys, signingKeys } from './signing-keys.ts';
 
-/** What a token says. */
+/** The claims of a token. */
 export interface Claims {
   readonly username: string;
   /** etcd's revision of users and roles at the time of the login. */
   readonly revision: number;
 }
 
-/** Claims that limit the time, in seconds since 1970. */
+/** The validity period, as Unix times in seconds. */
 interface Period {
   readonly exp?: number;
   readonly nbf?: number;
@@ -24,12 +24,15 @@ interface Period {
 const OPTIONS = ['sign-method', 'priv-key', 'pub-key', 'ttl'];
 /** etcd's default. */
 const TTL = '5m';
-/** A client sends its token with every request, and a signature takes longer to check than a request to serve. */
+/**
+ * Size of the cache of verified tokens. Clients send a token with every request, and verifying it costs more than the
+ * request.
+ */
 const MAX_CHECKED = 1_000;
 
 /**
- * Reads etcd's setting. Returns null for `simple`, which is the default. Throws `InvalidOptions`. `warn` is called with a log
- * message if others may know the key.
+ * Parses etcd's setting. Returns null for `simple`, which is the default. Calls `warn` if the key is weak. Throws
+ * `InvalidOptions`.
  */
 export function readAuthToken(setting = 'simple', warn: (message: string) => void = () => {}): JsonWebTokens | null {
   const [kind, ...pairs] = setting.split(',');
@@ -96,20 +99,22 @@ export class JsonWebTokens {
   #check(token: string): (Claims & Period) | null {
     const [header = '', payload = '', signature = '', ...rest] = token.split('.');
     const fields = decode(header);
-    // The token does not choose how it is checked. Otherwise anybody could sign one with the public key, or with none.
+    // Never let the token choose its algorithm. Otherwise anybody could sign one with the public key, or with `none`.
     if (rest.length > 0 || fields?.['alg'] !== this.#method) return null;
     // No extension is supported, so a token with a critical one is invalid (RFC 7515 §4.1.11).
     if ('crit' in fields) return null;
     if (!this.#keys.verify(Buffer.from(`${header}.${payload}`), Buffer.from(signature, 'base64url'))) return null;
     const claims = decode(payload);
-    if (claims === null || !isWhole(claims)) return null;
+    if (claims === null || !hasValidClaims(claims)) return null;
     if (this.#checked.size >= MAX_CHECKED) this.#checked.clear();
     this.#checked.set(token, claims);
     return claims;
   }
 }
 
-function isWhole(claims: Readonly<Record<string, unknown>>): claims is Record<string, unknown> & Claims & Period {
+function hasValidClaims(
+  claims: Readonly<Record<string, unknown>>,
+): claims is Record<string, unknown> & Claims & Period {
   const { username, revision, exp, nbf } = claims;
   const isTime = (value: unknown): boolean => value === undefined || typeof value === 'number';
   return typeof username === 'string' && typeof revision === 'number' && isTime(exp) && isTime(nbf);
@@ -142,7 +147,7 @@ function weaknessText(method: string, path: string | undefined, weakness: string
   const advice = method.startsWith('HS')
     ? 'Create another one for all members, such as with "openssl rand -out FILE 64".'
     : 'Create a larger one for all members.';
-  return `The key of authToken (--auth-token) in ${path} is weak: ${weakness}. Who finds it out can log in as root. ${advice}`;
+  return `The key of authToken (--auth-token) in ${path} is weak: ${weakness}. Anyone who obtains it can log in as root. ${advice}`;
 }
 
 function invalid(why: string, cause?: unknown): PolderError {

@@ -2,7 +2,7 @@
 import { createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { Turns } from './turns.ts';
+import { FairQueue } from './fair-queue.ts';
 
 /**
  * Parameters of scrypt: 16 MiB, and about as slow as etcd’s bcrypt. Each hash contains them, so they can be raised
@@ -15,20 +15,20 @@ const KEY_BYTES = 32;
 const HASH_BYTES = 2 + SALT_BYTES + KEY_BYTES;
 const MAX_PASSWORD_BYTES = 1024;
 const MAX_RECOGNIZED = 10_000;
-/** Delay of the answer to a wrong password. Only the client that sent it waits. */
+/** Delay before the response to a wrong password. Only the client that sent it waits. */
 const WRONG_PAUSE_MS = 250;
-/** Checked for unknown users and those without a password, so that the time taken does not reveal who exists. */
+/** A dummy hash for unknown users and those without a password, so that timing does not reveal who exists. */
 const NO_PASSWORD = new Uint8Array(HASH_BYTES).fill(0).fill(COST_LOG2, 0, 1).fill(BLOCK_SIZE, 1, 2);
 
 export class Passwords {
-  /** Key for the proofs below, which mean nothing outside this process. */
+  /** HMAC key for the proofs below, which makes them useless outside this process. */
   readonly #secret = randomBytes(KEY_BYTES);
-  /** Proofs of passwords that were right before, so that their clients need not wait. */
+  /** HMACs of passwords that were verified before, so that their clients skip scrypt. */
   readonly #recognized = new Set<string>();
-  /** Running checks by proof, so that simultaneous clients with the same password share one check. */
+  /** Checks in flight by proof, so that concurrent clients with the same password share one check. */
   readonly #checks = new Map<string, Promise<boolean>>();
-  /** Checks and hash computations that wait for each other. */
-  readonly turns = new Turns();
+  /** The queue of checks and hash computations. */
+  readonly queue = new FairQueue();
   readonly #pauseMs: number;
 
   constructor(pauseMs = WRONG_PAUSE_MS) {
@@ -41,13 +41,13 @@ export class Passwords {
       throw new GrpcError(GrpcCode.invalidArgument, text);
     }
     const head = new Uint8Array([COST_LOG2, BLOCK_SIZE, ...randomBytes(SALT_BYTES)]);
-    const hashed = this.turns.take('', async () => Buffer.concat([head, await keyOf(head, password)]));
+    const hashed = this.queue.run('', async () => Buffer.concat([head, await keyOf(head, password)]));
     return unlessAborted(hashed, signal);
   }
 
   /**
-   * Returns whether the password is right. `hash` null: the user has no password, so none is right. `who`: the client,
-   * whose checks wait for each other. Throws a GrpcError if the password could not be checked.
+   * Returns whether the password is correct. If `hash` is null, the user has no password and none matches. `who` names
+   * the client's queue. Throws a GrpcError if the password could not be checked.
    */
   async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, who = ''): Promise<boolean> {
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) return false;
@@ -62,7 +62,7 @@ export class Passwords {
   }
 
   #check(proof: string, hash: Uint8Array | null, password: string, who: string): Promise<boolean> {
-    const check = this.turns.take(who, async () => {
+    const check = this.queue.run(who, async () => {
       const key = await keyOf(hash ?? NO_PASSWORD, password);
       const isRight = hash !== null && timingSafeEqual(key, hash.subarray(-KEY_BYTES));
       if (this.#recognized.size >= MAX_RECOGNIZED) this.#recognized.clear();

@@ -9,19 +9,19 @@ import { checkPermission } from '../etcd/errors.ts';
 
 export interface Services {
   readonly store: Store;
-  /** null: the membership cannot change. */
+  /** Membership changes, or null if the membership is fixed. */
   readonly membership: MembershipOperations | null;
-  /** null: there are no leases. */
+  /** Lease operations, or null if there are no leases. */
   readonly leases: LeaseOperations | null;
-  /** null: registers are not served, and requests for them fail. */
+  /** The registers, or null if they are not served; requests for them then fail. */
   readonly registers: RegistersClient | null;
-  /** null: fault injection is off. */
+  /** Fault injection, or null if it is off. */
   readonly faults: Faults | null;
 }
 
 /**
- * Limits services to what the client may do whose view `store` is. Each method of a service is listed here, so a new
- * one does not compile until someone has decided who may call it.
+ * Wraps the services with the permission checks of one client; `store` is that client's view. Each method is listed
+ * here, so a new one does not compile until someone has decided who may call it.
  */
 export function servicesFor(
   store: Store,
@@ -62,10 +62,7 @@ export function servicesFor(
 
 const TO_THE_END = new Uint8Array([0]);
 
-/**
- * Returns a store request for the same keys. Permissions are for names of keys, whether in the store or in the
- * registers.
- */
+/** Returns the equivalent store request. Permissions apply to key names, whether in the store or in the registers. */
 function sameInStore(request: RegisterRequest): OwnRequest {
   if (request.type === 'range') return { type: 'range', ...withPrefix(request.prefix) };
   const isWrite = request.type === 'write' || request.type === 'writeSibling';

@@ -11,15 +11,15 @@ import {
 } from 'node:crypto';
 
 export interface SigningKeys {
-  /** null: there is only a public key, which can check signatures. */
+  /** Signs data. It is null if there is only a public key. */
   readonly sign: ((data: Buffer) => Buffer) | null;
   readonly verify: (data: Buffer, signature: Buffer) => boolean;
-  /** Why others may know or guess the key, and then sign tokens of root. null: nothing speaks for that. */
+  /** Why others might know or guess the key, and so forge tokens for root. It is null if no weakness was found. */
   readonly weakness: string | null;
 }
 
 interface Family {
-  /** How Node calls these keys. */
+  /** Node's names for the key types. */
   readonly keys: readonly string[];
   readonly options: object;
 }
@@ -45,12 +45,12 @@ export function signingKeys(method: string, privateKey: Buffer | null, publicKey
   if (known === undefined) {
     throw new Error(`sign-method=${method} is unknown. Use RS, PS, ES or HS with 256, 384 or 512, or EdDSA`);
   }
-  const ownKey = privateKey === null ? null : parsed('priv-key', () => createPrivateKey(privateKey));
+  const ownKey = privateKey === null ? null : parseKey('priv-key', () => createPrivateKey(privateKey));
   if (ownKey === null && publicKey === null) throw new Error('priv-key is missing');
-  const checking = parsed('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
+  const checking = parseKey('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
   for (const key of ownKey === null ? [checking] : [ownKey, checking]) checkType(method, known, key);
   if (ownKey !== null && !createPublicKey(ownKey).equals(checking)) {
-    throw new Error('pub-key and priv-key do not belong together');
+    throw new Error('pub-key and priv-key do not match');
   }
   const [signing, verifying] = [RSA_PSS_SALTLEN_DIGEST, RSA_PSS_SALTLEN_AUTO].map((saltLength) =>
     family === 'PS' ? { ...known.options, saltLength } : known.options,
@@ -63,7 +63,7 @@ export function signingKeys(method: string, privateKey: Buffer | null, publicKey
   };
 }
 
-function parsed(option: string, parse: () => KeyObject): KeyObject {
+function parseKey(option: string, parse: () => KeyObject): KeyObject {
   try {
     return parse();
   } catch (cause) {

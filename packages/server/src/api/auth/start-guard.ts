@@ -1,7 +1,7 @@
 /**
- * Makes clients wait while a member that has just started does not have its data back (host/catch-up.ts), and may not know
- * the cluster's users: its state may be from before authentication was enabled. Registers are no part of that state, so
- * they only wait for the users, or until the leader says that authentication is off.
+ * Holds client requests while a restarted member is catching up (host/catch-up.ts). Until then it may not know the
+ * cluster's users: its state may predate the enabling of authentication. Registers are not part of that state, so their
+ * requests wait only for the users, or until the leader says that authentication is off.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,39 +9,39 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { equalBytes, mayVote, type Network, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import type { KvHost, KvMachine } from '../../store/member-store.ts';
-import { AuthNote } from './auth-note.ts';
+import { AuthCache } from './auth-cache.ts';
 
 export type GuardedHost = Pick<
   KvHost,
   'machine' | 'options' | 'status' | 'until' | 'catchUp' | 'openChannel' | 'notifications'
 >;
 
-/** A member that finds no leader for this long after its start serves registers alone. */
+/** A member that finds no leader for this long after its start serves registers on its own. */
 const ALONE_MS = 1_000;
-/** After this time clients are told to try another member. */
-const PATIENCE_MS = 2_000;
-/** Right after a start they wait longer, because all members may have started, and elect a leader first. */
+/** Maximum wait, after which clients are told to try another member. */
+const MAX_WAIT_MS = 2_000;
+/** Right after a start the wait is longer, because all members may have restarted and must first elect a leader. */
 const START_MS = 6_000;
-/** Whoever asks for the status wants to know it even if the member does not get on. */
+/** Status requests wait only briefly, because operators need them most when the member is stuck. */
 const STATUS_MS = 500;
 const ASK_EVERY_MS = 100;
-/** How long the leader's answer "authentication is off" is valid, because it may be enabled later. */
+/** How long the leader's response "authentication is off" is trusted, because it may be enabled later. */
 const OFF_MS = 500;
-const [ASKS, IS_OFF] = [utf8('?'), utf8('off')];
+const [QUERY, IS_OFF] = [utf8('?'), utf8('off')];
 
-/** These paths report the member's state, or ask a majority themselves, as a login does. */
+/** These paths report the member's state, or consult a quorum themselves, as a login does. */
 const ALWAYS_OPEN =
   /^\/(health$|(livez|readyz)(\/\w+)?$|metrics$|version$|grpc\.(health|reflection)\.|etcdserverpb\.(Maintenance\/Status|Auth\/Authenticate)$|polder\/(registers\/)?status$|polder\.registers\.v1\.Registers\/Status$)/;
-/** The paths among them whose answers depend on the replicated state. */
+/** The paths among them whose responses depend on the replicated state. */
 const STATUS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
 /** Clients conclude from this text that nothing was executed, and try the next member. */
 const NOT_BEGUN = 'etcdserver: no leader';
-/** A member that is cut off serves registers to the users that it knows. */
+/** A member that is cut off serves registers to the users that it has cached. */
 const REGISTERS = /^\/polder(\/registers\/|\.registers\.)/;
 /** Removes the faults that cut a member off. */
 const LINKS = '/polder/links';
 
-/** A new watch on an old state would tell old changes as new ones. */
+/** A new watch on a stale state would report old changes as new. */
 const WATCHES = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
 
 /** Returns whether `path` is served to everybody at any time. */
@@ -51,14 +51,14 @@ export function reportsState(path: string): boolean {
 
 export class StartGuard {
   readonly #host: GuardedHost;
-  readonly #note: AuthNote;
+  readonly #cache: AuthCache;
   readonly #startedMs = performance.now();
   readonly #peers: Network;
   #offUntilMs = 0;
 
   constructor(host: GuardedHost) {
     this.#host = host;
-    this.#note = new AuthNote(host.options.dataDirectory ?? null);
+    this.#cache = new AuthCache(host.options.dataDirectory ?? null);
     this.#peers = host.openChannel(CHANNELS.authState, (from, _, frame) => this.#onFrame(from, frame));
     host
       .until(() => this.isCurrent)
@@ -66,9 +66,9 @@ export class StartGuard {
         () => this.onCurrent(),
         () => undefined,
       );
-    // Users also arrive in snapshots. During a repair the machine is empty, and only the note knows them.
+    // Users also arrive in snapshots. During a repair the machine is empty, and only the cache has them.
     host.notifications.on('applied', () => {
-      if (!this.#note.has(host.machine.auth)) this.onUsersChanged();
+      if (!this.#cache.has(host.machine.auth)) this.onUsersChanged();
     });
     void this.#askLeader();
   }
@@ -87,9 +87,9 @@ export class StartGuard {
   onUsersChanged(): void {
     const { machine, options } = this.#host;
     // Entries from the replayed log are older than the stored users.
-    if (!this.isCurrent && this.#note.newerThan(machine.auth) !== null) return;
+    if (!this.isCurrent && this.#cache.newerThan(machine.auth) !== null) return;
     try {
-      this.#note.keep(machine.auth);
+      this.#cache.keep(machine.auth);
     } catch (error) {
       options.logger.warn(
         { err: error },
@@ -98,10 +98,10 @@ export class StartGuard {
     }
   }
 
-  /** The newest users that this member knows. */
+  /** The newest users that this member knows, from its state or from the cache. */
   get users(): Pick<KvMachine, 'auth' | 'refusal'> {
     const { machine } = this.#host;
-    const noted = this.isCurrent ? null : this.#note.newerThan(machine.auth);
+    const noted = this.isCurrent ? null : this.#cache.newerThan(machine.auth);
     return noted === null || noted === 'unreadable' ? machine : noted;
   }
 
@@ -111,16 +111,16 @@ export class StartGuard {
    */
   wait(path: string): Promise<void> | null {
     if (this.isCurrent || this.#isOpenTo(path)) return null;
-    if (reportsState(path)) return STATUS.test(path) ? this.#host.catchUp.whileExpected(STATUS_MS) : null;
+    if (reportsState(path)) return STATUS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_MS) : null;
     return this.#wait(path);
   }
 
   async #wait(path: string): Promise<void> {
-    const untilMs = Math.max(performance.now() + PATIENCE_MS, this.#startedMs + START_MS);
+    const untilMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + START_MS);
     while (!this.#isOpenTo(path)) {
       if (performance.now() > untilMs || this.#host.catchUp.isAlone)
         throw new GrpcError(GrpcCode.unavailable, NOT_BEGUN);
-      await this.#host.catchUp.look();
+      await this.#host.catchUp.nextPoll();
     }
   }
 
@@ -137,11 +137,11 @@ export class StartGuard {
   #servesAlone(path: string): boolean {
     const { machine, options } = this.#host;
     const { leader, configuration } = this.#host.status();
-    // A member that hears its leader, but cannot send to it, is cut off too. Only its links can change that.
+    // A member that hears its leader but cannot send to it is cut off too, so its link faults must stay removable.
     if ((leader !== 0 && path !== LINKS) || WATCHES.test(path)) return false;
     // A joining member has no vote until it has caught up.
     if (!mayVote(configuration, options.self.id)) return false;
-    if (this.#note.newerThan(machine.auth) === 'unreadable') return false;
+    if (this.#cache.newerThan(machine.auth) === 'unreadable') return false;
     return !this.users.auth.enabled || path === LINKS || REGISTERS.test(path);
   }
 
@@ -157,14 +157,14 @@ export class StartGuard {
         );
       if (isGone) return;
       const { leader } = this.#host.status();
-      if (leader !== 0 && leader !== self.id) this.#peers.send(leader, ASKS);
+      if (leader !== 0 && leader !== self.id) this.#peers.send(leader, QUERY);
       await sleep(ASK_EVERY_MS, undefined, { ref: false });
     }
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
     const { leader, role } = this.#host.status();
-    if (equalBytes(frame, ASKS)) {
+    if (equalBytes(frame, QUERY)) {
       const isOff = this.isCurrent && role === 'leader' && !this.#host.machine.auth.enabled;
       if (isOff) this.#peers.send(from, IS_OFF);
     } else if (equalBytes(frame, IS_OFF) && from === leader) {

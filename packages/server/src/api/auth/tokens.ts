@@ -1,23 +1,23 @@
 /**
  * The tokens that this member accepts. Members learn a token when they apply its log entry, so all of them accept it.
- * Each member counts the time since the token's last use itself, as etcd does with simple tokens.
+ * Each member tracks a token's idle time locally, as etcd does with simple tokens.
  */
 import { createHash } from 'node:crypto';
 import { type Caller, type KvResult, Lessor } from '@polder/core/kv';
 
-/** In seconds. */
+/** Default idle timeout of a token, in seconds. */
 export const TOKEN_TTL = 300;
-/** Beyond this number the token that has been unused for longest expires. */
+/** Above this count, the least recently used token expires. */
 const MAX_TOKENS = 100_000;
 
-interface LetIn {
+interface Login {
   readonly caller: Caller;
   readonly untilUs: number;
 }
 
 export class Tokens {
   /** Logins by the token's hash, in the order in which they expire. */
-  readonly #known = new Map<string, LetIn>();
+  readonly #known = new Map<string, Login>();
   readonly #ttlUs: number;
   /**
    * Called after each entry about users. Returns false if the entry is from the replayed log, whose tokens may have

@@ -1,5 +1,5 @@
 /**
- * Knows etcd's alarms of all members. Members exchange alarms directly, not through the log. So even a minority, which
+ * Tracks etcd's alarms of all members. Members exchange alarms directly, not through the log. So even a minority, which
  * cannot write, shows its alarms, and members of earlier versions are not affected.
  *
  * A member has NOSPACE while it lacks disk space, and CORRUPT while its own store is damaged. Neither stops the others. An alarm that
@@ -9,7 +9,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Network, protocolOf, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
-import { unicode } from '../../base/unicode.ts';
+import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Host } from '../../host/host.ts';
 import { memberId64 } from '../../host/membership/cluster-members.ts';
 import { FILE_MODE } from '../../storage/disk/file-system.ts';
@@ -20,12 +20,12 @@ import { mergeRaised, NONE_RAISED, parseRaised, type Raised, withAlarm, withoutA
 
 const FILE = 'alarms.json';
 const SEND_EVERY_MS = 1_000;
-/** Without news for this long, another member's lack of space is no longer assumed. */
+/** How long a peer's report that it lacks space stays valid. */
 const FORGET_MS = 5_000;
 
-interface News {
+interface AlarmReport {
   readonly noSpace: Raised;
-  /** null: the sender runs an older program. */
+  /** The CORRUPT alarms, or null if the sender runs an older release. */
   readonly corrupt: Raised | null;
   readonly lacksRoom: boolean;
   readonly isDamaged: boolean;
@@ -50,8 +50,8 @@ export class AlarmBoard implements Alarms {
   readonly #own: OwnConditions;
   readonly #network: Network;
   /** When each other member last reported a lack of space. */
-  readonly #without = new Map<number, number>();
-  /** Other members that have reported damage. Silence does not end that, because such a member may have stopped. */
+  readonly #noSpaceReportedMs = new Map<number, number>();
+  /** Peers that have reported corruption. These reports do not expire, because such a member may have stopped. */
   readonly #damaged = new Set<number>();
   #noSpace: Raised;
   #corrupt: Raised;
@@ -81,7 +81,7 @@ export class AlarmBoard implements Alarms {
 
   list(): readonly bigint[] {
     const since = performance.now() - FORGET_MS;
-    const isWithout = (id: number): boolean => (this.#without.get(id) ?? Number.NEGATIVE_INFINITY) > since;
+    const isWithout = (id: number): boolean => (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > since;
     return this.#listOf(this.#noSpace, this.#own.lacksRoom(), isWithout);
   }
 
@@ -144,10 +144,10 @@ export class AlarmBoard implements Alarms {
     return true;
   }
 
-  #stored(): News | null {
+  #stored(): AlarmReport | null {
     const { dataDirectory } = this.#host.options;
     try {
-      return dataDirectory === undefined ? null : parseNews(readFileSync(join(dataDirectory, FILE), 'utf8'));
+      return dataDirectory === undefined ? null : parseAlarmReport(readFileSync(join(dataDirectory, FILE), 'utf8'));
     } catch {
       // No alarm was ever raised here.
       return null;
@@ -158,7 +158,7 @@ export class AlarmBoard implements Alarms {
     for (const { id } of this.#host.reachable()) this.#sendTo(id);
   }
 
-  /** NOSPACE stands at the top level, where older programs read it. */
+  /** NOSPACE is at the top level, where older releases read it. */
   #sendTo(to: number): void {
     const own = { lacksRoom: this.#own.lacksRoom(), isDamaged: this.#own.isDamaged() };
     const news = { ...this.#noSpace, corrupt: this.#corrupt, ...own, listsYou: this.#damaged.has(to) };
@@ -166,10 +166,10 @@ export class AlarmBoard implements Alarms {
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
-    const news = parseNews(unicode(frame) ?? '');
+    const news = parseAlarmReport(decodeStrictUtf8(frame) ?? '');
     if (news === null || this.#host.clusterMembers.byId(from) === undefined) return;
-    if (news.lacksRoom) this.#without.set(from, performance.now());
-    else this.#without.delete(from);
+    if (news.lacksRoom) this.#noSpaceReportedMs.set(from, performance.now());
+    else this.#noSpaceReportedMs.delete(from);
     if (news.isDamaged) this.#damaged.add(from);
     else this.#damaged.delete(from);
     // One Byzantine member must not be able to declare the cluster corrupt.
@@ -180,10 +180,10 @@ export class AlarmBoard implements Alarms {
   }
 }
 
-/** Returns null if the text is damaged or was written by another version. */
-export function parseNews(json: string): News | null {
+/** Returns null if the JSON is malformed or from an incompatible version. */
+export function parseAlarmReport(json: string): AlarmReport | null {
   try {
-    const fields = Object(JSON.parse(json)) as Partial<Record<keyof News, unknown>>;
+    const fields = Object(JSON.parse(json)) as Partial<Record<keyof AlarmReport, unknown>>;
     const noSpace = parseRaised(fields);
     const flags = {
       lacksRoom: fields.lacksRoom === true,

@@ -20,7 +20,7 @@ import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
 import type { ProposeOptions } from '../../host/host.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
-import type { LeaseOperations, StoreAnswer } from '../../store/store.ts';
+import type { LeaseOperations, StoreResponse } from '../../store/store.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { etcdMethods } from './service.ts';
@@ -43,7 +43,7 @@ class TwoMembers extends MemoryStore {
   #delivered: (result: DiskResult) => void = () => undefined;
   applied = 0;
 
-  override async propose(request: KvRequest, options: ProposeOptions): Promise<StoreAnswer> {
+  override async propose(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
     const answer = await super.propose(request, options);
     const { index, term, result } = answer;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
@@ -52,7 +52,7 @@ class TwoMembers extends MemoryStore {
     return answer;
   }
 
-  override async read(...given: Parameters<MemoryStore['read']>): Promise<StoreAnswer> {
+  override async read(...given: Parameters<MemoryStore['read']>): Promise<StoreResponse> {
     const answer = await super.read(...given);
     expectSame(answer.result, this.#other.query(given[0]));
     return answer;

@@ -7,8 +7,8 @@ import { compareBytes } from '@polder/core';
 import { type AuthAnswer, type AuthCommand, type Permission, upperBound } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
-import { answered } from './answered.ts';
 import { checkPermission, etcdError } from './errors.ts';
+import { executeRequest } from './execute-request.ts';
 import { headerOf, unary } from './method.ts';
 
 /** Handles passwords. `Access` implements it and documents the errors. */
@@ -27,7 +27,7 @@ export function authMethods(store: Store, access: LoginService): [string, GrpcMe
     change(store, 'AuthEnable', rpc.AuthEnableRequest, rpc.AuthEnableResponse, () => ({ do: 'enable' })),
     change(store, 'AuthDisable', rpc.AuthDisableRequest, rpc.AuthDisableResponse, () => ({ do: 'disable' })),
     unary(pathOf('AuthStatus'), rpc.AuthStatusRequest, rpc.AuthStatusResponse, async (_, signal) => {
-      const { header, enabled, revision } = await ask(store, { do: 'status' }, 'status', signal);
+      const { header, enabled, revision } = await executeAuthCommand(store, { do: 'status' }, 'status', signal);
       return { header, enabled, authRevision: BigInt(revision) };
     }),
     unary(pathOf('Authenticate'), rpc.AuthenticateRequest, rpc.AuthenticateResponse, async (request, signal) => {
@@ -43,7 +43,9 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
   return [
     change(store, 'UserAdd', rpc.AuthUserAddRequest, rpc.AuthUserAddResponse, (request, signal) => {
       const command = { do: 'addUser', user: request.name, password: null } as const;
-      return request.options?.noPassword === true ? command : hashed(store, access, command, request.password, signal);
+      return request.options?.noPassword === true
+        ? command
+        : withHashedPassword(store, access, command, request.password, signal);
     }),
     change(
       store,
@@ -51,7 +53,7 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
       rpc.AuthUserChangePasswordRequest,
       rpc.AuthUserChangePasswordResponse,
       ({ name: user, password }, signal) =>
-        hashed(store, access, { do: 'changePassword', user, password: null }, password, signal),
+        withHashedPassword(store, access, { do: 'changePassword', user, password: null }, password, signal),
     ),
     change(store, 'UserDelete', rpc.AuthUserDeleteRequest, rpc.AuthUserDeleteResponse, ({ name: user }) => ({
       do: 'deleteUser',
@@ -70,11 +72,11 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
       ({ name: user, role }) => ({ do: 'revokeRole', user, role }),
     ),
     unary(pathOf('UserGet'), rpc.AuthUserGetRequest, rpc.AuthUserGetResponse, async ({ name: user }, signal) => {
-      const { header, names } = await ask(store, { do: 'getUser', user }, 'names', signal);
+      const { header, names } = await executeAuthCommand(store, { do: 'getUser', user }, 'names', signal);
       return { header, roles: [...names] };
     }),
     unary(pathOf('UserList'), rpc.AuthUserListRequest, rpc.AuthUserListResponse, async (_, signal) => {
-      const { header, names } = await ask(store, { do: 'listUsers' }, 'names', signal);
+      const { header, names } = await executeAuthCommand(store, { do: 'listUsers' }, 'names', signal);
       return { header, users: [...names] };
     }),
   ];
@@ -105,11 +107,11 @@ function roleMethods(store: Store): [string, GrpcMethod][] {
       ({ role, key, rangeEnd }) => ({ do: 'revokePermission', role, key, rangeEnd }),
     ),
     unary(pathOf('RoleGet'), rpc.AuthRoleGetRequest, rpc.AuthRoleGetResponse, async ({ role }, signal) => {
-      const { header, permissions } = await ask(store, { do: 'getRole', role }, 'permissions', signal);
+      const { header, permissions } = await executeAuthCommand(store, { do: 'getRole', role }, 'permissions', signal);
       return { header, perm: permissions.map(permissionToWire) };
     }),
     unary(pathOf('RoleList'), rpc.AuthRoleListRequest, rpc.AuthRoleListResponse, async (_, signal) => {
-      const { header, names } = await ask(store, { do: 'listRoles' }, 'names', signal);
+      const { header, names } = await executeAuthCommand(store, { do: 'listRoles' }, 'names', signal);
       return { header, roles: [...names] };
     }),
   ];
@@ -119,7 +121,7 @@ function pathOf(name: string): string {
   return `/etcdserverpb.Auth/${name}`;
 }
 
-/** Creates a method whose answer is only a header. */
+/** Creates a method whose response is only a header. */
 function change<Request>(
   store: Store,
   name: string,
@@ -128,24 +130,24 @@ function change<Request>(
   commandOf: (request: Request, signal: AbortSignal) => AuthCommand | Promise<AuthCommand>,
 ): [string, GrpcMethod] {
   return unary(pathOf(name), requests, responses, async (request, signal) => {
-    const { header } = await ask(store, await commandOf(request, signal), 'done', signal);
+    const { header } = await executeAuthCommand(store, await commandOf(request, signal), 'done', signal);
     return { header };
   });
 }
 
-async function ask<Type extends AuthAnswer['type']>(
+async function executeAuthCommand<Type extends AuthAnswer['type']>(
   store: Store,
   command: AuthCommand,
   type: Type,
   signal: AbortSignal,
 ): Promise<Extract<AuthAnswer, { type: Type }> & Headed> {
-  const { header, answer } = await answered(store, { type: 'auth', command }, 'auth', signal);
+  const { header, answer } = await executeRequest(store, { type: 'auth', command }, 'auth', signal);
   if (answer.type !== type) throw new TypeError(`the store answered ${type} with ${answer.type}`);
   return { ...(answer as Extract<AuthAnswer, { type: Type }>), header: headerOf(store, header.revision) };
 }
 
 /** Hashes the password only after checking that the caller may set it, because hashing is expensive. */
-async function hashed(
+async function withHashedPassword(
   store: Store,
   access: LoginService,
   command: Extract<AuthCommand, { password: Uint8Array | null }>,

@@ -16,9 +16,9 @@ export interface AutoCompactionOptions {
 }
 
 const HOUR_MS = 3_600_000;
-const LOOK_AT_REVISIONS_MS = 5 * 60_000;
+const REVISION_CHECK_MS = 5 * 60_000;
 /** Number of checks per period, or per hour if the period is longer. */
-const LOOKS = 10;
+const CHECKS_PER_PERIOD = 10;
 const COMPACT_TIMEOUT_MS = 60_000;
 
 /**
@@ -56,7 +56,7 @@ export function scheduleOf(options: AutoCompactionOptions, nowMs: number, revisi
 }
 
 class RevisionSchedule implements Schedule {
-  readonly everyMs = LOOK_AT_REVISIONS_MS;
+  readonly everyMs = REVISION_CHECK_MS;
   readonly #retention: number;
   #last = 0;
 
@@ -84,7 +84,7 @@ class PeriodicSchedule implements Schedule {
   #lastMs: number;
 
   constructor(periodMs: number, nowMs: number, revision: number) {
-    this.everyMs = Math.max(1, Math.floor(Math.min(periodMs, HOUR_MS) / LOOKS));
+    this.everyMs = Math.max(1, Math.floor(Math.min(periodMs, HOUR_MS) / CHECKS_PER_PERIOD));
     this.#periodMs = periodMs;
     this.#waitMs = periodMs;
     this.#lastMs = nowMs;
@@ -111,17 +111,17 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
 }
 
 /**
- * Starts automatic compaction, and the warning for a history that it does not keep small. Both run until the member closes.
+ * Starts automatic compaction, and the warning for a history that grows too large. Both run until the member closes.
  * Only the leader compacts.
  */
-export function compactByItself(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
+export function startAutoCompaction(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
   const schedule = scheduleOf(options, performance.now(), store.status().revision);
   warnOfHistory(host, store, schedule !== null);
   if (schedule === null) return;
   const closed = new AbortController();
   const timer = setInterval(() => {
     const { role, revision, isRepairing } = store.status();
-    // The revision of the empty machine would cost the schedule a whole period.
+    // During a repair the machine is empty. Recording its revision would delay compaction by a whole period.
     if (isRepairing) return;
     const due = schedule.next(performance.now(), revision);
     if (due !== null && role === 'leader') void compact(host, store, schedule, due, closed.signal);
@@ -148,7 +148,7 @@ function warnOfHistory(host: CompactionHost, store: Store, hasRetention: boolean
   });
 }
 
-/** Compacts once. A failed attempt is repeated at the next check. */
+/** Compacts once. A failed attempt is retried at the next check. */
 async function compact(
   { options: { logger } }: CompactionHost,
   store: Store,

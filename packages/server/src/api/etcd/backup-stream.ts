@@ -1,4 +1,4 @@
-/** Sends a backup for `etcdctl snapshot save`, as fast as the client takes it. */
+/** Streams a backup for `etcdctl snapshot save`, with backpressure from the client. */
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { Backup } from '../../storage/backup/backup.ts';
@@ -7,10 +7,7 @@ import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { storeError } from './errors.ts';
 import { backupStartBytes } from './response-bytes.ts';
 
-/**
- * The store cannot reuse its pages while a backup is read, so a client that takes nothing for this long is
- * disconnected.
- */
+/** The store cannot reuse its pages while a backup is read, so a client that stalls for this long is disconnected. */
 const STALL_MS = 60_000;
 const NEVER = new AbortController().signal;
 
@@ -19,7 +16,7 @@ export class BackupStream implements DuplexHandler {
   readonly #client: DuplexClient;
   #backup: Backup | null = null;
   #bytesLeft = 0;
-  /** Continues a backup that waits for its client. */
+  /** Resumes a backup that is waiting for its client. */
   #drained: () => void = () => undefined;
 
   constructor(store: Store, client: DuplexClient) {
@@ -28,7 +25,7 @@ export class BackupStream implements DuplexHandler {
   }
 
   onMessage(): void {
-    if (this.#backup !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a backup is asked for once');
+    if (this.#backup !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a snapshot call carries one request');
     try {
       this.#backup = new Backup(this.#store.snapshot());
     } catch (error) {
@@ -56,7 +53,7 @@ export class BackupStream implements DuplexHandler {
     try {
       let taken: Promise<void> | null = null;
       while (!backup.isWhole) {
-        // Produces the next piece while the client takes the last one.
+        // Read the next chunk while the client receives the previous one.
         const blob = await backup.read();
         await taken;
         if (this.#backup === null) return;
@@ -70,7 +67,7 @@ export class BackupStream implements DuplexHandler {
     }
   }
 
-  /** Resolves when the client takes more, or has gone. Ends the stream if neither happens. */
+  /** Resolves when the stream drains or closes. Fails the stream if the client stalls. */
   async #drain(): Promise<void> {
     const stall = setTimeout(() => this.#client.fail(stalled()), STALL_MS);
     await new Promise<void>((resolve) => {

@@ -28,7 +28,7 @@ import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, storeError } from './errors.ts';
 import { forRoot, headerOf, unary } from './method.ts';
 
-/** Tools that promote a learner try again while they get this answer, and give up at any other. */
+/** Tools that promote a learner retry on this message, and give up on any other. */
 const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is in sync with leader';
 const NOT_ENOUGH_STARTED = 'etcdserver: re-configuration failed due to not enough started members';
 
@@ -37,10 +37,10 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
     memberList(store, request, signal),
   );
   if (membership === null) return [list];
-  // etcd omits the revision in answers of this service.
+  // etcd omits the revision in responses of this service.
   const answer = () => ({ header: headerOf(store, 0), members: store.members().map(memberToWire) });
   const perform = (request: MembershipRequest, signal: AbortSignal): Promise<number> =>
-    performed(membership, request, signal);
+    performChange(membership, request, signal);
   const change = async (type: NumberedChange['type'], id: bigint, signal: AbortSignal) => {
     await perform({ type: 'change', changes: [{ type, member: numberOf(store, id) }], waits: false }, signal);
     return answer();
@@ -61,7 +61,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
     }),
     unary('/etcdserverpb.Cluster/MemberUpdate', MemberUpdateRequest, MemberUpdateResponse, async (request, signal) => {
       const member = numberOf(store, request.ID);
-      refuseTaken(store, request.peerURLs, member);
+      checkPeerUrlsFree(store, request.peerURLs, member);
       await perform({ type: 'readdress', member, ...addressOf(store, request.peerURLs) }, signal);
       return answer();
     }),
@@ -94,7 +94,7 @@ async function memberAdd(
   { peerURLs, isLearner }: MemberAddRequest,
   signal: AbortSignal,
 ): Promise<StoreMember | undefined> {
-  refuseTaken(store, peerURLs, 0);
+  checkPeerUrlsFree(store, peerURLs, 0);
   const keepsPlaceFor = isLearner ? 'learner' : 'voter';
   const number = await perform({ type: 'add', ...addressOf(store, peerURLs), keepsPlaceFor }, signal);
   const added = (): StoreMember | undefined => store.members().find((member) => member.number === number);
@@ -107,7 +107,7 @@ async function memberAdd(
   return added();
 }
 
-async function performed(
+async function performChange(
   membership: MembershipOperations,
   request: MembershipRequest,
   signal: AbortSignal,
@@ -129,7 +129,7 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
     case 'LearnerBehind':
       return precondition(LEARNER_BEHIND, error);
     case 'NotEnoughStarted':
-      // etcd has an error of its own for a removal after which the connected voters would be no majority.
+      // etcd has a separate error for a removal that would leave no connected quorum.
       return change === 'remove'
         ? new GrpcError(GrpcCode.unavailable, 'etcdserver: unhealthy cluster', { cause: error })
         : precondition(NOT_ENOUGH_STARTED, error);
@@ -156,7 +156,7 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
   }
 }
 
-function refuseTaken(store: Store, urls: readonly string[], by: number): void {
+function checkPeerUrlsFree(store: Store, urls: readonly string[], by: number): void {
   const others = store.members().filter(({ number }) => number !== by);
   if (others.some(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)))) {
     throw precondition('etcdserver: Peer URLs already exists');
@@ -164,8 +164,8 @@ function refuseTaken(store: Store, urls: readonly string[], by: number): void {
 }
 
 /**
- * Parses a peer URL: as in etcd, only a scheme, a host and a port. Peers use TLS either everywhere or nowhere, so a URL
- * with the other scheme is refused.
+ * Parses a peer URL: as in etcd, only a scheme, a host and a port. Either all peers use TLS or none, so a URL with the
+ * other scheme is rejected.
  */
 function addressOf(store: Store, urls: readonly string[]): { host: string; port: number } {
   const [url = ''] = urls;

@@ -15,7 +15,7 @@ export function etcdError(code: KvErrorCode): GrpcError {
   return new GrpcError(grpc, text);
 }
 
-/** Returns etcd's error for an error of the store. Any other error is returned as it is. `signal`: the client's. */
+/** Returns etcd's error for an error of the store. Any other error is returned as it is. `signal` is the client's. */
 export function storeError(error: unknown, signal: AbortSignal): unknown {
   if (error instanceof KvError) return etcdError(error.reason);
   if (!(error instanceof PolderError)) return error;
@@ -48,7 +48,7 @@ export function storeError(error: unknown, signal: AbortSignal): unknown {
   }
 }
 
-/** Throws etcd's error if the client, whose view `store` is, may not make this request. */
+/** Throws etcd's error if the client may not make this request. `store` is that client's view. */
 export function checkPermission(store: Pick<Store, 'refusal'>, request: OwnRequest): void {
   const refusal = store.refusal(request);
   if (refusal !== null) throw etcdError(refusal);

@@ -3,9 +3,9 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LOG_DAMAGE, PolderError, protocolOf, STATE_DAMAGE, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
-import { unicode } from '../../base/unicode.ts';
+import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
-import { type AlarmHost, parseNews } from './alarm-board.ts';
+import { type AlarmHost, parseAlarmReport } from './alarm-board.ts';
 import { NONE_RAISED } from './raised-alarms.ts';
 
 const DAMAGE = [...LOG_DAMAGE, ...STATE_DAMAGE];
@@ -25,7 +25,7 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const confirmed = new Set<number>();
   const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {
-    if (parseNews(unicode(frame) ?? '')?.listsYou === true) confirmed.add(from);
+    if (parseAlarmReport(decodeStrictUtf8(frame) ?? '')?.listsYou === true) confirmed.add(from);
   });
   const news = utf8(JSON.stringify({ ...NONE_RAISED, isDamaged: true }));
   const startMs = performance.now();

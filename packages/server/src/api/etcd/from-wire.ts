@@ -26,7 +26,7 @@ import {
 const MAX_SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Converts a 64-bit integer to a number. Revisions and versions never reach the limit, so clamping changes no answer.
+ * Converts a 64-bit integer to a number. Revisions and versions never reach the limit, so clamping changes no result.
  */
 export function clamp(value: bigint): number {
   if (value > MAX_SAFE) return Number.MAX_SAFE_INTEGER;
@@ -50,7 +50,7 @@ const RESULTS = {
 } as const;
 
 /** Looks up an enum value. Clients may send numbers that the proto file does not define. */
-function known<T>(table: Readonly<Record<number, T>>, value: number, text: string): T {
+function lookUpEnum<T>(table: Readonly<Record<number, T>>, value: number, text: string): T {
   const found = table[value];
   if (found === undefined) throw new GrpcError(GrpcCode.invalidArgument, text);
   return found;
@@ -63,8 +63,8 @@ export function rangeFromWire(wire: WireRange): RangeRequest {
     rangeEnd: wire.rangeEnd,
     limit: clamp(wire.limit),
     revision: clamp(wire.revision),
-    sortOrder: known(ORDERS, wire.sortOrder, 'etcdserver: invalid sort option'),
-    sortTarget: known(SORTS, wire.sortTarget, 'etcdserver: invalid sort option'),
+    sortOrder: lookUpEnum(ORDERS, wire.sortOrder, 'etcdserver: invalid sort option'),
+    sortTarget: lookUpEnum(SORTS, wire.sortTarget, 'etcdserver: invalid sort option'),
     serializable: wire.serializable,
     keysOnly: wire.keysOnly,
     countOnly: wire.countOnly,
@@ -111,7 +111,7 @@ function operationFromWire(wire: WireOp): RequestOp {
     case 'requestTxn':
       return txnFromWire(wire.request.value);
     case undefined:
-      // etcd answers an empty operation in this way.
+      // This is etcd's response to an empty operation.
       throw new GrpcError(GrpcCode.invalidArgument, 'etcdserver: key not found');
   }
 }
@@ -121,7 +121,7 @@ function compareFromWire(wire: WireCompare): Compare {
   const common = {
     key: wire.key,
     rangeEnd: wire.rangeEnd,
-    result: known(RESULTS, wire.result, 'etcdserver: invalid compare result'),
+    result: lookUpEnum(RESULTS, wire.result, 'etcdserver: invalid compare result'),
   };
   const union = wire.targetUnion;
   switch (wire.target) {

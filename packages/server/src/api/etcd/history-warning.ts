@@ -1,8 +1,8 @@
-/** Warns while there is still time when old versions, rather than current keys, are filling the quota. */
-import { inSteps } from '../../store/long-reads.ts';
+/** Warns early when old versions, rather than current keys, are filling the quota. */
+import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
 
-/** Shares of the quota at which the member measures its history, once each. */
+/** Fractions of the quota at which the member measures its history, once each. */
 const THRESHOLDS = [0.5, 0.7, 0.9];
 /** A threshold counts again once usage is this far below it, so that regular compactions cause no repeated scans. */
 const HYSTERESIS = 0.1;
@@ -71,7 +71,7 @@ export class HistoryWarning {
       return next;
     };
     try {
-      return await inSteps(
+      return await runInSteps(
         () => {
           if (from === null || totalBytes >= maxBytes) return totalBytes;
           from = step(from);

@@ -14,14 +14,14 @@ import {
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import type { DuplexClient, DuplexHandler, GrpcMethod } from '../grpc/server.ts';
-import { answered } from './answered.ts';
 import { storeError } from './errors.ts';
+import { executeRequest } from './execute-request.ts';
 import { clamp } from './from-wire.ts';
 import { decode, headerOf, unary } from './method.ts';
 
 /**
- * Requests in progress per stream. A client may hold many leases and renew all of them at once on one stream, so further
- * requests wait. Refusing one would end the stream, and with it all of the client's leases.
+ * Maximum requests in flight per stream. A client may renew many leases together on one stream, so further requests get
+ * backpressure. Rejecting one would end the stream, and with it all of the client's leases.
  */
 const KEEP_ALIVES_MAX = 10_000;
 
@@ -29,11 +29,11 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
   return [
     unary('/etcdserverpb.Lease/LeaseGrant', LeaseGrantRequest, LeaseGrantResponse, async ({ ID, TTL }, signal) => {
       const request = leases.grantRequest(ID, clamp(TTL));
-      const { header, lease } = await answered(store, request, 'leaseGrant', signal);
+      const { header, lease } = await executeRequest(store, request, 'leaseGrant', signal);
       return { header: headerOf(store, header.revision), ID: lease.id, TTL: BigInt(lease.ttlSeconds), error: '' };
     }),
     unary('/etcdserverpb.Lease/LeaseRevoke', LeaseRevokeRequest, LeaseRevokeResponse, async ({ ID: id }, signal) => {
-      const { header } = await answered(store, { type: 'leaseRevoke', id }, 'leaseRevoke', signal);
+      const { header } = await executeRequest(store, { type: 'leaseRevoke', id }, 'leaseRevoke', signal);
       return { header: headerOf(store, header.revision) };
     }),
     unary(
@@ -48,7 +48,7 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
       LeaseLeasesRequest,
       LeaseLeasesResponse,
       async (_, signal) => {
-        const found = await answered(store, { type: 'leaseList' }, 'leaseList', signal);
+        const found = await executeRequest(store, { type: 'leaseList' }, 'leaseList', signal);
         return { header: headerOf(store, found.header.revision), leases: found.leases.map(({ id: ID }) => ({ ID })) };
       },
       'leases',
@@ -68,7 +68,7 @@ async function timeToLive(
   signal: AbortSignal,
 ): Promise<LeaseTimeToLiveResponse> {
   try {
-    const { header, lease, keys } = await answered(
+    const { header, lease, keys } = await executeRequest(
       store,
       { type: 'leaseGet', id, keys: wantsKeys },
       'leaseGet',
@@ -88,7 +88,7 @@ async function timeToLive(
   }
 }
 
-/** Renews leases and answers in any order. One confirmation by a majority serves all requests that wait for it. */
+/** Renews leases and responds in any order. One quorum round trip serves all requests that wait for it. */
 class KeepAliveStream implements DuplexHandler {
   readonly #store: Store;
   readonly #leases: LeaseOperations;
@@ -107,7 +107,7 @@ class KeepAliveStream implements DuplexHandler {
     const { ID } = decode(LeaseKeepAliveRequest, message);
     this.#waiting++;
     if (this.#waiting >= KEEP_ALIVES_MAX) this.#client.receive?.(false);
-    void this.#answer(ID);
+    void this.#renew(ID);
   }
 
   /** Some clients send one request and close their side immediately. */
@@ -120,7 +120,7 @@ class KeepAliveStream implements DuplexHandler {
     this.#closed.abort();
   }
 
-  async #answer(ID: bigint): Promise<void> {
+  async #renew(ID: bigint): Promise<void> {
     const { signal } = this.#closed;
     try {
       const TTL = BigInt(await this.#leases.keepAlive(ID, { signal }));

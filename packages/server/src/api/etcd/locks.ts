@@ -18,45 +18,45 @@ import { NO_LEASE } from '@polder/core/kv';
 import type { LeaseOperations, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
-import { answered } from './answered.ts';
+import { executeRequest } from './execute-request.ts';
 import { clamp } from './from-wire.ts';
+import { LockQueue, type Waiter } from './lock-queue.ts';
 import { decode, headerOf, unary } from './method.ts';
-import { type Place, Queue } from './queue.ts';
 import { keyValue } from './to-wire.ts';
 
 const NOTHING = new Uint8Array(0);
 
 export function lockMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
-  const queue = new Queue(store, leases);
+  const queue = new LockQueue(store, leases);
   const header = (): ResponseHeader => headerOf(store, store.status().revision);
   return [
     unary('/v3lockpb.Lock/Lock', LockRequest, LockResponse, async ({ name, lease }, signal) => {
-      const place = await queue.turn(name, lease, NOTHING, signal).catch(uncoded);
-      if (place === null) throw refused('mutex: session is expired');
-      return { header: header(), key: place.key };
+      const waiter = await queue.acquire(name, lease, NOTHING, signal).catch(rethrowWithoutCode);
+      if (waiter === null) throw lockError('mutex: session is expired');
+      return { header: header(), key: waiter.key };
     }),
     unary('/v3lockpb.Lock/Unlock', UnlockRequest, UnlockResponse, async ({ key }, signal) => {
-      await answered(store, { type: 'deleteRange', key }, 'deleteRange', signal);
+      await executeRequest(store, { type: 'deleteRange', key }, 'deleteRange', signal);
       return { header: header() };
     }),
     unary('/v3electionpb.Election/Campaign', CampaignRequest, CampaignResponse, async (request, signal) => {
-      const place = await queue.turn(request.name, request.lease, request.value, signal).catch(uncoded);
-      if (place === null) throw refused('election: session is expired');
-      const { name, key, createRevision, lease } = place;
+      const waiter = await queue.acquire(request.name, request.lease, request.value, signal).catch(rethrowWithoutCode);
+      if (waiter === null) throw lockError('election: session is expired');
+      const { name, key, createRevision, lease } = waiter;
       return { header: header(), leader: { name, key, rev: BigInt(createRevision), lease } };
     }),
     unary('/v3electionpb.Election/Proclaim', ProclaimRequest, ProclaimResponse, async ({ leader, value }, signal) => {
-      if (!(await queue.setValue(placeOf(leader), value, signal))) throw refused('election: not leader');
+      if (!(await queue.setValue(waiterOf(leader), value, signal))) throw lockError('election: not leader');
       return { header: header() };
     }),
     unary('/v3electionpb.Election/Leader', LeaderRequest, LeaderResponse, async ({ name }, signal) => {
       const { kv } = await queue.first(name, signal);
-      if (kv === null) throw refused('election: no leader');
+      if (kv === null) throw lockError('election: no leader');
       return { header: header(), kv: keyValue(kv) };
     }),
     ['/v3electionpb.Election/Observe', serverStream((...call) => observe(queue, header, ...call))],
     unary('/v3electionpb.Election/Resign', ResignRequest, ResignResponse, async ({ leader }, signal) => {
-      await queue.leave(placeOf(leader), signal);
+      await queue.leave(waiterOf(leader), signal);
       return { header: header() };
     }),
   ];
@@ -64,7 +64,7 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
 
 /** Sends the current leader to a client, and again whenever the leader or its value changes. */
 async function observe(
-  queue: Queue,
+  queue: LockQueue,
   header: () => ResponseHeader,
   request: Uint8Array,
   responses: ResponseStream,
@@ -77,21 +77,21 @@ async function observe(
       sentRevision = kv.modRevision;
       await responses.send(LeaderResponse.encode({ header: header(), kv: keyValue(kv) }).finish());
     }
-    await queue.changed(name, revision, signal);
+    await queue.waitForChange(name, revision, signal);
   }
 }
 
-function placeOf(leader: LeaderKey | undefined): Omit<Place, 'name'> {
-  if (leader === undefined) throw refused('"leader" field must be provided');
+function waiterOf(leader: LeaderKey | undefined): Omit<Waiter, 'name'> {
+  if (leader === undefined) throw lockError('"leader" field must be provided');
   return { key: leader.key, createRevision: clamp(leader.rev), lease: leader.lease ?? NO_LEASE };
 }
 
 /** etcd's Lock and Election services have no error codes, so an unknown lease is reported without one too. */
-function uncoded(error: unknown): never {
-  throw error instanceof GrpcError && error.code === GrpcCode.notFound ? refused(error.message) : error;
+function rethrowWithoutCode(error: unknown): never {
+  throw error instanceof GrpcError && error.code === GrpcCode.notFound ? lockError(error.message) : error;
 }
 
 /** etcd's Lock and Election services use no specific error codes. */
-function refused(text: string): GrpcError {
+function lockError(text: string): GrpcError {
   return new GrpcError(GrpcCode.unknown, text);
 }

@@ -8,7 +8,7 @@ import {
 import { utf8 } from '@polder/core';
 import type { KvRequest } from '@polder/core/kv';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { nextTurn } from '../../base/next-turn.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { MemoryStore } from '../../testing/memory-store.ts';
 import type { DuplexClient, DuplexHandler } from '../grpc/server.ts';
 import { maintenanceMethods } from './maintenance.ts';
@@ -145,7 +145,7 @@ describe('a backup over gRPC', () => {
       await store.propose(put('a', `${turn}`));
       await store.propose({ type: 'compact', revision: turn + 2 });
       stream.onDrain?.();
-      await nextTurn();
+      await yieldToEventLoop();
     }
     expect(bytes(heard).equals(whole)).toBe(true);
   });

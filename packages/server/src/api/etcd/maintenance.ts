@@ -12,7 +12,7 @@ import {
 } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { VersionsHash } from '@polder/core/kv';
-import { nextTurn } from '../../base/next-turn.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { BackupStream } from './backup-stream.ts';
@@ -24,7 +24,7 @@ import { headerOf, unary } from './method.ts';
 const PIECE_BYTES = 32 * 1024;
 
 export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
-  const readings = new Readings();
+  const readings = new SerialReads();
   return [
     unary('/etcdserverpb.Maintenance/Defragment', DefragmentRequest, DefragmentResponse, async (_, signal) => {
       await store.defragment(signal);
@@ -37,22 +37,19 @@ export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
       readings.run(() => hashKv(store, request, signal), signal),
     ),
     unary('/etcdserverpb.Maintenance/Downgrade', DowngradeRequest, DowngradeResponse, async (request) => {
-      throw downgradeRefusal(request);
+      throw downgradeError(request);
     }),
     ['/etcdserverpb.Maintenance/Snapshot', { type: 'duplex', open: (client) => new BackupStream(store, client) }],
   ];
 }
 
-/**
- * Runs operations that read all data, one after the other. Several at once would leave the member no time for other
- * work.
- */
-class Readings {
+/** Serializes operations that read all data. Running several concurrently would starve the member's other work. */
+class SerialReads {
   #last: Promise<unknown> = Promise.resolve();
 
   run<Result>(read: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     const result = this.#last.then(async () => {
-      checkWanted(signal);
+      throwIfCancelled(signal);
       return read();
     });
     this.#last = result.catch(() => undefined);
@@ -65,7 +62,7 @@ async function hash(store: Store, signal: AbortSignal): Promise<HashResponse> {
   const { revision } = store.status();
   const snapshot = store.snapshot();
   try {
-    while (snapshot.read(PIECE_BYTES).length > 0) await turn(signal);
+    while (snapshot.read(PIECE_BYTES).length > 0) await yieldUnlessCancelled(signal);
     return { header: headerOf(store, revision), hash: snapshot.checksum };
   } finally {
     snapshot.close();
@@ -81,7 +78,7 @@ async function hashKv(store: Store, request: HashKVRequest, signal: AbortSignal)
     // After a compaction, operators compare the members at the compacted revision, as etcd allows since 3.5.
     if (request.revision > 0n && upTo < compacted) throw etcdError('compacted');
     const hashed = new VersionsHash(versions, upTo);
-    while (hashed.read(PIECE_BYTES)) await turn(signal);
+    while (hashed.read(PIECE_BYTES)) await yieldUnlessCancelled(signal);
     return {
       header: headerOf(store, revision),
       hash: hashed.value,
@@ -94,17 +91,17 @@ async function hashKv(store: Store, request: HashKVRequest, signal: AbortSignal)
   }
 }
 
-async function turn(signal: AbortSignal): Promise<void> {
-  await nextTurn();
-  checkWanted(signal);
+async function yieldUnlessCancelled(signal: AbortSignal): Promise<void> {
+  await yieldToEventLoop();
+  throwIfCancelled(signal);
 }
 
-function checkWanted({ aborted }: AbortSignal): void {
+function throwIfCancelled({ aborted }: AbortSignal): void {
   if (aborted) throw new GrpcError(GrpcCode.cancelled, 'context canceled');
 }
 
-/** Answers as etcd 3.5 does if there is no version to return to. */
-function downgradeRefusal({ action, version }: DowngradeRequest): GrpcError {
+/** Returns the error of etcd 3.5 for a cluster that has no version to downgrade to. */
+function downgradeError({ action, version }: DowngradeRequest): GrpcError {
   if (action === DowngradeAction.CANCEL) {
     return new GrpcError(GrpcCode.failedPrecondition, 'etcdserver: no inflight downgrade job');
   }

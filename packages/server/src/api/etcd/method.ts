@@ -1,19 +1,19 @@
-/** Builds gRPC methods from typed handlers, and the headers that all of etcd's answers have. */
+/** Builds gRPC methods from typed handlers, and the header that all of etcd's responses have. */
 import { BinaryReader } from '@bufbuild/protobuf/wire';
 import type { MessageFns, ResponseHeader } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FOR_ROOT } from '@polder/core/kv';
-import { unicode } from '../../base/unicode.ts';
+import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Store } from '../../store/store.ts';
-import type { LongAnswer } from '../grpc/long-answer.ts';
+import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
-import { EncodedAnswer, isLong } from './encoded-answer.ts';
+import { EncodedResponse, isLong } from './encoded-response.ts';
 import { checkPermission, storeError } from './errors.ts';
 import type { HeaderFields } from './response-bytes.ts';
 
 /**
- * A method with one request and one answer. Errors of the store become etcd's. `list`: the field in which the answer may
- * have many items. It must be the last one.
+ * Creates a unary method. Errors of the store become etcd's. `list` names a repeated field of the response that may be
+ * long; it must be the last field.
  */
 export function unary<Request, Response>(
   path: string,
@@ -38,22 +38,22 @@ export function unary<Request, Response>(
   return [path, method];
 }
 
-/** Encodes an answer that ends with a list, in steps if that is long. */
+/** Encodes a response that ends with a list, in steps if the list is long. */
 function listBytes<Response>(
   responses: MessageFns<Response>,
   answer: Response,
   list: keyof Response,
   signal: AbortSignal,
-): Uint8Array | Promise<LongAnswer> {
+): Uint8Array | Promise<LongResponse> {
   const items = answer[list] as readonly unknown[];
   if (!isLong(items)) return responses.encode(answer).finish();
   const nothing = responses.decode(new Uint8Array(0));
   const start = responses.encode({ ...answer, [list]: [] }).finish();
   const encode = (some: readonly unknown[]) => responses.encode({ ...nothing, [list]: some }).finish();
-  return EncodedAnswer.ofList(start, items, encode, signal);
+  return EncodedResponse.ofList(start, items, encode, signal);
 }
 
-/** Restricts a method to root. Other users get the same refusal whether or not their request is valid. */
+/** Restricts a method to root. Other users get the same error whether or not their request is valid. */
 export function forRoot(store: Store, [path, method]: [string, GrpcMethod]): [string, GrpcMethod] {
   const check = (): void => checkPermission(store, FOR_ROOT);
   if (method.type === 'unary') {
@@ -74,17 +74,15 @@ export function decode<Message>(messages: MessageFns<Message>, bytes: Uint8Array
   try {
     return messages.decode(new BinaryReader(bytes, textOf));
   } catch (cause) {
-    // grpc-go, and therefore etcd, answers INTERNAL here.
+    // grpc-go, and therefore etcd, responds with INTERNAL here.
     const why = cause instanceof Error ? cause.message : 'malformed';
     throw new GrpcError(GrpcCode.internal, `grpc: error unmarshalling request: ${why}`, { cause });
   }
 }
 
-/**
- * Refuses invalid UTF-8, as grpc-go does. With replacement characters, different names or passwords would become equal.
- */
+/** Rejects invalid UTF-8, as grpc-go does. With replacement characters, different names or passwords could collide. */
 function textOf(bytes: Uint8Array): string {
-  const text = unicode(bytes);
+  const text = decodeStrictUtf8(bytes);
   if (text === null) throw new Error('string field contains invalid UTF-8');
   return text;
 }

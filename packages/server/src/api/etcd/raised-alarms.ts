@@ -1,7 +1,7 @@
 /** The alarms of one type that were raised for the whole cluster. Members exchange them, and keep the newest set. */
 const MAX_RAISED = 64;
 
-/** The higher version is right. If two versions are equal, both sets count, so that no alarm is lost. */
+/** The higher version wins. Sets with equal versions are merged, so that no alarm is lost. */
 export interface Raised {
   readonly version: number;
   /** etcd ids of the members with an alarm. Clients may name any id. */

@@ -7,7 +7,7 @@ import { RangeRequest as WireRange } from '@polder/client/generated/etcdserverpb
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { KeyValue, LongRange, RangeRequest, RangeResponse } from '@polder/core/kv';
 import { responseOf } from '../../store/kv-errors.ts';
-import { inSteps } from '../../store/long-reads.ts';
+import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
 import { type GrpcMethod, STALL_MS } from '../grpc/server.ts';
 import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
@@ -63,7 +63,7 @@ async function sendAllButLast(range: LongRange, responses: ResponseStream): Prom
   const startedMs = performance.now();
   try {
     for (;;) {
-      const kvs = await inSteps(() => range.next(), { signal: responses.signal });
+      const kvs = await runInSteps(() => range.next(), { signal: responses.signal });
       if (range.isDone) {
         const { problem, more, count } = range.outcome;
         if (problem !== null) throw etcdError(problem);

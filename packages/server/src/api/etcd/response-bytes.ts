@@ -1,5 +1,5 @@
 /**
- * Encodes the answers to puts and ranges, and events, which are most of the traffic. The generated code gives the same bytes but
+ * Encodes put, range and watch responses, which are most of the traffic. The generated code produces the same bytes but
  * takes several times as long, because it converts each number to a bigint.
  */
 import { ByteWriter, utf8 } from '@polder/core';

@@ -1,6 +1,6 @@
 /**
- * etcd's API: this file decodes a KV request, asks the store, and encodes the answer. The other services have files of
- * their own.
+ * etcd's API. This file decodes a KV request, passes it to the store, and encodes the response. The other services have
+ * their own files.
  */
 
 import {
@@ -26,16 +26,16 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FOR_USERS, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
 import { responseOf } from '../../store/kv-errors.ts';
 import type { LeaseOperations, MembershipOperations, Store, StoreReading } from '../../store/store.ts';
-import type { LongAnswer } from '../grpc/long-answer.ts';
+import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod, UnaryHandler } from '../grpc/server.ts';
 import { alarmMethod, errorsOf } from './alarms.ts';
 import { clusterMethods } from './cluster.ts';
-import { EncodedAnswer, hasManyPairs } from './encoded-answer.ts';
+import { EncodedResponse, hasManyPairs } from './encoded-response.ts';
 import { checkPermission, ETCD_VERSION, etcdError, storeError } from './errors.ts';
 import { clamp, deleteRangeFromWire, putFromWire, rangeFromWire, txnFromWire } from './from-wire.ts';
 import { leaseMethods } from './leases.ts';
 import { lockMethods } from './locks.ts';
-import { LongRangeAnswer } from './long-range.ts';
+import { LongRangeResponse } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
 import { decode, forRoot, headerFields, headerOf, idOf, unary } from './method.ts';
 import { rangeStreamMethod } from './range-stream.ts';
@@ -54,7 +54,7 @@ const SERVICES = new Set([
   'v3electionpb.Election',
 ]);
 
-/** Returns the supported methods of etcd's API. Others are answered with UNIMPLEMENTED. */
+/** Returns the supported methods of etcd's API. Others fail with UNIMPLEMENTED. */
 export function etcdMethods(
   store: Store,
   membership: MembershipOperations | null,
@@ -71,12 +71,12 @@ export function etcdMethods(
     ),
     kv(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (r, signal) =>
       hasManyPairs(r)
-        ? EncodedAnswer.ofDeletion(r, headerFields(store, r.header.revision), signal)
+        ? EncodedResponse.ofDeletion(r, headerFields(store, r.header.revision), signal)
         : DeleteRangeResponse.encode(deleteRangeToWire(r, header(r.header.revision))).finish(),
     ),
     kv(store, 'Txn', TxnRequest, txnFromWire, 'txn', (r, signal) =>
       hasManyPairs(r)
-        ? EncodedAnswer.ofTxn(r, headerFields(store, r.header.revision), signal)
+        ? EncodedResponse.ofTxn(r, headerFields(store, r.header.revision), signal)
         : TxnResponse.encode(txnToWire(r, header(r.header.revision))).finish(),
     ),
     kv(store, 'Compact', CompactionRequest, compactFromWire, 'compact', (r) =>
@@ -95,21 +95,21 @@ export function etcdMethods(
   ];
 }
 
-/** A large answer is encoded in steps, so a promise is needed. */
-type Answer = Uint8Array | Promise<LongAnswer>;
+/** A large response is encoded in steps, so it is a promise. */
+type ResponseBytes = Uint8Array | Promise<LongResponse>;
 
-/** Creates a KV method. All of them decode and check a request, pass it to the store, and encode the answer. */
+/** Creates a KV method. Each one decodes and validates a request, passes it to the store, and encodes the response. */
 function kv<Wire, Type extends KvResponse['type']>(
   store: Store,
   name: string,
   requests: MessageFns<Wire>,
   fromWire: (wire: Wire) => KvRequest,
   type: Type,
-  encode: (response: Extract<KvResponse, { type: Type }>, signal: AbortSignal) => Answer,
+  encode: (response: Extract<KvResponse, { type: Type }>, signal: AbortSignal) => ResponseBytes,
 ): [string, GrpcMethod] {
-  const answer = ({ result }: StoreReading, signal: AbortSignal): Answer =>
+  const answer = ({ result }: StoreReading, signal: AbortSignal): ResponseBytes =>
     result.type === 'long'
-      ? LongRangeAnswer.of(result, headerFields(store, result.revision), signal)
+      ? LongRangeResponse.of(result, headerFields(store, result.revision), signal)
       : encode(responseOf(result, type), signal);
   const handle: UnaryHandler = (message, signal) => {
     const fail = (error: unknown): never => {

@@ -1,4 +1,4 @@
-/** Converts the store's answers to etcd's generated types. */
+/** Converts the store's responses to etcd's generated types. */
 
 import type {
   ResponseHeader,
@@ -34,7 +34,7 @@ export function txnToWire(response: TxnResponse, header: ResponseHeader): WireTx
   return { header, succeeded: response.succeeded, responses: response.responses.map(operation) };
 }
 
-/** Converts an answer inside a transaction. As in etcd, its header has only the revision. */
+/** Converts a response inside a transaction. As in etcd, its header has only the revision. */
 function operation(response: ResponseOp): WireOp {
   const header = { clusterId: 0n, memberId: 0n, revision: BigInt(response.header.revision), raftTerm: 0n };
   switch (response.type) {

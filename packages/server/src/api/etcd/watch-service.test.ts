@@ -92,7 +92,7 @@ test('the progress of many watches is reported in pieces, and not to a client th
 test('a stream tells its progress once all its watches have got their events, also while keys change all the time', async () => {
   // As on a busy member, each turn of the event loop has only one read of each kind.
   const reads = new Set<() => void>();
-  vi.spyOn(store.watches, 'inTurn').mockImplementation((read) => {
+  vi.spyOn(store.watches, 'scheduleRead').mockImplementation((read) => {
     if (reads.has(read)) return;
     reads.add(read);
     setImmediate(() => {

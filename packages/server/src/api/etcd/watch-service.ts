@@ -16,12 +16,12 @@ export class WatchService {
   #eventsSent = 0;
   readonly #progressMs: number;
 
-  /** `progressMs`: how often idle watches report their progress, if the client asked for that. Default: 10 minutes. */
+  /** `progressMs` is the interval of progress notifications, for clients that request them. Default: 10 minutes. */
   constructor(progressMs = PROGRESS_MS) {
     this.#progressMs = progressMs;
   }
 
-  /** `store`: the client's view of the store. */
+  /** `store` is the client's view of the store. */
   methods(store: Store): [string, GrpcMethod][] {
     return [[WATCH_PATH, { type: 'duplex', open: (client) => this.#open(store, client) }]];
   }

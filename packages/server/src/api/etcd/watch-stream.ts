@@ -1,4 +1,4 @@
-/** Sends the events of one client's watches, as fast as the client reads. Each watch has an id. */
+/** Sends the events of one client's watches, with backpressure from the client. Each watch has an id. */
 
 import {
   WatchCreateRequest_FilterType as Filter,
@@ -21,18 +21,20 @@ import {
   type WatchOptions,
 } from '@polder/core/kv';
 import type { Store } from '../../store/store.ts';
-import { TurnQueue } from '../../store/turn-queue.ts';
+import { UniqueQueue } from '../../store/unique-queue.ts';
 import type { DuplexClient } from '../grpc/server.ts';
 import { clamp } from './from-wire.ts';
 import { decode, headerFields, headerOf } from './method.ts';
 import { eventsBytes, watchStartBytes } from './response-bytes.ts';
 
-/** Larger answers are split for clients that ask for it: etcd's `--max-request-bytes` and 512 KiB. */
+/**
+ * Larger responses are fragmented for clients that ask for it. The size is etcd's `--max-request-bytes` plus 512 KiB.
+ */
 const FRAGMENT_BYTES = 2 * 1024 * 1024;
 /** Maximum size of an event without its keys and values. */
 const FIELDS_BYTES = 128;
-/** Number of watches that are read, or whose progress is reported, in one turn. */
-const PIECE = 250;
+/** Number of watches that are read, or whose progress is reported, in one batch. */
+const BATCH_SIZE = 250;
 const NO_WATCH = -1n;
 const FIRST_KEY = new Uint8Array([0]);
 
@@ -41,7 +43,7 @@ interface StreamWatch {
   readonly watch: Watch;
   /** The client must have permission to read this range. */
   readonly asked: OwnRequest;
-  /** The revision that the client has asked for; 0: the next one. */
+  /** The start revision that the client requested, or 0 for the next one. */
   readonly startRevision: number;
   readonly inFragments: boolean;
   readonly wantsProgress: boolean;
@@ -56,13 +58,13 @@ export class WatchStream {
   readonly #client: DuplexClient;
   readonly #onEvents: (count: number) => void;
   readonly #watches = new Map<bigint, StreamWatch>();
-  /** Watches with unread events, in the order of their turns. */
-  readonly #due = new TurnQueue<StreamWatch>();
-  /** The same for watches that catch up with old events, which take their turns after all others. */
-  readonly #behind = new TurnQueue<StreamWatch>();
+  /** Watches with unread events, in the order in which they are served. */
+  readonly #due = new UniqueQueue<StreamWatch>();
+  /** A second queue, with lower priority, for watches that are catching up on old events. */
+  readonly #behind = new UniqueQueue<StreamWatch>();
   #nextId = 0n;
   #isSlow = false;
-  /** Whether the client has asked how far all its watches are. It gets one answer, once none has unsent events. */
+  /** Whether the client has sent a progress request. It gets one response, once no watch has unsent events. */
   #owesProgress = false;
 
   constructor(store: Store, client: DuplexClient, onEvents: (count: number) => void) {
@@ -91,7 +93,7 @@ export class WatchStream {
         return this.#cancel(request.value.watchId);
       case 'progressRequest':
         this.#owesProgress = true;
-        return this.#takeTurns();
+        return this.#scheduleSends();
       case undefined:
         // etcd ignores unknown requests too.
         return;
@@ -100,18 +102,18 @@ export class WatchStream {
 
   onDrain(): void {
     this.#isSlow = false;
-    this.#takeTurns();
+    this.#scheduleSends();
   }
 
-  /** Reports the progress of idle watches, some at a time. A client that reads nothing needs no report. */
+  /** Sends progress notifications for idle watches, in batches. A slow client gets none. */
   sendProgress(entries = [...this.#watches.values()]): void {
-    for (const entry of entries.splice(0, PIECE)) {
+    for (const entry of entries.splice(0, BATCH_SIZE)) {
       const isIdle = entry.wantsProgress && entry.isQuiet && entry.watch.waits && this.#watches.get(entry.id) === entry;
       const { told } = entry.watch;
-      if (isIdle && !this.#isSlow && !isAhead(entry, told)) this.#answer({ watchId: entry.id }, told);
+      if (isIdle && !this.#isSlow && !isAhead(entry, told)) this.#respond({ watchId: entry.id }, told);
       entry.isQuiet = true;
     }
-    if (entries.length > 0) this.#store.watches.inTurn(() => this.sendProgress(entries), true);
+    if (entries.length > 0) this.#store.watches.scheduleRead(() => this.sendProgress(entries), true);
   }
 
   close(): void {
@@ -127,13 +129,13 @@ export class WatchStream {
     try {
       const entry = this.#open(request);
       this.#watches.set(entry.id, entry);
-      this.#answer({ watchId: entry.id, created: true }, revision);
+      this.#respond({ watchId: entry.id, created: true }, revision);
       this.#onNews(entry);
     } catch (error) {
       // Clients give up a canceled watch, but resume the watches of a failed stream at another member.
       if (isCorruptStore(error) || !(error instanceof PolderError)) throw error;
       if (error.code === 'Stopped') throw serverStopped();
-      this.#answer({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
+      this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: error.message }, revision);
     }
   }
 
@@ -171,14 +173,14 @@ export class WatchStream {
     return this.#nextId++;
   }
 
-  /** Ends a watch. An unknown id is not answered. */
+  /** Ends a watch. An unknown id gets no response. */
   #cancel(id: bigint): void {
     const entry = this.#watches.get(id);
     if (entry === undefined) return;
     entry.watch.close();
     this.#forget(entry);
-    this.#answer({ watchId: id, canceled: true }, this.#store.status().revision);
-    this.#takeTurns();
+    this.#respond({ watchId: id, canceled: true }, this.#store.status().revision);
+    this.#scheduleSends();
   }
 
   #forget(entry: StreamWatch): void {
@@ -190,34 +192,34 @@ export class WatchStream {
   #onNews(entry: StreamWatch): void {
     const { isBehind } = entry.watch;
     if (!this.#behind.has(entry)) (isBehind ? this.#behind : this.#due).add(entry);
-    this.#takeTurns();
+    this.#scheduleSends();
   }
 
-  #takeTurns(): void {
+  #scheduleSends(): void {
     if (this.#isSlow) return;
-    if (this.#due.size > 0) this.#store.watches.inTurn(this.#sendNext);
-    if (this.#behind.size > 0) this.#store.watches.inTurn(this.#sendNextBehind, true);
+    if (this.#due.size > 0) this.#store.watches.scheduleRead(this.#sendNext);
+    if (this.#behind.size > 0) this.#store.watches.scheduleRead(this.#sendNextBehind, true);
     if (!this.#owesProgress || this.#due.size > 0 || this.#behind.size > 0 || this.#store.status().isRepairing) return;
     this.#owesProgress = false;
     const { revision } = this.#store.status();
-    // The client applies this answer to all of its watches. As in etcd, it gets none while one of them is ahead.
+    // The client applies this response to all of its watches. As in etcd, it gets none while one of them is ahead.
     for (const entry of this.#watches.values()) if (isAhead(entry, revision)) return;
-    this.#answer({ watchId: NO_WATCH }, revision);
+    this.#respond({ watchId: NO_WATCH }, revision);
   }
 
   readonly #sendNext = (): void => this.#sendFirst(this.#due);
   readonly #sendNextBehind = (): void => this.#sendFirst(this.#behind);
 
-  #sendFirst(due: TurnQueue<StreamWatch>): void {
+  #sendFirst(due: UniqueQueue<StreamWatch>): void {
     try {
-      // If keys change all the time, the watches are only ever up to date together if they are read in one turn.
-      let left = this.#owesProgress && due === this.#due ? PIECE : 1;
+      // Under constant writes, all watches are up to date at the same time only if they are read in one batch.
+      let left = this.#owesProgress && due === this.#due ? BATCH_SIZE : 1;
       for (; left > 0 && !this.#isSlow; left--) {
         const entry = due.take();
         if (entry === undefined) break;
         this.#sendNews(entry);
       }
-      this.#takeTurns();
+      this.#scheduleSends();
     } catch (error) {
       this.#client.fail(error);
     }
@@ -231,7 +233,7 @@ export class WatchStream {
       const { told } = entry.watch;
       entry.watch.close();
       this.#forget(entry);
-      return this.#answer({ watchId: entry.id, canceled: true, cancelReason: reasonOf(refusal) }, told);
+      return this.#respond({ watchId: entry.id, canceled: true, cancelReason: reasonOf(refusal) }, told);
     }
     if (entry.startsTooEarly) {
       entry.watch.close();
@@ -246,7 +248,7 @@ export class WatchStream {
   #cancelCompacted(entry: StreamWatch, compacted: number): void {
     this.#forget(entry);
     // As in etcd, -1 if nothing was ever compacted. 0 would mean that the watch was cancelled for another reason.
-    this.#answer({ watchId: entry.id, canceled: true, compactRevision: BigInt(compacted || -1) }, 0);
+    this.#respond({ watchId: entry.id, canceled: true, compactRevision: BigInt(compacted || -1) }, 0);
   }
 
   #sendEvents(entry: StreamWatch, { events, through }: Extract<WatchNews, { type: 'events' }>): void {
@@ -255,11 +257,11 @@ export class WatchStream {
     const parts = entry.inFragments ? fragmentsOf(events) : [events];
     parts.forEach((part, at) => {
       const header = headerFields(this.#store, through);
-      this.#send(watchStartBytes(header, entry.id, at < parts.length - 1), encoded(part));
+      this.#send(watchStartBytes(header, entry.id, at < parts.length - 1), encodeCached(part));
     });
   }
 
-  #answer(answer: Partial<WatchResponse>, revision: number): void {
+  #respond(answer: Partial<WatchResponse>, revision: number): void {
     const whole: WatchResponse = { ...EMPTY, ...answer, header: headerOf(this.#store, revision) };
     this.#send(WatchResponse.encode(whole).finish());
   }
@@ -306,7 +308,7 @@ const EMPTY: WatchResponse = {
 /** Watches of the same keys get the same events, which are encoded once. */
 const encodedEvents = new WeakMap<readonly WatchEvent[], Uint8Array>();
 
-function encoded(events: readonly WatchEvent[]): Uint8Array {
+function encodeCached(events: readonly WatchEvent[]): Uint8Array {
   const known = encodedEvents.get(events);
   if (known !== undefined) return known;
   const bytes = eventsBytes(events);
@@ -314,7 +316,7 @@ function encoded(events: readonly WatchEvent[]): Uint8Array {
   return bytes;
 }
 
-/** Groups events into answers of limited size. A single event is never split. */
+/** Groups events into responses of limited size. A single event is never split. */
 function fragmentsOf(events: readonly WatchEvent[]): readonly (readonly WatchEvent[])[] {
   const fragments: WatchEvent[][] = [];
   let sizeBytes = Number.POSITIVE_INFINITY;

@@ -24,7 +24,7 @@ test('reads start as long as there is room for answers like the previous ones', 
   const [a, b] = [enter('a'), enter('b')];
   for (const name of ['c', 'd', 'e', 'f']) enter(name);
   expect(begun).toEqual(['a', 'b']);
-  backlog.onAnswer(a, FULL_BYTES);
+  backlog.onResponse(a, FULL_BYTES);
   backlog.leave(b);
   expect(begun, 'the answer is not read yet').toEqual(['a', 'b']);
   backlog.leave(a);
@@ -35,7 +35,7 @@ test('small answers delay nothing', () => {
   const first = enter('a');
   enter('b');
   enter('c');
-  backlog.onAnswer(first, 100);
+  backlog.onResponse(first, 100);
   for (let i = 0; i < 1_000; i++) enter('more');
   expect(begun).toHaveLength(1_003);
 });
@@ -48,7 +48,7 @@ test('calls that wait for others, such as locks, delay nothing', () => {
 
 test('a call that ends before it starts is removed', () => {
   const first = enter('a');
-  backlog.onAnswer(first, FULL_BYTES);
+  backlog.onResponse(first, FULL_BYTES);
   const second = enter('b');
   enter('c');
   backlog.leave(second);

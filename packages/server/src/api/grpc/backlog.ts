@@ -1,10 +1,10 @@
-/** Maximum size of all answers that one connection's client has requested but not read. */
+/** Maximum size of the responses that one connection's client has requested but not read. */
 const FULL_BYTES = 64 * 1024 * 1024;
-/** Assumed size of a store's answer until a real one has been measured. */
+/** Assumed size of a KV response until a real one has been measured. */
 const FIRST_GUESS_BYTES = 256 * 1024;
 /**
- * Only these calls count, because they finish by themselves. A lock, for example, may wait for a later call of the same
- * client.
+ * Only these calls get that estimate, because they finish on their own. A lock, for example, may wait for a later call
+ * of the same client.
  */
 const STORE_CALLS = '/etcdserverpb.KV/';
 
@@ -12,19 +12,19 @@ const STORE_CALLS = '/etcdserverpb.KV/';
 export interface Entry {
   readonly path: string;
   readonly begin: () => void;
-  /** Size of the answer, or an estimate until it is known. */
+  /** Size of the response, or an estimate until it is known. */
   bytes: number;
 }
 
 /**
- * Limits the unread answers of one connection. While there are too many, the client's next calls wait. Closing the
- * connection instead would also end the client's watches.
+ * Applies backpressure to one connection: while too many response bytes are unread, the client's next calls wait.
+ * Closing the connection instead would also end the client's watches.
  */
 export class Backlog {
   static readonly #all = new WeakMap<object, Backlog>();
   readonly #fullBytes: number;
   readonly #waiting = new Set<Entry>();
-  /** Recent answer sizes by path. */
+  /** Recent response sizes by path. */
   readonly #sizes = new Map<string, number>();
   #bytes = 0;
   #isBeginning = false;
@@ -41,23 +41,23 @@ export class Backlog {
     return backlog;
   }
 
-  /** Starts the call as soon as there is room for its answer. */
+  /** Starts the call as soon as there is capacity for its response. */
   enter(entry: Entry): void {
-    // Most calls need not wait. In the set they would outlive their end (base/pending-map.ts).
+    // Most calls need not wait. Bypass the set, which would keep them from being collected (see base/pending-map.ts).
     if (this.#waiting.size === 0 && this.#bytes < this.#fullBytes) return this.#begin(entry);
     this.#waiting.add(entry);
     this.#beginNext();
   }
 
-  /** Called when the answer is complete and waits to be read. */
-  onAnswer(entry: Entry, bytes: number): void {
+  /** Called when the response is complete and waits to be read. */
+  onResponse(entry: Entry, bytes: number): void {
     this.#count(entry, bytes);
-    // Halve the old value, so that one large answer among many small ones is remembered for a while.
+    // Decay the old value, so that one large response among many small ones is remembered for a while.
     this.#sizes.set(entry.path, Math.max(bytes, (this.#sizes.get(entry.path) ?? 0) / 2));
     this.#beginNext();
   }
 
-  /** Called when the call is over, with or without an answer. */
+  /** Called when the call is over, with or without a response. */
   leave(entry: Entry): void {
     this.#waiting.delete(entry);
     this.#count(entry, 0);
@@ -65,7 +65,7 @@ export class Backlog {
   }
 
   #beginNext(): void {
-    // A call that is answered immediately leads back here.
+    // A call that completes synchronously re-enters this method.
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     for (const entry of this.#waiting) {

@@ -28,11 +28,11 @@ function reflect(message: Uint8Array): Uint8Array {
   return ServerReflectionResponse.encode({
     validHost: request.host,
     originalRequest: request,
-    messageResponse: answerTo(request),
+    messageResponse: responseTo(request),
   }).finish();
 }
 
-function answerTo(request: ServerReflectionRequest): ServerReflectionResponse['messageResponse'] {
+function responseTo(request: ServerReflectionRequest): ServerReflectionResponse['messageResponse'] {
   const asked = request.messageRequest;
   switch (asked?.$case) {
     case 'listServices': {

@@ -1,18 +1,20 @@
-/** Serves methods with one request and a stream of responses, no faster than the client reads them. */
+/** Serves server-streaming methods, with backpressure from the client. */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { DuplexClient, DuplexHandler, GrpcMethod } from './server.ts';
 
 export interface ResponseStream {
   /** Fires when the call is over, whichever side ended it. */
   readonly signal: AbortSignal;
-  /** Resolves when the client can take more, or when the call is over. `rest` continues the message without a copy. */
+  /**
+   * Resolves when the stream can take more, or when the call is over. `rest` is appended to the message without a copy.
+   */
   send(message: Uint8Array, rest?: Uint8Array): Promise<void>;
 }
 
 /** The call ends with OK when the promise resolves, and with the error's status when it rejects. */
 export type ServerStreamHandler = (request: Uint8Array, responses: ResponseStream) => Promise<void>;
 
-/** `stallMs`: ends the call if the client reads nothing for this long. Default: no limit. */
+/** Ends the call if the client reads nothing for `stallMs`. Default: no limit. */
 export function serverStream(handle: ServerStreamHandler, stallMs?: number): GrpcMethod {
   return { type: 'duplex', open: (client) => new ServerStreamCall(client, handle, stallMs) };
 }

@@ -7,7 +7,7 @@ import { ServerConnection } from './http2/connection.ts';
 import { Flag, FrameType } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import { data, headers, NOTHING, PREFACE, RawClient, settings } from './http2/raw-client.test-support.ts';
-import { TURN_MS } from './http2/turns.ts';
+import { TIME_SLICE_MS } from './http2/time-slice.ts';
 import { type GrpcMeter, type GrpcMethods, serveGrpcCall } from './server.ts';
 
 const DEADLINE_MS = 200;
@@ -28,7 +28,7 @@ test('when many calls of one client reach their deadline together, another clien
           signal.addEventListener('abort', () => {
             // After the first one, all deadlines have passed. The other client's call is on its way before the third is handled.
             if (ended === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(NOTHING)));
-            const workMs = ended++ === 0 ? DEADLINE_MS : 2 * TURN_MS;
+            const workMs = ended++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
             for (const endMs = performance.now() + workMs; performance.now() < endMs; );
           });
           return new Promise(() => undefined);

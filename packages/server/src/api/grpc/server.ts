@@ -1,5 +1,5 @@
 /**
- * Serves gRPC calls over HTTP/2: it reads the request, calls its method with a deadline, and sends the answer or a
+ * Serves gRPC calls over HTTP/2: it reads the request, calls its method with a deadline, and sends the response or a
  * status.
  */
 import type { IncomingHttpHeaders } from 'node:http';
@@ -13,30 +13,32 @@ import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from './final-status.
 import { ErrorCode } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import type { ServerStream, StreamReader } from './http2/stream.ts';
-import { inTurns } from './http2/turns.ts';
-import { type LongAnswer, prefixOf } from './long-answer.ts';
+import { forEachTimeSliced } from './http2/time-slice.ts';
+import { type LongResponse, prefixOf } from './long-response.ts';
 
 /**
- * Handles a call with one request and one answer. `signal` fires when the client's deadline has passed or the client is
- * gone. `timeoutMs` is the length of that deadline, or null if there is none. `metadata` is missing if the caller is
- * not a gRPC client.
+ * Handles a unary call. `signal` aborts when the client's deadline has passed or the client is gone. `timeoutMs` is the
+ * length of that deadline, or null if there is none. `metadata` is missing if the caller is not a gRPC client.
  */
 export type UnaryHandler = (
   message: Uint8Array,
   signal: AbortSignal,
   timeoutMs: number | null,
   metadata?: IncomingHttpHeaders,
-) => Uint8Array | Promise<Uint8Array | LongAnswer>;
+) => Uint8Array | Promise<Uint8Array | LongResponse>;
 
-/** The client's side of a stream on which both sides may send at any time. */
+/** The handler's view of a bidirectional stream. */
 export interface DuplexClient {
   readonly metadata: IncomingHttpHeaders;
   /**
-   * Returns false if the client is slow. `onDrain` is called when it can take more. `rest` continues the message, which
-   * saves a copy of a large part.
+   * Returns false to signal backpressure; `onDrain` follows. `rest` is appended to the message, which saves copying a
+   * large part.
    */
   send(message: Uint8Array, rest?: Uint8Array): boolean;
-  /** Stops or continues reading messages, except those that have arrived already. Missing: they come slowly anyway. */
+  /**
+   * Pauses or resumes reading; messages that have already arrived are still delivered. Transports that pace requests
+   * anyway omit it.
+   */
   receive?(more: boolean): void;
   /** Ends the stream with the error's status. An error that `finalStatus` does not know is a bug of the server. */
   fail(error: unknown): void;
@@ -48,8 +50,8 @@ export interface DuplexHandler {
   onMessage(message: Uint8Array): void;
   onDrain?(): void;
   /**
-   * The client will send nothing more but may still wait for answers, so the handler calls `end`. Default: the stream
-   * ends immediately.
+   * The client has half-closed the stream, and may still wait for responses, so the handler calls `end`. Default: the
+   * stream ends immediately.
    */
   onEnd?(): void;
   /** Called when the stream is over, whichever side ended it. */
@@ -206,11 +208,11 @@ class Call implements StreamReader {
       if (this.#ended || request === null) return;
       try {
         const answer = handle(request, this.#abort.signal, this.#timeoutMs, headers);
-        if (!(answer instanceof Promise)) return this.#answer(answer, backlog, entry);
+        if (!(answer instanceof Promise)) return this.#respond(answer, backlog, entry);
         answer.then(
           (found) => {
-            if (found instanceof Uint8Array) this.#answer(found, backlog, entry);
-            else void this.#answerInPieces(found, backlog, entry);
+            if (found instanceof Uint8Array) this.#respond(found, backlog, entry);
+            else void this.#respondInChunks(found, backlog, entry);
           },
           (error: unknown) => this.fail(error),
         );
@@ -241,7 +243,7 @@ class Call implements StreamReader {
       if (this.#ended) return false;
       this.#meter.onSent(message.length + (rest?.length ?? 0));
       const takesMore = stream.write(frameMessage(message, rest));
-      // A client that does not read its answers cannot send more requests on this stream.
+      // Backpressure: a client that does not read its responses cannot send more requests on this stream.
       if (!takesMore) {
         reads.client = false;
         readOn();
@@ -292,27 +294,27 @@ class Call implements StreamReader {
     if (known === null) this.#onBug(error);
   }
 
-  #answer(message: Uint8Array, backlog: Backlog, entry: Entry): void {
+  #respond(message: Uint8Array, backlog: Backlog, entry: Entry): void {
     if (this.#ended) return;
     this.#settle(GrpcCode.ok);
     this.#meter.onSent(message.length);
     this.#stream.respond(RESPONSE_HEADERS);
     this.#stream.write(frameMessage(message));
-    backlog.onAnswer(entry, message.length);
+    backlog.onResponse(entry, message.length);
     this.#stream.end(OK_TRAILERS);
   }
 
-  /** Sends a long answer as fast as the client takes it. */
-  async #answerInPieces(answer: LongAnswer, backlog: Backlog, entry: Entry): Promise<void> {
+  /** Streams a long response at the client's pace. */
+  async #respondInChunks(answer: LongResponse, backlog: Backlog, entry: Entry): Promise<void> {
     if (this.#ended) return answer.close();
     this.#onEnded = () => answer.close();
     try {
       this.#meter.onSent(answer.length);
       this.#stream.respond(RESPONSE_HEADERS);
       this.#stream.write(prefixOf(answer));
-      backlog.onAnswer(entry, answer.heldBytes);
+      backlog.onResponse(entry, answer.heldBytes);
       for (let piece = await answer.next(); piece !== null && !this.#ended; piece = await answer.next()) {
-        if (this.#stream.write(piece) || (await this.#takesMore())) continue;
+        if (this.#stream.write(piece) || (await this.#waitForDrain())) continue;
         // Clients read the code CANCEL as the status CANCELLED, after which etcd's Go client would retry a write.
         return this.#stream.reset(ErrorCode.internal);
       }
@@ -324,8 +326,8 @@ class Call implements StreamReader {
     }
   }
 
-  /** Resolves with whether the client takes more, or with true if the call has ended. */
-  #takesMore(): Promise<boolean> {
+  /** Resolves with true when the stream drains or closes, and with false if the client stalls. */
+  #waitForDrain(): Promise<boolean> {
     return new Promise((resolve) => {
       const onClosed = this.#onClosed;
       const settle = (takes: boolean): void => {
@@ -359,15 +361,15 @@ const CANCELLED = new GrpcError(GrpcCode.cancelled, 'the client is gone');
 const late = new Set<Call>();
 
 function endLateCalls(): void {
-  inTurns(late.values(), (call) => {
+  forEachTimeSliced(late.values(), (call) => {
     late.delete(call);
     call.endLate();
   });
 }
 
-/** Some clients refuse headers of more than 8 KB, or even end the connection. */
+/** Maximum size of `grpc-message`. Some clients reject headers above 8 KB, or even close the connection. */
 const MESSAGE_BYTES = 4_096;
-/** What a character takes at most: three bytes, each as `%FF`. */
+/** Maximum encoded size of a character: three bytes, each as `%FF`. */
 const CHARACTER_BYTES = 9;
 
 function messageOf({ message }: GrpcError): string {
@@ -378,7 +380,7 @@ function messageOf({ message }: GrpcError): string {
 
 function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
   try {
-    // Few members need this module.
+    // Load zlib lazily, because few members need it.
     const bytes = process.getBuiltinModule('node:zlib').gunzipSync(message, { maxOutputLength });
     return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   } catch (cause) {
@@ -392,7 +394,10 @@ function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {
   }
 }
 
-/** Time after which a client that takes nothing of a long answer is given up, because the answer occupies the store. */
+/**
+ * A client that reads nothing of a long response for this long is cut off, because the response pins pages of the
+ * store.
+ */
 export const STALL_MS = 60_000;
 
 const RESPONSE = { ':status': 200, 'content-type': 'application/grpc' } as const;

@@ -1,12 +1,12 @@
-/** Reads the bodies of plain HTTP requests, and sends answers. */
-import { unicode } from '../../base/unicode.ts';
+/** Reads the bodies of plain HTTP requests, and sends responses. */
+import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
 const MAX_BODY_BYTES = 64 * 1024;
 
 /**
- * Returns null if it has already answered with an error. Web pages cannot send this content type to another site
- * without permission, so no page can harm a cluster.
+ * Returns the body, or null if it has already sent an error. It requires the JSON content type, which web pages cannot
+ * send cross-origin without a preflight; that prevents CSRF.
  */
 export async function jsonBody(
   request: HttpRequest,
@@ -23,7 +23,7 @@ export async function jsonBody(
     sendJson(response, 413, { error: `send at most ${maxBytes} bytes` });
     return null;
   }
-  const text = unicode(body);
+  const text = decodeStrictUtf8(body);
   if (text === null) sendJson(response, 400, { error: 'the body is not valid UTF-8: send JSON in UTF-8' });
   return text;
 }
@@ -49,7 +49,7 @@ export function send(response: HttpResponse, code: number, type: string, body: s
 }
 
 /** Resolves when the client can take more data, or when its connection is closed. */
-export function drained(response: HttpResponse): Promise<void> {
+export function waitForDrain(response: HttpResponse): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
       response.off('drain', done);

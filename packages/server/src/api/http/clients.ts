@@ -1,4 +1,4 @@
-/** Finds out which user a client is, and gives it the services as that user may use them. */
+/** Authenticates a client, and gives it the services with that user's permissions. */
 
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { type Caller, isCorruptStore, NOBODY } from '@polder/core/kv';
@@ -10,7 +10,7 @@ import type { GrpcMethod, GrpcMethods } from '../grpc/server.ts';
 
 export interface Client extends Services {
   readonly methods: GrpcMethods;
-  /** Why this client cannot be served now; null if it is served. */
+  /** Why this client cannot be served now, or null. */
   readonly refusal: GrpcError | null;
 }
 
@@ -25,7 +25,7 @@ export class Clients {
   readonly #make: (services: Services) => Client;
   readonly #cache = new Map<string, { readonly caller: Caller; readonly client: Client }>();
 
-  /** `access` null: clients are not authenticated. */
+  /** If `access` is null, clients are not authenticated. */
   constructor(access: Access | null, services: Services, methodsOf: (services: Services) => GrpcMethods) {
     this.#access = access;
     this.#make = (given) => ({ ...given, methods: methodsOf(given), refusal: null });
@@ -35,13 +35,13 @@ export class Clients {
   /** Calls `serve` immediately if the user is known already, which is the usual case. */
   of(requester: Requester, serve: (client: Client) => void): void {
     if (this.#access === null) return serve(this.nobody);
-    // A client that logs in has no name yet. Logins take turns by address.
+    // A client that logs in has no name yet, so logins are queued by address.
     if (requester.path === LOGIN) return serve(this.#atLogin(this.#access, requester));
     const caller = identify(this.#access, requester);
     if (!(caller instanceof Promise)) return serve(this.#clientOf(caller));
     void caller.then(
       (found) => serve(this.#clientOf(found)),
-      (error: unknown) => serve(this.#refused(error)),
+      (error: unknown) => serve(this.#rejectedClient(error)),
     );
   }
 
@@ -50,17 +50,15 @@ export class Clients {
     return { ...this.nobody, methods: new Map([...this.nobody.methods, ...login]) };
   }
 
-  /**
-   * Refuses all calls of a client whose user could not be determined. That is a different answer from "wrong password".
-   */
-  #refused(error: unknown): Client {
+  /** Rejects all calls of a client whose user could not be determined. That error differs from "wrong password". */
+  #rejectedClient(error: unknown): Client {
     const known = isCorruptStore(error) ? STORE_DAMAGED : error;
     const refusal = known instanceof GrpcError ? known : new GrpcError(GrpcCode.internal, 'internal error');
-    return { ...this.nobody, methods: this.refusing(refusal), refusal };
+    return { ...this.nobody, methods: this.rejectingMethods(refusal), refusal };
   }
 
-  /** Returns methods that refuse all calls except those of `allowed`. */
-  refusing(refusal: GrpcError, allowed: readonly string[] = []): GrpcMethods {
+  /** Returns methods that reject all calls except those in `allowed`. */
+  rejectingMethods(refusal: GrpcError, allowed: readonly string[] = []): GrpcMethods {
     const refuse = (): never => {
       throw refusal;
     };

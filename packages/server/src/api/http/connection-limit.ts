@@ -9,18 +9,21 @@ import { OPEN_PATHS } from './routes.ts';
 
 /** Each connection costs about 40 KB of memory, and a file descriptor. */
 export const MAX_CONNECTIONS = 32_768;
-/** Share of the process's files that connections may use. The others are for the store, the log and the peers. */
+/**
+ * Fraction of the process's file descriptors that connections may use. The rest is for the store, the log and the
+ * peers.
+ */
 const FILES_SHARE = 0.75;
 /**
- * Connections beyond the limit, only for questions about the member's health, and to explain the limit to others. A
- * supervisor that gets no answer would kill the member, which helps nobody.
+ * Spare connections beyond the limit. They serve only health checks, and explain the limit to other clients. A
+ * supervisor that got no response would kill the member, which would not help.
  */
-const SPARE_CONNECTIONS = { least: 64, most: 1_024, share: 0.1 };
-const ANSWERED_THERE = [...OPEN_PATHS, '/polder/status'];
-/** The limit is reported again only after this share of the connections was free. */
+const SPARE_CONNECTIONS = { min: 64, max: 1_024, share: 0.1 };
+const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];
+/** The limit is logged again only after this fraction of the connections was free. */
 const FREE_SHARE = 0.1;
 
-/** Counts client connections, and refuses the requests of those beyond the limit. */
+/** Counts client connections, and rejects the requests of those beyond the limit. */
 export class ConnectionLimit {
   readonly sockets = new Set<Socket>();
   readonly #max: number;
@@ -34,11 +37,11 @@ export class ConnectionLimit {
   constructor(onFull: (message: string) => void, max = defaultMax()) {
     this.#onFull = onFull;
     this.#max = max;
-    const { least, most, share } = SPARE_CONNECTIONS;
-    this.#spareMax = Math.max(least, Math.min(most, Math.floor(max * share)));
+    const { share, ...bounds } = SPARE_CONNECTIONS;
+    this.#spareMax = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * share)));
   }
 
-  /** The answer to a gRPC client beyond the limit. After this code, clients try another member. */
+  /** The error for a gRPC client beyond the limit. After this code, clients try another member. */
   get refusal(): GrpcError {
     return new GrpcError(GrpcCode.unavailable, this.#text);
   }
@@ -57,17 +60,17 @@ export class ConnectionLimit {
     });
     if (this.sockets.size <= this.#max) return;
     this.#spare.set(name, socket);
-    // Such a connection lives only until its first request is answered, so the oldest is the least useful.
+    // A spare connection closes after its first response, so the oldest is the least useful.
     const [oldest] = this.#spare.values();
     if (this.#spare.size > this.#spareMax) oldest?.destroy();
     if (this.#isFull) return;
     this.#isFull = true;
     this.#onFull(
-      `maximum of ${this.#max} client connections reached; requests on new ones are refused. Look for a client that keeps opening connections, or raise --max-connections`,
+      `maximum of ${this.#max} client connections reached; requests on new ones are rejected. Look for a client that keeps opening connections, or raise --max-connections`,
     );
   }
 
-  /** Looks again whether there is room for the connection. Called once the client's protocol is known. */
+  /** Rechecks whether the connection is within the limit. Called once the client's protocol is known. */
   admit(socket: Socket): void {
     if (this.#spare.size === 0) return;
     const name = addressOf(socket);
@@ -80,13 +83,12 @@ export class ConnectionLimit {
   }
 
   /**
-   * Refuses plain HTTP requests beyond the limit, except questions about the member. Returns true if it has answered the
-   * request.
+   * Rejects plain HTTP requests beyond the limit, except health and status requests. Returns true if it has responded.
    */
-  refuses(request: HttpRequest, response: HttpResponse): boolean {
+  rejectIfBeyond(request: HttpRequest, response: HttpResponse): boolean {
     if (!this.isBeyond(request.socket)) return false;
     response.shouldKeepAlive = false;
-    if (ANSWERED_THERE.includes(pathOf(request))) return false;
+    if (SERVED_BEYOND_LIMIT.includes(pathOf(request))) return false;
     send(response, 503, 'text/plain', `${this.#text}\n`);
     return true;
   }

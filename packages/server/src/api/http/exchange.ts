@@ -1,6 +1,6 @@
 /**
- * A plain HTTP request and its answer. Over HTTP/1.1 they are node:http's; the classes here are the same for HTTP/2, so
- * that the routes need not know the difference.
+ * A plain HTTP request and its response. HTTP/1.1 uses the classes of node:http; those here adapt HTTP/2 to the same
+ * interfaces, so that the routes need not know the difference.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
@@ -17,7 +17,7 @@ export interface HttpRequest extends Readable {
 }
 
 export interface HttpResponse extends Writable {
-  /** false: the connection ends after this answer. */
+  /** If false, the connection closes after this response. */
   shouldKeepAlive: boolean;
   readonly headersSent: boolean;
   setHeader(name: string, value: string | number): unknown;
@@ -29,11 +29,11 @@ export function pathOf({ url = '/' }: HttpRequest): string {
   return url.split('?', 1)[0] as string;
 }
 
-/** A client gets long answers in parts of this size, so that it is known whether it takes any. */
+/** Long responses are written in chunks of this size, so that a stalled client is noticed. */
 const PART_BYTES = 64 * 1024;
 const CONTINUE = encodeHeaders({ ':status': 100 });
 
-/** `stallMs`: a client that takes nothing of its answer for this long gets no more. */
+/** The response is aborted if the client reads nothing of it for `stallMs`. */
 export function exchangeOf(stream: ServerStream, stallMs: number): [HttpRequest, HttpResponse] {
   const request = new Http2Request(stream);
   const response = new Http2Response(stream, stallMs);
@@ -66,7 +66,7 @@ class Http2Request extends Readable implements HttpRequest {
     this.url = String(url);
     this.socket = stream.connection.socket;
     this.#stream = stream;
-    // Perhaps nobody reads when the client leaves.
+    // There may be no other listener when the client disconnects.
     this.on('error', () => undefined);
   }
 
@@ -95,14 +95,14 @@ class Http2Response extends Writable implements HttpResponse {
   readonly #hasBody: boolean;
   readonly #headers: Record<string, string | number> = {};
   readonly #stall: NodeJS.Timeout;
-  /** Continues when the client has taken what was written. */
+  /** Resumes writing when the stream has drained. */
   #continue: () => void = () => undefined;
 
   constructor(stream: ServerStream, stallMs: number) {
     super();
     this.#stream = stream;
     this.#hasBody = stream.headers[':method'] !== 'HEAD';
-    // An open stream may be idle.
+    // An idle stream is fine. Only unread output counts as a stall.
     this.#stall = setTimeout(() => this.writableLength > 0 && this.destroy(), stallMs).unref();
   }
 

@@ -1,9 +1,9 @@
 /**
- * Addresses for supervisors and Prometheus, as with etcd's `--listen-metrics-urls`. They answer what everybody may ask
- * on the client port, without a certificate.
+ * Listeners for supervisors and Prometheus, as with etcd's `--listen-metrics-urls`. They serve the unauthenticated
+ * paths of the client port, without TLS.
  */
 import type { Server } from 'node:http';
-import { listenAddress } from '../../base/listen-url.ts';
+import { parseListenUrl } from '../../base/listen-url.ts';
 import { send } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 import { http1Server } from './http1-server.ts';
@@ -20,7 +20,10 @@ export class HealthListeners {
     this.#stallMs = stallMs;
   }
 
-  /** Listens on these URLs and on what `others` adds, or on nothing. Throws `PortInUse` or `CannotListen`. */
+  /**
+   * Listens on these URLs, then runs `others`. If anything fails, it closes them again. Throws `PortInUse` or
+   * `CannotListen`.
+   */
   async listen(urls: readonly string[], others: () => Promise<void>): Promise<void> {
     try {
       for (const url of urls) await this.#listen(url);
@@ -38,7 +41,7 @@ export class HealthListeners {
   }
 
   async #listen(url: string): Promise<void> {
-    const address = listenAddress(url);
+    const address = parseListenUrl(url);
     if (address === null) return;
     const server = http1Server((request, response) => {
       const [path = ''] = (request.url ?? '').split('?', 1);

@@ -1,4 +1,4 @@
-/** Answers whether the member is alive, ready and healthy, and what its state is. */
+/** Serves the liveness, readiness, health and status endpoints. */
 import { PolderError } from '@polder/core';
 import { FOR_USERS } from '@polder/core/kv';
 import { DISK_STALLED, REPAIRING } from '../../host/not-serving.ts';
@@ -16,20 +16,20 @@ const CATCHES_UP = 'this member has just started, and still applies what the clu
 const FIRST_START =
   'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
 
-/** What the answers about a member's health and state are made from. */
+/** The sources of a member's health and status responses. */
 export interface HealthContext {
   readonly store: Store;
-  /** Answers to `/health` since the start. */
+  /** Counts of `/health` responses since the start. */
   readonly health: { successes: number; failures: number };
-  /** null: fault injection is off. */
+  /** Fault injection, or null if it is off. */
   readonly faults: Faults | null;
-  /** null: this member has no registers. */
+  /** The registers, or null if this member has none. */
   readonly registers: RegistersClient | null;
 }
 
 /**
- * Answers `/health` in etcd's format after a linearizable read. As in etcd, a member that refuses writes is unhealthy,
- * unless the client sends `?exclude=NOSPACE`. With `?serializable=true` it needs no majority.
+ * Serves `/health` in etcd's format after a linearizable read. As in etcd, a member that rejects writes is unhealthy,
+ * unless the client sends `?exclude=NOSPACE`. With `?serializable=true` it needs no quorum.
  */
 export async function health({ url = '' }: HttpRequest, response: HttpResponse, context: HealthContext): Promise<void> {
   const query = new URLSearchParams(url.split('?')[1]);
@@ -39,21 +39,21 @@ export async function health({ url = '' }: HttpRequest, response: HttpResponse, 
   const reason = whyRepairing(context) ?? (await whyStalled(context)) ?? (await check(context)) ?? alarm;
   if (reason === null) context.health.successes++;
   else context.health.failures++;
-  if (reason === null) sendJson(response, 200, { health: 'true', reason: aside(context) });
+  if (reason === null) sendJson(response, 200, { health: 'true', reason: minorProblems(context) });
   else sendJson(response, 503, { health: 'false', reason });
 }
 
 export function writeHealth({ successes, failures }: HealthContext['health'], out: Exposition): void {
-  out.counter('etcd_server_health_success', 'Number of /health answers that said "healthy".', successes);
-  out.counter('etcd_server_health_failures', 'Number of /health answers that said "unhealthy".', failures);
+  out.counter('etcd_server_health_success', 'Number of /health responses that said "healthy".', successes);
+  out.counter('etcd_server_health_failures', 'Number of /health responses that said "unhealthy".', failures);
 }
 
-/** One part of the answer to a probe. Resolves with what is wrong, or null. */
+/** One check of a probe. Resolves with what is wrong, or null. */
 type Check = (context: HealthContext) => Promise<string | null>;
 
 /** The probes and their checks, with etcd's names. `disk` is Polder's own. */
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
-  // Without a majority, or during a repair, a member is alive: a restart cures neither.
+  // A member without a quorum or under repair counts as alive, because a restart cures neither.
   livez: { serializable_read: whyDead, disk: whyStalled },
   readyz: {
     serializable_read: whyUnserved,
@@ -69,7 +69,7 @@ export const PROBE_PATHS: readonly string[] = Object.entries(PROBES).flatMap(([n
   ...Object.keys(checks).map((check) => `/${name}/${check}`),
 ]);
 
-/** Answers a path of `PROBE_PATHS`. As in etcd, `?exclude=CHECK` leaves a check out, and `?verbose` lists them all. */
+/** Serves a path of `PROBE_PATHS`. As in etcd, `?exclude=CHECK` skips a check, and `?verbose` lists them all. */
 export async function probe(
   path: string,
   { url = '' }: HttpRequest,
@@ -85,14 +85,17 @@ export async function probe(
   const results = await Promise.all(checks.map(async ([each, check]) => ({ each, reason: await check(context) })));
   const passed = results.every(({ reason }) => reason === null);
   const lines = results.map(({ each, reason }) => (reason === null ? `[+]${each} ok` : `[-]${each} failed: ${reason}`));
-  const note = name === 'readyz' ? aside(context) : '';
+  const note = name === 'readyz' ? minorProblems(context) : '';
   const summary = note === '' ? 'ok' : `ok, but ${note}`;
   const text = passed ? [...(query.has('verbose') ? lines : []), summary] : [...lines, `${name} check failed`];
   send(response, passed ? 200 : 503, 'text/plain', `${text.join('\n')}\n`);
 }
 
-/** Problems of a member whose store still works, such as failed registers. They do not make the member unready. */
-function aside(context: HealthContext): string {
+/**
+ * Describes problems of a member whose store still works, such as failed registers. They do not make the member
+ * unready.
+ */
+function minorProblems(context: HealthContext): string {
   const failure = context.registers?.failure() ?? null;
   const registers = failure === null ? [] : [`its registers have failed: ${failure}`];
   return [...registers, alarmOf(context) ?? []].flat().join('; ');
@@ -108,7 +111,7 @@ function alarmOf({ store }: HealthContext): string | null {
   return whyNoSpace === null ? null : `ALARM NOSPACE: ${whyNoSpace}`;
 }
 
-/** A write that waits for free space is no stall here, because a restart would fail on the full disk. */
+/** A write that waits for free space does not count as a stall here, because a restart would fail on the full disk. */
 async function whyStalled({ store }: HealthContext): Promise<string | null> {
   const { isDiskStalled, isDiskFull } = store.status();
   return isDiskStalled && !isDiskFull ? DISK_STALLED : null;
@@ -122,20 +125,20 @@ async function whyDead(context: HealthContext): Promise<string | null> {
   return whyRepairing(context) === null ? whyUnreadable(context) : null;
 }
 
-/** Reads from this member's own state, as it may do without the others. */
+/** Checks that a serializable read succeeds. */
 async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
   try {
     await store.read({ type: 'range', key: new Uint8Array([0]), countOnly: true }, { serializable: true });
     return null;
   } catch (error) {
-    // A member that refuses this client can read.
+    // A permission error proves that the member can read.
     if (error instanceof KvError) return null;
     if (error instanceof PolderError) return error.message;
     throw error;
   }
 }
 
-/** A member answers clients only once it has its data back. */
+/** A member serves clients only once it has caught up. */
 async function whyUnserved(context: HealthContext): Promise<string | null> {
   return whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHES_UP : whyUnreadable(context));
 }
@@ -167,7 +170,7 @@ function unconnected(store: Store): string {
   return away.length === 0 ? '' : ` (not connected: ${away.map(({ name }) => name).join(', ')})`;
 }
 
-/** The answer to `/polder/status`. */
+/** Returns the response to `/polder/status`. */
 export function statusOf({ store, faults, registers }: HealthContext): Record<string, unknown> {
   const status = store.status();
   // As in etcd's MemberList, unauthenticated clients do not learn the members' addresses.

@@ -12,18 +12,18 @@ const { createServer } = process.getBuiltinModule('node:http');
  * be lost.
  */
 const IDLE_MS = 24 * 3_600_000;
-/** Requests that a client may send on one connection before the first is answered. */
+/** Maximum number of pipelined requests on one connection. */
 const WAITING_REQUESTS = 1_000;
-const TOO_MANY = 'Too many requests at once on one connection. Wait for some answers first.\n';
+const TOO_MANY = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
 
-/** Returns a server for connections that it gets as its event `connection`. */
+/** Returns a server that does not listen itself. Sockets are passed to it with the event `connection`. */
 export function http1Server(serve: (request: HttpRequest, response: HttpResponse) => void, stallMs: number): Server {
-  /** By connection, what waits until its earlier requests are answered. node:http would begin with all at once. */
+  /** Pipelined requests by connection. They run one at a time; node:http would start them all concurrently. */
   const queues = new WeakMap<Socket, (() => void)[]>();
   const continueWith = (socket: Socket, queue: (() => void)[]): void => {
     const next = socket.destroyed ? undefined : queue.shift();
     if (next === undefined) queues.delete(socket);
-    // Others have their turn before the next request.
+    // Yield to other connections before the next request.
     else setImmediate(next);
   };
   const server = createServer({ keepAliveTimeout: IDLE_MS }, (request, response) => {

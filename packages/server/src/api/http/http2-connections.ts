@@ -9,7 +9,7 @@ export class Http2Connections {
   readonly #maxStreams: number | undefined;
   readonly #connections = new Set<ServerConnection>();
 
-  /** `maxStreams`: maximum number of requests at once on one connection. Default: no limit. */
+  /** `maxStreams` limits the concurrent requests per connection. Default: no limit. */
   constructor(serve: (stream: ServerStream) => void, maxStreams?: number) {
     this.#serve = serve;
     this.#maxStreams = maxStreams;

@@ -12,7 +12,7 @@ import type { Certificates } from '../../transport/tls/certificates.ts';
 import type { Access } from '../auth/access.ts';
 import type { Services } from '../auth/services.ts';
 import { authMethods } from '../etcd/auth.ts';
-import { LeaderWatch } from '../etcd/leader-watch.ts';
+import { RequireLeaderGuard } from '../etcd/require-leader.ts';
 import { etcdMethods } from '../etcd/service.ts';
 import { WatchService } from '../etcd/watch-service.ts';
 import { reflectionMethods } from '../grpc/reflection.ts';
@@ -21,16 +21,16 @@ import { registersMethods } from '../registers/methods.ts';
 import { writeStoreMetrics } from '../store-metrics.ts';
 import { Clients } from './clients.ts';
 import { ConnectionLimit } from './connection-limit.ts';
+import { type CorsRules, NO_CORS, normalizeHosts } from './cors.ts';
 import { exchangeOf, type HttpRequest, type HttpResponse, pathOf } from './exchange.ts';
 import { HealthListeners } from './health-listeners.ts';
 import { http1Server } from './http1-server.ts';
 import { Http2Connections } from './http2-connections.ts';
 import { listen } from './listen.ts';
-import { NO_PAGES, normalizeHosts, type PageRules } from './pages.ts';
 import { grpcRequester, httpRequester } from './requester.ts';
 import { OPEN_PATHS, serveHttp } from './routes.ts';
 import { sniff } from './sniff.ts';
-import { type Serve, tlsEntrance } from './tls-entrance.ts';
+import { type Serve, tlsAcceptor } from './tls-acceptor.ts';
 
 /** Silence after which TCP checks whether a client is still there. HTTP/1.1 has no pings. */
 const TCP_KEEP_ALIVE_MS = 15_000;
@@ -45,28 +45,28 @@ export interface ClientListenerOptions extends Needed, Partial<Omit<Services, ke
   readonly host: string;
   /** 0 lets the system choose a free port. */
   readonly port: number;
-  /** null: clients are not authenticated. */
+  /** If null, clients are not authenticated. */
   readonly access?: Access | null;
   /** Disk usage of the store's files; null if the store is in memory. */
   readonly usage?: () => StorageUsage | null;
   /** Further metrics that `/metrics` shows. */
   readonly metrics?: readonly MetricSource[];
   /**
-   * A client of plain HTTP that takes nothing of its answer for this long gets no more, after twice this time at the
-   * latest. Default: 60 s.
+   * A plain HTTP response is aborted if the client reads nothing for this long (detected within twice this time).
+   * Default: 60 s.
    */
   readonly stallMs?: number;
-  /** null: the port does not use TLS. */
+  /** If null, the port does not use TLS. */
   readonly certificates?: Certificates | null;
   /** Web pages that may send requests. Default: none. */
-  readonly pages?: PageRules;
+  readonly pages?: CorsRules;
   /** How often idle watches report their progress. Default: 10 minutes. */
   readonly watchProgressMs?: number | undefined;
-  /** Addresses that answer only questions about the member's health and metrics, without TLS. */
+  /** Addresses that serve only health and metrics, without TLS. */
   readonly healthUrls?: readonly string[];
   /** Maximum number of client connections. Default: 32,768, or three quarters of the files that the process may open. */
   readonly maxConnections?: number;
-  /** Maximum number of gRPC calls and streams at once on one connection. Default: no limit. */
+  /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;
   /** Called with a log message when a maximum is reached: of connections, or of waiting password checks. */
   readonly onFull?: (message: string) => void;
@@ -84,7 +84,7 @@ export interface ClientListener {
 export async function startClientListener(options: ClientListenerOptions): Promise<ClientListener> {
   const { store, faults, membership = null, leases = null, registers = null, access = null } = options;
   const watches = new WatchService(options.watchProgressMs);
-  const leaders = new LeaderWatch(() => store.status());
+  const leaders = new RequireLeaderGuard(() => store.status());
   const methodsOf = (given: Services): GrpcMethods =>
     new Map(allMethods(given, access, watches).map((method) => leaders.guard(method)));
   const clients = new Clients(access, { store, faults, membership, leases, registers }, methodsOf);
@@ -99,19 +99,19 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   ];
   const context = { ...options, metrics, health: { successes: 0, failures: 0 }, meter: grpc };
   const { onFull = () => undefined, stallMs = STALL_MS } = options;
-  const ownPages = normalizeHosts(options.pages ?? NO_PAGES);
+  const ownPages = normalizeHosts(options.pages ?? NO_CORS);
   const limit = new ConnectionLimit(onFull, options.maxConnections);
   access?.reportTo(onFull);
   const answer = (request: HttpRequest, response: HttpResponse, client = clients.nobody, pages = ownPages) =>
     void serveHttp(request, response, { ...context, ...client, pages, maxMessageBytes: messageBytesOf(store) });
   const onRequest = (request: HttpRequest, response: HttpResponse): void => {
-    if (limit.refuses(request, response)) return;
+    if (limit.rejectIfBeyond(request, response)) return;
     if (OPEN_PATHS.includes(pathOf(request))) answer(request, response);
     else clients.of(httpRequester(request, options.certificates), (client) => answer(request, response, client));
   };
   const http = http1Server(onRequest, stallMs);
-  // Supervisors get an answer beyond the limit, too. Others learn the reason, and connect to another member.
-  const methodsBeyond = clients.refusing(limit.refusal, [HEALTH_CHECK]);
+  // Health checks are served even beyond the limit. Other clients learn the reason, and connect to another member.
+  const methodsBeyond = clients.rejectingMethods(limit.refusal, [HEALTH_CHECK]);
   const http2 = new Http2Connections((stream) => {
     if (!isGrpc(stream)) return onRequest(...exchangeOf(stream, stallMs));
     if (limit.isBeyond(stream.connection.socket)) {
@@ -128,7 +128,7 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     http.emit('connection', socket);
     process.nextTick(() => socket.resume());
   };
-  const enter = entrance(options, serve);
+  const enter = connectionAcceptor(options, serve);
   const server = createServer((socket) => {
     limit.add(socket);
     prepare(socket);
@@ -167,8 +167,8 @@ function messageBytesOf({ limits }: Needed['store']): number {
   return maxMessageBytes(limits.requestBytes);
 }
 
-function entrance({ certificates = null }: ClientListenerOptions, serve: Serve): (socket: Socket) => void {
-  if (certificates !== null) return tlsEntrance(certificates, serve);
+function connectionAcceptor({ certificates = null }: ClientListenerOptions, serve: Serve): (socket: Socket) => void {
+  if (certificates !== null) return tlsAcceptor(certificates, serve);
   return (socket) => sniff(socket, (protocol) => serve(socket, protocol === 'http2'));
 }
 
@@ -181,7 +181,7 @@ async function closeAll(
   const closed = new Promise<void>((resolve) => server.close(() => resolve()));
   http2.close();
   http.close();
-  // A connection becomes idle right after its last answer, but its client keeps it open.
+  // A keep-alive connection becomes idle after its last response, but its client does not close it.
   const sweep = setInterval(() => http.closeIdleConnections(), SWEEP_MS);
   const timer = setTimeout(() => {
     for (const socket of sockets) socket.destroy();

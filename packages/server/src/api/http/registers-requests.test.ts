@@ -12,9 +12,9 @@ afterAll(() => member.close());
 test.each([
   ['{"key":', 'not a JSON object'],
   ['null', 'not a JSON object'],
-  ['{"key":"a","value":"x","timeoutMs":"5s"}', 'are numbers'],
-  ['{"key":"a","value":"x","token":7}', 'are strings'],
-  ['{"key":"a","value":7}', 'value is a string'],
+  ['{"key":"a","value":"x","timeoutMs":"5s"}', 'must be numbers'],
+  ['{"key":"a","value":"x","token":7}', 'must be strings'],
+  ['{"key":"a","value":7}', 'value must be a string'],
 ])('the write %s is rejected without an effect', async (body, reason) => {
   const headers = { 'content-type': 'application/json' };
   const response = await fetch(`${member.clientUrl}/polder/registers/write`, { method: 'POST', headers, body });

@@ -17,7 +17,7 @@ export const REGISTERS_PATHS: ReadonlyMap<string, 'GET' | 'POST'> = new Map([
   ['/polder/registers/status', 'GET'],
 ]);
 
-/** SpaceMonitor for a value of 1 MiB, in base64 or as an escaped string, and a token. */
+/** Enough for a value of 1 MiB, in base64 or as an escaped string, and a token. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024;
 /** Errors that the caller has to correct. */
 const CALLERS_FAULT: ReadonlySet<RegisterErrorCode> = new Set([
@@ -67,7 +67,7 @@ async function perform(
   registers: RegistersClient,
   store: Store,
 ): Promise<object> {
-  // The replica itself refuses options that do not fit together.
+  // The replica itself rejects incompatible options.
   const options = { ...optionsOf(fields), signal } as object;
   if (path.endsWith('/range')) {
     const { entries, token, ...rest } = await registers.range(string(fields, 'prefix'), options);
@@ -85,11 +85,11 @@ async function perform(
     const shown = siblings.map(({ value, tag }) => ({ ...valueOf(value), tag }));
     return { key, siblings: shown, context: base64(context), ...rest, ...tokenOf(token) };
   }
-  const { token, ...rest } = await written(path, key, fields, options, registers);
+  const { token, ...rest } = await writeOrDelete(path, key, fields, options, registers);
   return { key, ...rest, ...tokenOf(token) };
 }
 
-function written(
+function writeOrDelete(
   path: string,
   key: string,
   fields: Fields,
@@ -115,11 +115,11 @@ function parse(json: string): Fields {
 function optionsOf(fields: Fields): object {
   const { level, degradeTo, timeoutMs, token, tag, limit, context } = fields;
   for (const each of [timeoutMs, limit]) {
-    if (each !== undefined && typeof each !== 'number') throw invalid('timeoutMs and limit are numbers');
+    if (each !== undefined && typeof each !== 'number') throw invalid('timeoutMs and limit must be numbers');
   }
   for (const each of [token, tag, context]) {
     if (each !== undefined && typeof each !== 'string')
-      throw invalid('token, tag and context are strings, as an answer had them');
+      throw invalid('token, tag and context must be strings from an earlier response');
   }
   const given = { level, degradeTo, timeoutMs, tag, limit };
   const options = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
@@ -133,14 +133,14 @@ function decoded(name: string, value: unknown): object {
 function string(fields: Fields, name: string): string {
   const value = fields[name];
   if (typeof value === 'string') return value;
-  throw invalid(`${name} is a string`);
+  throw invalid(`${name} must be a string`);
 }
 
 function bytesOf(fields: Fields): Uint8Array {
   const { value, valueBase64 } = fields;
   if (typeof value === 'string') return utf8(value);
   if (typeof valueBase64 === 'string') return new Uint8Array(Buffer.from(valueBase64, 'base64'));
-  throw invalid('value is a string; or valueBase64, for bytes');
+  throw invalid('value must be a string; for bytes, use valueBase64');
 }
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

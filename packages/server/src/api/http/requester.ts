@@ -10,7 +10,7 @@ import type { ServerStream } from '../grpc/http2/stream.ts';
 import { type HttpRequest, pathOf } from './exchange.ts';
 import { methodAt } from './gateway/paths.ts';
 
-/** Names by connection, because reading a certificate takes as long as serving many requests. */
+/** Caches common names by connection, because reading a certificate takes as long as serving many requests. */
 const certificateNames = new WeakMap<ServerConnection, string | null>();
 
 /** Whether the name in a client's certificate is a user name. */
@@ -26,8 +26,8 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
 }
 
 /**
- * Ignores certificates, as etcd does here: a proxy shows the same certificate for all of its clients. But whoever proves to
- * be the other end of the connection is the user in its certificate.
+ * Ignores certificates, as etcd does here, because a proxy presents the same certificate for all of its clients. The
+ * exception is a client that proves that it is the TLS endpoint itself.
  */
 export function httpRequester(request: HttpRequest, users: CertificateUsers): Requester {
   const { headers, socket } = request;

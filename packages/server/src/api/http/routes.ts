@@ -1,4 +1,4 @@
-/** Maps the paths of plain HTTP requests to their answers. */
+/** Routes plain HTTP requests. */
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
 import { MEMBERSHIP_PATH, parseMembershipCall } from '../../host/membership/request.ts';
@@ -8,12 +8,12 @@ import { KvError } from '../../store/kv-errors.ts';
 import type { MembershipOperations } from '../../store/store.ts';
 import { ETCD_VERSION, etcdError } from '../etcd/errors.ts';
 import { STORE_DAMAGED } from '../grpc/final-status.ts';
-import { drained, jsonBody, send, sendJson } from './bodies.ts';
+import { jsonBody, send, sendJson, waitForDrain } from './bodies.ts';
+import { type CorsRules, checkDnsRebinding, checkOrigin, handleCors, isHostAllowed, NO_CORS } from './cors.ts';
 import { type HttpRequest, type HttpResponse, pathOf } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
 import type { GatewayContext } from './gateway/index.ts';
 import { type HealthContext, health, PROBE_PATHS, probe, statusOf, writeHealth } from './health.ts';
-import { answerPage, isHostAllowed, NO_PAGES, type PageRules, refusalOfHost, refusalOfPage } from './pages.ts';
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =
@@ -21,31 +21,31 @@ const HOST_NOT_ALLOWED =
 
 export interface RouteContext extends GatewayContext, HealthContext {
   readonly metrics: readonly MetricSource[];
-  /** Why this client cannot be served now; null if it is served. */
+  /** Why this client cannot be served now, or null. */
   readonly refusal: GrpcError | null;
   /** Web pages that may send requests. Default: none. */
-  readonly pages?: PageRules;
-  /** null: the membership cannot change. */
+  readonly pages?: CorsRules;
+  /** Membership changes, or null if the membership is fixed. */
   readonly membership: MembershipOperations | null;
 }
 
-/** Answers a plain HTTP request on the client port. Never throws and never rejects. */
+/** Serves a plain HTTP request on the client port. Its promise never rejects. */
 export async function serveHttp(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   try {
-    const { pages = NO_PAGES } = context;
+    const { pages = NO_CORS } = context;
     if (!isHostAllowed(request, pages)) {
       request.resume();
       return send(response, 421, 'text/plain', HOST_NOT_ALLOWED);
     }
-    const refusal = refusalOfPage(request, pages);
-    if (refusal !== null) return refusePage(request, response, refusal);
-    if (answerPage(request, response, pages)) return void request.resume();
+    const refusal = checkOrigin(request, pages);
+    if (refusal !== null) return rejectOrigin(request, response, refusal);
+    if (handleCors(request, response, pages)) return void request.resume();
     await route(request, response, context);
   } catch (thrown) {
-    // The client disconnected before its request was complete, so nobody can be answered.
+    // The client disconnected before its request was complete, so no response can be sent.
     if (thrown === request.errored) return;
     const error = thrown instanceof KvError ? etcdError(thrown.reason) : thrown;
-    if (error instanceof GrpcError) return refuse(response, error);
+    if (error instanceof GrpcError) return rejectClient(response, error);
     const isExpected = error instanceof PolderError;
     if (!isExpected) context.onBug(error);
     if (response.headersSent) response.destroy();
@@ -54,13 +54,13 @@ export async function serveHttp(request: HttpRequest, response: HttpResponse, co
   }
 }
 
-function refusePage(request: HttpRequest, response: HttpResponse, { code, message }: GrpcError): void {
+function rejectOrigin(request: HttpRequest, response: HttpResponse, { code, message }: GrpcError): void {
   request.resume();
   send(response, 403, 'application/json', JSON.stringify({ error: message, message, code }));
 }
 
-/** By gRPC code. All other codes mean that the client is not authenticated. */
-const REFUSALS: ReadonlyMap<number, readonly [status: number, code: string]> = new Map([
+/** HTTP status and error code by gRPC code. All other gRPC codes mean that the client is not authenticated. */
+const HTTP_ERRORS: ReadonlyMap<number, readonly [status: number, code: string]> = new Map([
   [GrpcCode.permissionDenied, [403, 'PermissionDenied']],
   [GrpcCode.resourceExhausted, [429, 'TooManyRequests']],
   [GrpcCode.deadlineExceeded, [503, 'TooManyRequests']],
@@ -68,14 +68,14 @@ const REFUSALS: ReadonlyMap<number, readonly [status: number, code: string]> = n
 ]);
 
 /**
- * Answers a client that lacks permission, or whose user could not be determined. All clients of these routes can read
+ * Rejects a client that lacks permission, or whose user could not be determined. All clients of these routes can read
  * this format.
  */
-function refuse(response: HttpResponse, error: GrpcError): void {
+function rejectClient(response: HttpResponse, error: GrpcError): void {
   if (error === STORE_DAMAGED) {
     return sendJson(response, 503, { error: { code: 'CorruptStore', outcome: 'notApplied', message: error.message } });
   }
-  const [status, code] = REFUSALS.get(error.code) ?? [401, 'Unauthenticated'];
+  const [status, code] = HTTP_ERRORS.get(error.code) ?? [401, 'Unauthenticated'];
   sendJson(response, status, { error: { code, outcome: 'notApplied', message: messageOf(error) } });
 }
 
@@ -137,7 +137,7 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
 /** Some clients of the JSON gateway choose their paths by this version. */
 const VERSIONS = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: '3.5.0' });
 
-/** Answered for everybody, without authentication: supervisors cannot wait for a majority. */
+/** Paths that need no authentication, because supervisors cannot wait for a quorum. */
 export const OPEN_PATHS: readonly string[] = ['/health', ...PROBE_PATHS, '/metrics', '/version'];
 
 const KNOWN_PATHS = new Set([
@@ -150,11 +150,11 @@ const KNOWN_PATHS = new Set([
 ]);
 
 /**
- * Sends a backup of this member's current state. The last bytes say whether it is complete. It is read no faster than
- * the client takes it, so only a small part is in memory.
+ * Streams a backup of this member's current state. The last bytes say whether it is complete. Backpressure keeps only a
+ * small part in memory.
  */
 async function snapshot(request: HttpRequest, response: HttpResponse, { store }: RouteContext): Promise<void> {
-  const refusal = refusalOfHost(
+  const refusal = checkDnsRebinding(
     request,
     store.members().flatMap(({ clientUrls, peerUrls }) => [...clientUrls, ...peerUrls]),
   );
@@ -167,7 +167,7 @@ async function snapshot(request: HttpRequest, response: HttpResponse, { store }:
       'content-disposition': `attachment; filename="polder-${appliedIndex}.snapshot"`,
     });
     while (request.method !== 'HEAD' && !backup.isWhole && !response.destroyed) {
-      if (!response.write(await backup.read())) await drained(response);
+      if (!response.write(await backup.read())) await waitForDrain(response);
     }
     response.end();
   } finally {

@@ -134,7 +134,7 @@ test('a revoked certificate is refused for new connections, and the log says why
   const before = await GrpcClient.connect('127.0.0.1', port, 60_000, showing(mine));
   await authority.revoke(crlFile, [mine]);
   await expect(ask(port, showing(mine))).rejects.toThrow('perhaps it does not trust');
-  expect(warnings).toEqual(['a connection was refused: its certificate was revoked: give it a new one']);
+  expect(warnings).toEqual(['a connection was rejected: its certificate was revoked: give it a new one']);
   expect(await ask(port, showing(await authority.issue('other')))).toBeGreaterThan(0);
   expect((await before.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length, 'open ones stay').toBeGreaterThan(0);
   await before.close();

@@ -6,7 +6,7 @@ import { RegisterError } from '../../registers/error.ts';
  * Runs an operation on registers and turns its error into a gRPC status, whose details say what is known about the
  * outcome.
  */
-export async function failed<Response>(perform: () => Promise<Response>): Promise<Response> {
+export async function withGrpcErrors<Response>(perform: () => Promise<Response>): Promise<Response> {
   try {
     return await perform();
   } catch (error) {
@@ -26,7 +26,7 @@ function grpcErrorOf(error: RegisterError): GrpcError {
   return new GrpcError(statusOf(error), message, { details, cause: error });
 }
 
-/** gRPC clients repeat calls that failed with UNAVAILABLE, so only errors without any effect get this status. */
+/** gRPC clients retry calls that failed with UNAVAILABLE, so only errors without any effect get this status. */
 function statusOf({ code, outcome }: RegisterError): number {
   switch (code) {
     case 'InvalidRequest':

@@ -22,7 +22,7 @@ import type { RegistersClient, RegisterWritten } from '../../registers/registers
 import type { Store } from '../../store/store.ts';
 import { unary } from '../etcd/method.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
-import { failed } from './grpc-failure.ts';
+import { withGrpcErrors } from './grpc-failure.ts';
 import { isInStore } from './other-keyspace.ts';
 
 const PATH = '/polder.registers.v1.Registers';
@@ -33,13 +33,13 @@ const MARGIN_MS = 100;
 /** Levels by their numbers on the wire. */
 const LEVELS: readonly (Level | undefined)[] = [undefined, 'weak', 'eventual', 'causal', 'strong'];
 
-/** The client's signal and time limit; null: no limit. */
+/** The client's signal and timeout; the timeout is null without a deadline. */
 interface Call {
   readonly signal: AbortSignal;
   readonly timeoutMs: number | null;
 }
 
-/** `registers` null: there are none, and every call fails with `NotServed`. */
+/** If `registers` is null, every call fails with `NotServed`. */
 export function registersMethods(registers: RegistersClient | null, store: Store): [string, GrpcMethod][] {
   const served = (): RegistersClient => {
     if (registers === null) throw new RegisterError('NotServed', 'notApplied');
@@ -83,11 +83,11 @@ function method<Request, Response>(
   perform: (request: Request, call: Call) => Promise<Response>,
 ): [string, GrpcMethod] {
   return unary(`${PATH}/${name}`, requests, responses, (request, signal, timeoutMs) =>
-    failed(() => perform(request, { signal, timeoutMs })),
+    withGrpcErrors(() => perform(request, { signal, timeoutMs })),
   );
 }
 
-/** The replica itself refuses options that do not fit together. */
+/** The replica itself rejects incompatible options. */
 function optionsOf(
   terms: Terms | undefined,
   { signal, timeoutMs: deadlineMs }: Call,
@@ -105,8 +105,8 @@ function optionsOf(
 }
 
 /**
- * Returns a time limit shorter than the client's deadline, so that the answer arrives in time. It may contain a tag
- * that the client needs.
+ * Returns a timeout shorter than the client's deadline, so that the response arrives in time. It may contain a tag that
+ * the client needs.
  */
 function timeLeft(timeoutMs: number, deadlineMs: number | null): number {
   if (deadlineMs === null) return timeoutMs;
@@ -114,7 +114,8 @@ function timeLeft(timeoutMs: number, deadlineMs: number | null): number {
 }
 
 function levelOf(wire: number): Level | undefined {
-  if (wire < 0 || wire >= LEVELS.length) throw invalidRequest(`there is no level ${wire}: it is of another version`);
+  if (wire < 0 || wire >= LEVELS.length)
+    throw invalidRequest(`unknown level ${wire}; the client may be of another version`);
   return LEVELS[wire];
 }
 

@@ -1,8 +1,18 @@
 import { HIGHEST_LIMITS } from '@polder/core/kv';
 import { parseDuration } from '@polder/resilience/duration';
-import { originOf } from '../../api/http/pages.ts';
-import { ANYTHING, BYTE_COUNT, FLAG, type Kind, type KindsOf, kind, listOf, oneOf, TEXT } from '../../base/accepted.ts';
-import { LISTEN_URLS, listenAddress } from '../../base/listen-url.ts';
+import { originOf } from '../../api/http/cors.ts';
+import {
+  ANYTHING,
+  BYTE_COUNT,
+  FLAG,
+  type Kind,
+  type KindsOf,
+  kind,
+  listOf,
+  oneOf,
+  TEXT,
+} from '../../base/arguments.ts';
+import { LISTEN_URLS, parseListenUrl } from '../../base/listen-url.ts';
 import type { EmbeddedOptions, Placement } from '../../host/options.ts';
 import type { MemberOptions } from './member.ts';
 
@@ -22,7 +32,7 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
   listenClientUrls: LISTEN_URLS,
   listenMetricsUrls: listOf(
     kind(
-      (value) => typeof value === 'string' && listenAddress(value)?.scheme === 'http',
+      (value) => typeof value === 'string' && parseListenUrl(value)?.scheme === 'http',
       'a URL like http://0.0.0.0:2381, without TLS',
     ),
   ),

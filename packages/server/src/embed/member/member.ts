@@ -9,15 +9,19 @@ import { Access, type MemberServices } from '../../api/auth/access.ts';
 import { type JsonWebTokens, readAuthToken } from '../../api/auth/json-web-tokens.ts';
 import { LessorWithTokens } from '../../api/auth/tokens.ts';
 import { AlarmBoard } from '../../api/etcd/alarm-board.ts';
-import { type AutoCompactionOptions, checkAutoCompaction, compactByItself } from '../../api/etcd/auto-compaction.ts';
+import {
+  type AutoCompactionOptions,
+  checkAutoCompaction,
+  startAutoCompaction,
+} from '../../api/etcd/auto-compaction.ts';
 import { raiseFailedStartAlarm } from '../../api/etcd/failed-start-alarm.ts';
+import { type CorsRules, originOf } from '../../api/http/cors.ts';
 import { startClientListener } from '../../api/http/listener.ts';
-import { originOf, type PageRules } from '../../api/http/pages.ts';
 import { writeOperationMetrics } from '../../api/store-metrics.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import { Host } from '../../host/host.ts';
-import type { Hosted, Place } from '../../host/hosted.ts';
+import type { Hosted, StorageLocation } from '../../host/hosted.ts';
 import { linkFaults } from '../../host/links.ts';
 import { hostAndPort } from '../../host/membership/cluster-members.ts';
 import { startReplacing } from '../../host/membership/self-replacement.ts';
@@ -185,7 +189,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
   const lessor = new LessorWithTokens(options.authTokenTtl);
   const host: KvHost = await Host.start(
     { ...resolved, state: 'store' },
-    (place) => ({ ...hosted(place, options, environment), timekeeper: lessor }),
+    (location) => ({ ...createStateMachine(location, options, environment), timekeeper: lessor }),
     environment,
     raiseFailedStartAlarm,
   );
@@ -196,13 +200,13 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     isDamaged: () => isDamaged(host),
   });
   const integrity = new IntegrityMonitor(host, alarms.corruption);
-  const space: SpaceMonitor = spaceMonitorOf(host, options, environment, {
+  const space: SpaceMonitor = createSpaceMonitor(host, options, environment, {
     registersBytes: () => service?.sizeBytes ?? 0,
     isAlarmed: () => alarms.isRaised,
   });
   try {
     await space.check();
-    service = await registersOf(host, space, options, environment);
+    service = await startRegisters(host, space, options, environment);
     const registers = new RegistersClient(service, (id) => host.addressesOf(id), host.options.self.id);
     const watches = new MemberWatches(host.machine, host.notifications, {
       max: options.maxWatches,
@@ -210,7 +214,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
     });
     host.onClose(async () => watches.stop(), true);
     const store = new MemberStore(host, { space, watches, alarms, limits });
-    compactByItself(host, store, options);
+    startAutoCompaction(host, store, options);
     const clientUrl = await listen(host, {
       store,
       leases,
@@ -230,7 +234,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       listenClientUrls: options.listenClientUrls,
       healthUrls: options.listenMetricsUrls ?? [],
       watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
-      pages: pageRulesOf(options),
+      pages: corsRulesOf(options),
     });
     await finishStart(host, clientUrl, environment.signal);
     return new Member(host, store, leases, registers, clientUrl);
@@ -268,7 +272,7 @@ function writeMachineMetrics({ versions, rules }: KvMachine, out: Exposition): v
 }
 
 /** Starts the registers. A member that joined later serves them only after the cluster has agreed on that. */
-async function registersOf(
+async function startRegisters(
   host: KvHost,
   space: SpaceMonitor,
   { registers = {} }: MemberOptions,
@@ -277,12 +281,12 @@ async function registersOf(
   const first = firstMembers(host);
   const watched = fileSystem === undefined ? {} : { fileSystem };
   const service = await RegistersService.start(host, { ...registers, ...watched, first, isFull: () => space.isFull });
-  host.changes.guardWith((next) => service.refusalOfMembers(next));
+  host.changes.guardWith((next) => service.whyRemovalMustWait(next));
   host.replacement.watchRegisters(() => service.failure);
   return service;
 }
 
-function spaceMonitorOf(
+function createSpaceMonitor(
   host: KvHost,
   { consensus, quotaBytes = protocolOf(consensus).signs ? PBFT_QUOTA_BYTES : QUOTA_BYTES }: MemberOptions,
   { space: given }: MemberEnvironment,
@@ -321,22 +325,22 @@ function spaceMonitorOf(
   return space;
 }
 
-function hosted(
-  place: Place,
+function createStateMachine(
+  location: StorageLocation,
   { storage = 'lmdb' }: MemberOptions,
   { createStorage = (options) => new LmdbStorage(options) }: MemberEnvironment,
 ): Hosted<KvResult, KvRequest, KvResult, KvMachine> {
-  if (place === null || storage === 'memory') {
+  if (location === null || storage === 'memory') {
     const machine = new KvStateMachine();
     return { machine, revision: () => machine.revision() };
   }
-  const store = createStorage(place);
-  const durable = new DurableKvStateMachine({ storage: store, onDamage: place.onDamage });
+  const store = createStorage(location);
+  const durable = new DurableKvStateMachine({ storage: store, onDamage: location.onDamage });
   const revision = (): number => durable.revision();
   return { machine: durable, durable, revision, usage: () => store.usage(), close: () => store.close() };
 }
 
-function pageRulesOf({ cors, hostWhitelist }: MemberOptions): PageRules {
+function corsRulesOf({ cors, hostWhitelist }: MemberOptions): CorsRules {
   const origins = new Set(cors?.map((origin) => originOf(origin) ?? origin));
   return { origins, hosts: hostWhitelist && new Set(hostWhitelist) };
 }
@@ -355,7 +359,7 @@ interface Served {
   readonly listenClientUrls: readonly string[] | undefined;
   readonly healthUrls: readonly string[];
   readonly watchProgressMs: number | undefined;
-  readonly pages: PageRules;
+  readonly pages: CorsRules;
 }
 
 async function listen(

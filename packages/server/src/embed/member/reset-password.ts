@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { GrpcError } from '@polder/client/grpc/status';
 import { type AuthAnswer, type AuthCommand, KV_ERRORS, type KvErrorCode, type KvResult, ROOT } from '@polder/core/kv';
 import { Passwords } from '../../api/auth/passwords.ts';
-import { accept, type Kind, objectWith, SIGNAL, TEXT } from '../../base/accepted.ts';
+import { checkArgument, type Kind, objectWith, SIGNAL, TEXT } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import { responseOf } from '../../store/kv-errors.ts';
 import type { Member } from './member.ts';
@@ -25,14 +25,14 @@ export async function resetPassword(
   signal: AbortSignal,
 ): Promise<void> {
   const usage = "resetPassword(member, 'root', password, AbortSignal.timeout(10_000))";
-  accept(objectWith('the result of startMember()', 'propose'), member, 'member', usage);
-  accept(TEXT, user, 'user', usage);
-  accept(PASSWORD, password, 'password', usage);
-  accept(SIGNAL, signal, 'signal', usage);
+  checkArgument(objectWith('the result of startMember()', 'propose'), member, 'member', usage);
+  checkArgument(TEXT, user, 'user', usage);
+  checkArgument(PASSWORD, password, 'password', usage);
+  checkArgument(SIGNAL, signal, 'signal', usage);
   const hash = await new Passwords().hash(password, signal);
   const added = await propose(member, { do: 'addUser', user, password: hash }, signal);
   if (added.type === 'error') {
-    if (added.code !== 'userExists') throw refused(added.code);
+    if (added.code !== 'userExists') throw toGrpcError(added.code);
     const found = await execute(member, { do: 'getUser', user }, signal);
     if (found.type === 'names' && found.hasPassword === false) throw hasNoPassword(user);
     await execute(member, { do: 'changePassword', user, password: hash }, signal);
@@ -46,7 +46,7 @@ async function execute(
   signal: AbortSignal,
 ): Promise<AuthAnswer> {
   const result = await propose(member, command, signal);
-  if (result.type === 'error') throw refused(result.code);
+  if (result.type === 'error') throw toGrpcError(result.code);
   return responseOf(result, 'auth').answer;
 }
 
@@ -62,7 +62,7 @@ async function propose(member: Pick<Member, 'propose'>, command: AuthCommand, si
   }
 }
 
-function refused(code: KvErrorCode): GrpcError {
+function toGrpcError(code: KvErrorCode): GrpcError {
   const { grpc, text } = KV_ERRORS[code];
   return new GrpcError(grpc, text);
 }

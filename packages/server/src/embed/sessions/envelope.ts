@@ -25,7 +25,7 @@ export function encodePlain(command: Uint8Array): Uint8Array {
 }
 
 /** Returns the command in the result of `encodePlain` without copying it. */
-export function commandIn(plain: Uint8Array): Uint8Array {
+export function unwrapPlain(plain: Uint8Array): Uint8Array {
   return plain.subarray(TYPE_BYTES);
 }
 

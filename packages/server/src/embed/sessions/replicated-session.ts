@@ -1,20 +1,20 @@
 import { PolderError } from '@polder/core';
-import { accept, fields, WAITING } from '../../base/accepted.ts';
+import { checkArgument, fields, WAITING } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
-import type { CallOptions, Placed } from '../../host/calls.ts';
+import type { CallOptions, WithPosition } from '../../host/calls.ts';
 import {
-  type Claim,
-  misused,
-  overtaken,
+  type AcceptedDuplicates,
+  overtakenError,
+  retryUntilSettled,
   Sequence,
   type SessionOptions,
   type SessionToken,
-  settled,
+  sequenceReusedError,
 } from '../../host/session.ts';
 import type { Applied } from '../state-machine/execution.ts';
-import { commandIn, type Envelope } from './envelope.ts';
+import { type Envelope, unwrapPlain } from './envelope.ts';
 
-export interface Translation<Command, Result> {
+export interface CommandCodec<Command, Result> {
   /** Returns the command in a plain envelope. */
   encode(command: Command): Uint8Array;
   decode(result: Uint8Array): Result;
@@ -23,22 +23,22 @@ export interface Translation<Command, Result> {
 /** How long disposal (`await using`) tries to close the session. */
 const DISPOSE_MS = 1_000;
 
-type Propose = (envelope: Envelope, options: CallOptions) => Promise<Placed<Applied>>;
+type Propose = (envelope: Envelope, options: CallOptions) => Promise<WithPosition<Applied>>;
 
 /** Opens a session. If the response is lost, an unused session remains until newer ones evict it. */
 export async function openSession(propose: Propose, options: CallOptions): Promise<SessionToken> {
-  const { index } = await settled((each) => propose({ type: 'open' }, each), options);
+  const { index } = await retryUntilSettled((each) => propose({ type: 'open' }, each), options);
   return { id: String(index), settled: 0 };
 }
 
 /** Executes one command at a time, each exactly once. Retries are deduplicated, whichever member receives them. */
 export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   readonly #propose: Propose;
-  readonly #translation: Translation<Command, Result>;
+  readonly #translation: CommandCodec<Command, Result>;
   readonly #sequence: Sequence;
 
   /** `opened` is true for a new session, and false for one that is resumed from another holder. */
-  constructor(propose: Propose, translation: Translation<Command, Result>, token: SessionToken, opened: boolean) {
+  constructor(propose: Propose, translation: CommandCodec<Command, Result>, token: SessionToken, opened: boolean) {
     this.#propose = propose;
     this.#translation = translation;
     this.#sequence = new Sequence(token, opened);
@@ -60,21 +60,21 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
    */
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because its caller may change it while it waits for earlier ones.
-    const bytes = commandIn(this.#translation.encode(command));
+    const bytes = unwrapPlain(this.#translation.encode(command));
     return this.#sequence.run(async (sequence, each, claim) => {
       const once: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
       const { value } = await this.#propose(once, each);
-      if ('repeats' in value && !isMine(value.repeats, claim)) throw misused();
+      if ('repeats' in value && !isMine(value.repeats, claim)) throw sequenceReusedError();
       return this.#translation.decode(resultOf(value));
     }, options);
   }
 
   /** Ends the session, unless another holder has resumed it. An ended session rejects further commands. */
   async close(options: CallOptions = {}): Promise<void> {
-    accept(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
+    checkArgument(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end(() => {
       const end: Envelope = { type: 'end', session: this.#id, settled: this.token.settled };
-      return settled((each) => this.#propose(end, each), options);
+      return retryUntilSettled((each) => this.#propose(end, each), options);
     });
   }
 
@@ -88,7 +88,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 }
 
-function isMine(by: 'this process' | 'another' | undefined, claim: Claim): boolean {
+function isMine(by: 'this process' | 'another' | undefined, claim: AcceptedDuplicates): boolean {
   return by === undefined || claim === 'any' || (claim === 'own' && by === 'this process');
 }
 
@@ -97,16 +97,19 @@ function resultOf(applied: Applied): Uint8Array {
     case 'result':
       return applied.result;
     case 'forgotten':
-      throw new PolderError('ResultNotKept', 'The command was executed once, but its result was too large to cache for a retry.');
+      throw new PolderError(
+        'ResultNotKept',
+        'The command was executed once, but its result was too large to cache for a retry.',
+      );
     case 'ended': {
       const message =
         'The session was closed or evicted, so it is unknown whether the command was executed. Open a new session.';
       throw new OperationError('SessionEnded', 'unknown', message);
     }
     case 'overtaken':
-      throw overtaken();
+      throw overtakenError();
     case 'misused':
-      throw misused();
+      throw sequenceReusedError();
     case 'constant':
     case 'done':
       throw new TypeError(`Unexpected result type "${applied.type}" for a session command.`);

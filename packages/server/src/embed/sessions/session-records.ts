@@ -29,7 +29,7 @@ interface SessionRecord {
   readonly isByState: boolean;
 }
 
-export type Verdict =
+export type DedupVerdict =
   | { readonly type: 'new' }
   | { readonly type: 'repeat'; readonly result: Uint8Array | null; readonly by: Origin | null }
   | { readonly type: 'ended' }
@@ -68,7 +68,7 @@ export class SessionRecords {
     return record.isByState && !isSameProcess(record.by, by);
   }
 
-  judge(id: number, sequence: number, checksum: number): Verdict {
+  classify(id: number, sequence: number, checksum: number): DedupVerdict {
     const record = this.#records.get(id);
     if (record === undefined) return { type: 'ended' };
     if (sequence > record.sequence) return { type: 'new' };

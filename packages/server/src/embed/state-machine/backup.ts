@@ -13,17 +13,17 @@ import {
   SnapshotEncoder,
   snapshotFile,
 } from '@polder/core';
-import { accept, FUNCTION, fields, TEXT } from '../../base/accepted.ts';
-import { nextTurn } from '../../base/next-turn.ts';
-import { Backup, readBackup, sumOfBackup } from '../../storage/backup/backup.ts';
+import { checkArgument, FUNCTION, fields, TEXT } from '../../base/arguments.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
+import { Backup, checksumOfBackup, readBackup } from '../../storage/backup/backup.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { Owner } from '../../storage/disk/identity.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { syncDirectory } from '../../storage/disk/sync-directory.ts';
-import { Completions, FIRST_INDEX, firstStore, firstTerm, nameInLog } from '../../storage/restore/first-log.ts';
+import { Completions, FIRST_INDEX, firstStore, firstTerm, recordInLog } from '../../storage/restore/first-log.ts';
 import { SessionRecords } from '../sessions/session-records.ts';
 import { jsonCodec } from './codec/codec.ts';
-import { ArrivingCopy } from './disk/disk-copy.ts';
+import { CopyReceiver } from './disk/disk-copy.ts';
 import { Execution, type ExecutionRecord } from './execution.ts';
 import type { DiskStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateStage } from './state-snapshot.ts';
@@ -59,7 +59,7 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
   try {
     const file = await open(draft, 'wx', 0o600);
     try {
-      while (!snapshot.prepare()) await nextTurn();
+      while (!snapshot.prepare()) await yieldToEventLoop();
       while (!backup.isWhole) await file.writeFile(await backup.read());
       await file.sync();
     } finally {
@@ -78,13 +78,13 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
  * Sessions of the old cluster are not restored. Throws `NotEmpty`, `MalformedBytes`, and the errors of `FileDisk.open`.
  */
 export async function restoreReplicated(options: RestoreReplicatedOptions): Promise<void> {
-  accept(OPTIONS, options, 'options');
+  checkArgument(OPTIONS, options, 'options');
   const { file, dataDirectory, name = 'm1', cluster = 'polder', stateName, stateMachine } = options;
   const owner = { cluster, member: name, state: machineKind(stateName) };
-  await newDirectory(
+  await createDataDirectory(
     dataDirectory,
     owner,
-    () => sumOfBackup(file),
+    () => checksumOfBackup(file),
     async (directory, term) => {
       const named = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStore(term);
       const path = join(directory, named);
@@ -99,7 +99,7 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
  * Creates a member's data directory. `sum` returns a checksum of the source. `fill` writes the state and returns its
  * file name; if it fails, everything is removed again. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
-export async function newDirectory(
+export async function createDataDirectory(
   path: string,
   owner: Owner,
   sum: () => Promise<number>,
@@ -118,7 +118,7 @@ export async function newDirectory(
     await syncDirectory(disk.directory);
     const completions = new Completions();
     disk.onComplete((token, result) => completions.deliver(token, result));
-    await nameInLog(disk, completions, term, file);
+    await recordInLog(disk, completions, term, file);
   } catch (error) {
     await disk.close();
     const created = isNew ? [path] : (await contents()).map((name) => join(path, name));
@@ -167,14 +167,14 @@ async function restoreOnDisk(
   term: number,
 ): Promise<void> {
   await mkdir(directory);
-  const copy = new ArrivingCopy();
+  const copy = new CopyReceiver();
   const restored = machine.restore(directory, copy);
   restored.catch(() => copy.drop());
   const opener = new SnapshotDecoder(copy);
   for await (const piece of readBackup(file)) {
     opener.write(piece);
     // List `restored` first: after it fails both promises are settled, and the race must report the failure.
-    await Promise.race([restored, copy.taken()]);
+    await Promise.race([restored, copy.whenDrained()]);
   }
   opener.end();
   copy.end();

@@ -32,7 +32,13 @@ describe('a command', () => {
     await expect(member.propose([])).rejects.toMatchObject({ code: 'CommandRefused', outcome: 'notApplied' });
   });
 
-  test('that waits for room is applied as it was when propose was called', async () => {
+  test('is rejected if it sets both waitForCapacity and its deprecated alias', async () => {
+    const member = await startEcho();
+    const both = member.propose([], { waitForCapacity: true, waitForRoom: true });
+    await expect(both).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
+  });
+
+  test('that waits for capacity is applied as it was when propose was called', async () => {
     const member = await startEcho();
     // As many as a member keeps pending.
     const backlog = Promise.allSettled(Array.from({ length: 8_192 }, () => member.propose([])));

@@ -1,7 +1,7 @@
 /** Encodes commands for the log. A command that would fail on every member is rejected here, before it is committed. */
 import { utf8 } from '@polder/core';
 import { OperationError } from '../../base/errors.ts';
-import { commandIn, encodePlain } from '../sessions/envelope.ts';
+import { encodePlain, unwrapPlain } from '../sessions/envelope.ts';
 import { jsonCodec } from './codec/codec.ts';
 import type { ValueCodec } from './state-machine.ts';
 
@@ -19,38 +19,39 @@ export interface CommandRules<Command> {
 
 /** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
 export function encodeCommand<Command>(command: Command, { codec, check, isRead }: CommandRules<Command>): Uint8Array {
-  const envelope = codec === undefined ? encodePlain(jsonOf(command, isRead)) : throughCodec(command, codec);
-  const { length } = commandIn(envelope);
+  const envelope = codec === undefined ? encodePlain(jsonOf(command, isRead)) : encodeAndVerify(command, codec);
+  const { length } = unwrapPlain(envelope);
   if (length > MAX_COMMAND_BYTES) {
     const message = `The command has ${length} bytes, but the maximum is ${MAX_COMMAND_BYTES}. Split it into smaller commands.`;
     throw new OperationError('CommandTooLarge', 'notApplied', message);
   }
   // Pass a decoded copy: the check sees what `apply` will see, and cannot change the command.
-  if (check !== undefined) checked((codec ?? jsonCodec<Command>()).decode(commandIn(envelope).slice()), check);
+  if (check !== undefined) runCheck((codec ?? jsonCodec<Command>()).decode(unwrapPlain(envelope).slice()), check);
   return envelope;
 }
 
-function checked<Command>(command: Command, check: (command: Command) => unknown): void {
+function runCheck<Command>(command: Command, check: (command: Command) => unknown): void {
   let answer: unknown;
   try {
     answer = check(command);
   } catch (cause) {
-    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${messageOf(cause)}`, { cause });
+    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${messageOf(cause)}`, {
+      cause,
+    });
   }
   if (answer === undefined) return;
-  const message =
-    '`check` must throw to reject a command, and return undefined to accept it. Nothing was changed.';
+  const message = '`check` must throw to reject a command, and return undefined to accept it. Nothing was changed.';
   throw new OperationError('CommandRefused', 'notApplied', message);
 }
 
 /**
  * Encodes a command and verifies that it decodes. A command in the log that cannot be decoded would stop every member.
  */
-function throughCodec<Command>(command: Command, codec: ValueCodec<Command>): Uint8Array {
+function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>): Uint8Array {
   try {
     // Copy the bytes first, because the codec may reuse its buffer.
     const envelope = encodePlain(codec.encode(command));
-    codec.decode(new Uint8Array(commandIn(envelope)));
+    codec.decode(new Uint8Array(unwrapPlain(envelope)));
     return envelope;
   } catch (cause) {
     throw invalid(`the codec failed to encode and decode it: ${messageOf(cause)}`, cause);
@@ -65,7 +66,7 @@ function jsonOf(command: unknown, isRead: boolean): Uint8Array {
   } catch (cause) {
     throw invalid(messageOf(cause), cause);
   }
-  const lost = lostInJson(command, 'it');
+  const lost = findJsonLoss(command, 'it');
   if (lost !== null) throw invalid(lost);
   return utf8(json);
 }
@@ -74,13 +75,13 @@ function jsonOf(command: unknown, isRead: boolean): Uint8Array {
  * Describes what JSON would silently alter, or returns null. Undefined fields are allowed, because they read the same
  * when missing.
  */
-function lostInJson(value: unknown, name: string): string | null {
+function findJsonLoss(value: unknown, name: string): string | null {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return null;
   if (typeof value === 'number') return Number.isFinite(value) ? null : `${name} is ${value}`;
   if (typeof value !== 'object') return `${name} is ${value === undefined ? 'undefined' : `a ${typeof value}`}`;
   if (Array.isArray(value)) {
     for (let at = 0; at < value.length; at++) {
-      const lost = lostInJson(value[at], `${name}[${at}]`);
+      const lost = findJsonLoss(value[at], `${name}[${at}]`);
       if (lost !== null) return lost;
     }
     return null;
@@ -88,7 +89,7 @@ function lostInJson(value: unknown, name: string): string | null {
   const sort = Object.prototype.toString.call(value).slice('[object '.length, -1);
   if (sort !== 'Object' || 'toJSON' in value) return `${name} is a ${sort}`;
   for (const [field, each] of Object.entries(value)) {
-    const lost = each === undefined ? null : lostInJson(each, `${name}.${field}`);
+    const lost = each === undefined ? null : findJsonLoss(each, `${name}.${field}`);
     if (lost !== null) return lost;
   }
   return null;

@@ -5,7 +5,7 @@
  * divergence. This costs two snapshots and a restore per command.
  */
 import { equalBytes, PolderError, text } from '@polder/core';
-import { allOf, joined, type StateCodec } from './codec/codec.ts';
+import { concatBytes, encodeAll, type StateCodec } from './codec/codec.ts';
 import type { ApplyContext, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
 export interface Encoding<Command, Result, State> {
@@ -23,7 +23,8 @@ export function applyTwice<Command, Result, State, View>(
   context: ApplyContext,
 ): Result {
   const shadow = create();
-  const stateOf = (each: typeof machine): Uint8Array => joined(allOf(codecs.state.encoding(each.snapshot(context))));
+  const stateOf = (each: typeof machine): Uint8Array =>
+    concatBytes(encodeAll(codecs.state.encoding(each.snapshot(context))));
   const before = stateOf(machine);
   const decoding = codecs.state.decoding();
   decoding.write(before);

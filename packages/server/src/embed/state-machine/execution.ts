@@ -15,7 +15,7 @@ import {
   writeFormat,
 } from '@polder/core';
 import { decodeEnvelope, type Envelope } from '../sessions/envelope.ts';
-import { isSameProcess, type Origin, SessionRecords, type Verdict } from '../sessions/session-records.ts';
+import { type DedupVerdict, isSameProcess, type Origin, SessionRecords } from '../sessions/session-records.ts';
 import { type Constant, isConstant } from './codec/codec.ts';
 import type { ApplyContext, ValueCodec } from './state-machine.ts';
 
@@ -40,7 +40,7 @@ export type Applied =
   | { readonly type: 'done' }
   /** The command was executed before, and its result was too long to keep. */
   | { readonly type: 'forgotten'; readonly repeats: 'this process' | 'another' }
-  | Extract<Verdict, { type: 'ended' | 'overtaken' | 'misused' }>;
+  | Extract<DedupVerdict, { type: 'ended' | 'overtaken' | 'misused' }>;
 
 export interface ExecutionOptions<Result> {
   /** Executes a command. */
@@ -130,7 +130,7 @@ export class Execution<Result> {
   #once(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, by: Origin): Applied {
     const { session, sequence, command } = envelope;
     const checksum = crc32c(command);
-    const verdict = this.#sessions.judge(session, sequence, checksum);
+    const verdict = this.#sessions.classify(session, sequence, checksum);
     switch (verdict.type) {
       case 'new': {
         const result = this.#run(command, context, this.#encode);
@@ -140,7 +140,7 @@ export class Execution<Result> {
         return { type: 'result', result };
       }
       case 'repeat':
-        return repeated(verdict, by);
+        return duplicateResult(verdict, by);
       case 'ended':
       case 'overtaken':
       case 'misused':
@@ -162,7 +162,7 @@ export class Execution<Result> {
       const what = `the state machine threw at entry ${context.index}`;
       const corrected = 'Fix the state machine and restart them to apply it again';
       const then = `Every member stops there. ${corrected}, or set skipEntries: [${context.index}] on all of them.`;
-      throw failed('ApplyFailed', what, cause, then);
+      throw stateMachineError('ApplyFailed', what, cause, then);
     }
   }
 
@@ -209,13 +209,13 @@ export class Execution<Result> {
   }
 }
 
-function repeated({ result, by: first }: Extract<Verdict, { type: 'repeat' }>, by: Origin): Applied {
+function duplicateResult({ result, by: first }: Extract<DedupVerdict, { type: 'repeat' }>, by: Origin): Applied {
   const repeats = isSameProcess(first, by) ? 'this process' : 'another';
   return result === null ? { type: 'forgotten', repeats } : { type: 'result', result, repeats };
 }
 
 /** Describes an error in the user's code. */
-export function failed(code: string, what: string, cause: unknown, then: string): PolderError {
+export function stateMachineError(code: string, what: string, cause: unknown, then: string): PolderError {
   return new PolderError(code, `${what}: ${cause instanceof Error ? cause.message : String(cause)}. ${then}`, {
     cause,
   });

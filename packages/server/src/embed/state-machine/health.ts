@@ -98,7 +98,11 @@ export class HealthMonitor {
       out.gauge('polder_snapshot_timestamp_seconds', 'When the last snapshot was written.', snapshotAtMs / 1_000);
     }
     if (localReadAgeMs !== null) {
-      out.gauge('polder_local_read_age_seconds', 'Upper bound on the staleness of a local read.', localReadAgeMs / 1_000);
+      out.gauge(
+        'polder_local_read_age_seconds',
+        'Upper bound on the staleness of a local read.',
+        localReadAgeMs / 1_000,
+      );
     }
     const lags = peers.map(({ name, lagEntries }) => [{ peer: name }, lagEntries] as const);
     out.gauge('polder_peer_lag_entries', 'Entries of the leader’s log that a peer has not confirmed.', lags);

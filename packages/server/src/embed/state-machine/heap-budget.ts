@@ -40,7 +40,7 @@ export function isHeapAbove(share: number, heap: Heap = getHeapStatistics()): bo
   return heap.used_heap_size > share * usableBytes(heap);
 }
 
-export class StateRoom {
+export class HeapBudget {
   readonly #heap: () => Heap;
   readonly #usedBefore: number;
   readonly #observer = new PerformanceObserver((list) => {

@@ -80,7 +80,7 @@ it('commands for which there is no room are refused, or wait for it', async () =
     status: 'rejected',
     reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
   });
-  const waited = (await propose({ waitForRoom: true, timeoutMs: 120_000 })).map((each) =>
+  const waited = (await propose({ waitForCapacity: true, timeoutMs: 120_000 })).map((each) =>
     each.status === 'rejected' ? each.reason.code : 'done',
   );
   expect(waited).toContain('done');

@@ -13,12 +13,12 @@ import {
   type StateMachine,
   utf8,
 } from '@polder/core';
-import { ownCopy } from '../../base/own-copy.ts';
-import { collected, encodingOf } from './codec/codec.ts';
+import { deepClone } from '../../base/deep-clone.ts';
+import { bufferThenDecode, encodingOf } from './codec/codec.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 import { applyTwice, type Encoding } from './determinism.ts';
 import { estimateBytes } from './estimate-size.ts';
-import { type Applied, Execution, type ExecutionRecord, failed, isThenable } from './execution.ts';
+import { type Applied, Execution, type ExecutionRecord, isThenable, stateMachineError } from './execution.ts';
 import { isHeapAbove } from './heap-budget.ts';
 import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateStage } from './state-snapshot.ts';
@@ -29,14 +29,14 @@ const ONE_STATE = 0.4;
 export type Query<View> = (view: View) => unknown;
 
 /** If a query throws, its caller gets the error and the member continues. */
-export type Answered =
+export type QueryResult =
   | { readonly type: 'answer'; readonly value: unknown }
   | { readonly type: 'threw'; readonly error: unknown };
 
 /** Copies the answer, because the state may change before the caller reads it. */
-export function answerOf<View>(view: () => View, query: Query<View>): Answered {
+export function runQuery<View>(view: () => View, query: Query<View>): QueryResult {
   try {
-    return { type: 'answer', value: ownCopy(query(view())) };
+    return { type: 'answer', value: deepClone(query(view())) };
   } catch (error) {
     return { type: 'threw', error };
   }
@@ -52,17 +52,19 @@ export interface ReplicatedMachineOptions<Command, Result, State, View> {
   readonly skips?: readonly number[];
 }
 
-interface Awaited {
+interface StateRequest {
   readonly index: number;
-  readonly tell: (state: () => StateEncoding) => void;
+  readonly onState: (state: () => StateEncoding) => void;
 }
 
-export class ReplicatedMachine<Command, Result, State, View> implements StateMachine<Applied, Query<View>, Answered> {
+export class ReplicatedMachine<Command, Result, State, View>
+  implements StateMachine<Applied, Query<View>, QueryResult>
+{
   readonly #options: ReplicatedMachineOptions<Command, Result, State, View>;
   #machine: ReplicatedStateMachine<Command, Result, State, View>;
   readonly #execution: Execution<Result>;
   /** A caller that wants the state after a future entry. */
-  #awaited: Awaited | null = null;
+  #awaited: StateRequest | null = null;
   /** Size of the user's state when it was last encoded or restored. */
   #stateBytes = 0;
   /** The newest snapshot. */
@@ -114,14 +116,14 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
   }
 
   /** Calls `onState` with the state once that entry is applied. */
-  stateAfter(index: number, tell: Awaited['tell']): void {
-    this.#awaited = { index, tell };
+  stateAfter(index: number, onState: StateRequest['onState']): void {
+    this.#awaited = { index, onState };
   }
 
   apply(entry: Entry): Applied | null {
     this.#snapshot?.copy();
     const applied = this.#execution.apply(entry);
-    if (this.#awaited?.index === entry.index) this.#awaited.tell(() => this.#compared());
+    if (this.#awaited?.index === entry.index) this.#awaited.onState(() => this.#compared());
     return applied;
   }
 
@@ -131,8 +133,8 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
     return this.#machine.apply(codecs.command.decode(bytes), context);
   }
 
-  query(query: Query<View>): Answered {
-    return answerOf(() => this.#machine.view(), query);
+  query(query: Query<View>): QueryResult {
+    return runQuery(() => this.#machine.view(), query);
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
@@ -169,7 +171,7 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
         return run();
       } catch (cause) {
         const what = `the state machine failed to take a snapshot after entry ${index}`;
-        throw failed('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
+        throw stateMachineError('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
       }
     };
     const encoding = attempt(() => {
@@ -197,7 +199,7 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
       readHead: (reader) => this.#execution.read(reader),
       newState: () => {
         const { state } = this.#options.codecs;
-        return isHeapAbove(ONE_STATE) ? collected(() => state.decoding()) : state.decoding();
+        return isHeapAbove(ONE_STATE) ? bufferThenDecode(() => state.decoding()) : state.decoding();
       },
       install: (head, state, stateBytes) => this.#install(head, state as () => State, stateBytes),
     });
@@ -236,7 +238,12 @@ export class ReplicatedMachine<Command, Result, State, View> implements StateMac
       return machine;
     } catch (cause) {
       const what = `the state machine failed to restore the snapshot of entry ${index}`;
-      throw failed('RestoreFailed', what, cause, 'Nothing is lost. Restart with a state machine that can read it.');
+      throw stateMachineError(
+        'RestoreFailed',
+        what,
+        cause,
+        'Nothing is lost. Restart with a state machine that can read it.',
+      );
     }
   }
 }

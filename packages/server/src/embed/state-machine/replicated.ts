@@ -2,9 +2,9 @@
 
 import type { SnapshotEncoder } from '@polder/core';
 import {
-  accept,
   BYTE_COUNT,
   COUNT,
+  checkArgument,
   FLAG,
   FUNCTION,
   fields,
@@ -15,9 +15,9 @@ import {
   PROPOSING,
   TEXT,
   WAITING,
-} from '../../base/accepted.ts';
+} from '../../base/arguments.ts';
 import { asError, OperationError } from '../../base/errors.ts';
-import { type CallOptions, type Placed, whileRefused } from '../../host/calls.ts';
+import { type CallOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
 import { Host, type ProposeOptions } from '../../host/host.ts';
 import type { HostedMachine } from '../../host/hosted.ts';
 import { HostedMember } from '../../host/hosted-member.ts';
@@ -25,15 +25,15 @@ import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOp
 import { type SessionToken, tokenOf } from '../../host/session.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
-import { openSession, ReplicatedSession, type Translation } from '../sessions/replicated-session.ts';
+import { type CommandCodec, openSession, ReplicatedSession } from '../sessions/replicated-session.ts';
 import { writeBackup } from './backup.ts';
-import { jsonCodec, ownBytes, stateCodec } from './codec/codec.ts';
+import { jsonCodec, stateCodec, withCopiedInput } from './codec/codec.ts';
 import { encodeCommand } from './commands.ts';
 import type { Applied } from './execution.ts';
 import { type Health, HealthMonitor } from './health.ts';
-import { StateRoom } from './heap-budget.ts';
+import { HeapBudget } from './heap-budget.ts';
 import { checkedFactory } from './machine-factory.ts';
-import { type Answered, type Query, ReplicatedMachine } from './replicated-machine.ts';
+import { type Query, type QueryResult, ReplicatedMachine } from './replicated-machine.ts';
 import { StateComparison } from './state-comparison.ts';
 import type { CodecsOption, NotAsync, ReadOnly, ReplicatedStateMachine, ValueCodec } from './state-machine.ts';
 
@@ -100,6 +100,8 @@ export interface CommandOptions extends ProposeOptions {
    * Backpressure: if too many commands are in flight, wait for up to `timeoutMs` (default: 30 s) instead of failing
    * with `TooManyRequests`.
    */
+  readonly waitForCapacity?: boolean;
+  /** @deprecated Use `waitForCapacity`. */
   readonly waitForRoom?: boolean;
 }
 
@@ -144,7 +146,7 @@ export const REPLICATED_OPTIONS: KindsOf<OwnOptions> = {
   verifyDeterminism: FLAG,
 };
 /** Options of `startMember` that would have no effect here. */
-export const REFUSED = {
+export const UNSUPPORTED_OPTIONS = {
   clientTls: (_: unknown, name: string) =>
     `${name} is for a port that serves the key-value store: startReplicated opens none`,
 };
@@ -163,22 +165,22 @@ export function withSnapshots(
 }
 
 const CALL_OPTIONS = fields<CallOptions>(WAITING);
-const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSING, waitForRoom: FLAG });
+const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSING, waitForCapacity: FLAG, waitForRoom: FLAG });
 /** Default timeout and polling interval of `waitForCapacity`. */
-const ROOM_TIMEOUT_MS = 30_000;
-const ROOM_MS = 10;
+const CAPACITY_TIMEOUT_MS = 30_000;
+const CAPACITY_POLL_MS = 10;
 const SNAPSHOT_TIMEOUT_MS = 600_000;
 const TOKEN = tokenOf(/^\d+$/);
 
-type ReplicatedHost<View> = Host<Applied, Query<View>, Answered, HostedMachine<Applied, Query<View>, Answered>>;
+type ReplicatedHost<View> = Host<Applied, Query<View>, QueryResult, HostedMachine<Applied, Query<View>, QueryResult>>;
 
 /** A member of a replicated state machine. Created by `startReplicated`. */
 export class Replicated<Command, Result, View> extends HostedMember {
   readonly #host: ReplicatedHost<View>;
-  readonly #translation: Translation<Command, Result>;
+  readonly #translation: CommandCodec<Command, Result>;
   readonly #monitor: HealthMonitor;
 
-  constructor(host: ReplicatedHost<View>, translation: Translation<Command, Result>) {
+  constructor(host: ReplicatedHost<View>, translation: CommandCodec<Command, Result>) {
     super(host);
     this.#host = host;
     this.#translation = translation;
@@ -196,8 +198,8 @@ export class Replicated<Command, Result, View> extends HostedMember {
    */
   async backup(file: string, given: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
-    accept(TEXT, file, 'file', usage);
-    accept(fields({ ...WAITING, local: FLAG }), given, 'options', usage);
+    checkArgument(TEXT, file, 'file', usage);
+    checkArgument(fields({ ...WAITING, local: FLAG }), given, 'options', usage);
     const { local = false, ...options } = given;
     const open = (): SnapshotEncoder => this.#host.snapshot();
     await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);
@@ -208,7 +210,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * the call is saved. Throws `Timeout` after `timeoutMs` (default: ten minutes), and `NeedsRaft` with PBFT.
    */
   async snapshot(options: CallOptions = {}): Promise<void> {
-    accept(CALL_OPTIONS, options, 'options');
+    checkArgument(CALL_OPTIONS, options, 'options');
     const { appliedIndex, snapshotIndex } = this.#host.status();
     if (snapshotIndex === undefined) {
       const message = 'Members that run PBFT save their state together, and not on demand. Use backup for a copy.';
@@ -255,13 +257,14 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #propose<Value>(
     command: Command,
     options: CommandOptions | undefined,
-    convert: (placed: Placed<Applied>) => Value,
+    convert: (placed: WithPosition<Applied>) => Value,
   ): Promise<Value> {
     try {
-      if (options !== undefined) accept(PROPOSE_OPTIONS, options, 'options');
+      if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
       // Encode now, because the caller may mutate the command while it waits for capacity.
       const bytes = this.#translation.encode(command);
-      if (options?.waitForRoom === true) return this.#proposeWithRoom(bytes, options, convert);
+      if (options !== undefined && waitsForCapacity(options))
+        return this.#proposeWithBackpressure(bytes, options, convert);
       return this.#host.propose(bytes, options, convert);
     } catch (error) {
       return Promise.reject(asError(error));
@@ -269,12 +272,12 @@ export class Replicated<Command, Result, View> extends HostedMember {
   }
 
   /** Retries after `TooManyRequests` until the timeout. */
-  #proposeWithRoom<Value>(
+  #proposeWithBackpressure<Value>(
     bytes: Uint8Array,
-    { timeoutMs = ROOM_TIMEOUT_MS, ...options }: CommandOptions,
-    convert: (placed: Placed<Applied>) => Value,
+    { timeoutMs = CAPACITY_TIMEOUT_MS, ...options }: CommandOptions,
+    convert: (placed: WithPosition<Applied>) => Value,
   ): Promise<Value> {
-    return whileRefused({ code: 'TooManyRequests', timeoutMs, everyMs: ROOM_MS }, (leftMs) =>
+    return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, everyMs: CAPACITY_POLL_MS }, (leftMs) =>
       this.#host.propose(bytes, { ...options, timeoutMs: leftMs }, convert),
     );
   }
@@ -293,14 +296,14 @@ export class Replicated<Command, Result, View> extends HostedMember {
     query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>,
     options: CallOptions = {},
   ): Promise<T> {
-    accept(FUNCTION, query, 'query');
-    accept(CALL_OPTIONS, options, 'options');
+    checkArgument(FUNCTION, query, 'query');
+    checkArgument(CALL_OPTIONS, options, 'options');
     return valueOf((await this.#host.read(query as Query<View>, options)).value) as T;
   }
 
   /** Queries this member's own state immediately. It may be stale. */
   readLocal<T>(query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>): T {
-    accept(FUNCTION, query, 'query');
+    checkArgument(FUNCTION, query, 'query');
     return valueOf(this.#host.readLocally(query as Query<View>).value) as T;
   }
 
@@ -309,18 +312,25 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * an earlier session.
    */
   async session(token?: SessionToken, options: CallOptions = {}): Promise<ReplicatedSession<Command, Result>> {
-    const propose = (envelope: Envelope, each: CallOptions): Promise<Placed<Applied>> =>
+    const propose = (envelope: Envelope, each: CallOptions): Promise<WithPosition<Applied>> =>
       this.#host.propose(encodeEnvelope(envelope), each);
-    accept(CALL_OPTIONS, options, 'options');
+    checkArgument(CALL_OPTIONS, options, 'options');
     if (token === undefined || token === null) {
       return new ReplicatedSession(propose, this.#translation, await openSession(propose, options), true);
     }
-    accept(TOKEN, token, 'token');
+    checkArgument(TOKEN, token, 'token');
     return new ReplicatedSession(propose, this.#translation, token, false);
   }
 }
 
-function valueOf(answered: Answered): unknown {
+/** Resolves the deprecated alias. Throws `InvalidRequest` if both names are given. */
+function waitsForCapacity({ waitForCapacity, waitForRoom }: CommandOptions): boolean {
+  if (waitForCapacity === undefined || waitForRoom === undefined) return waitForCapacity ?? waitForRoom ?? false;
+  const message = 'Both waitForCapacity and its deprecated alias waitForRoom are set. Remove waitForRoom.';
+  throw new OperationError('InvalidRequest', 'notApplied', message);
+}
+
+function valueOf(answered: QueryResult): unknown {
   if (answered.type === 'threw') throw answered.error;
   return answered.value;
 }
@@ -333,17 +343,17 @@ export async function startReplicated<Command, Result, State, View>(
   options: ReplicatedOptions<Command, Result, State, View>,
   environment: MemberEnvironment = {},
 ): Promise<Replicated<Command, Result, View>> {
-  const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...REFUSED }, 'stateMachine');
+  const resolved = resolveOptions(options, { ...REPLICATED_OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine');
   const { codecs: given = {}, check, verifyDeterminism = false } = options;
   const create = checkedFactory(options.stateMachine, 'apply', 'snapshot', 'restore');
   const codecs = {
-    command: ownBytes(given.command) ?? jsonCodec<Command>(),
-    result: ownBytes(given.result) ?? jsonCodec<Result>(),
+    command: withCopiedInput(given.command) ?? jsonCodec<Command>(),
+    result: withCopiedInput(given.result) ?? jsonCodec<Result>(),
     state: stateCodec(given.state),
   };
   const { version = 0, skipEntries: skips = [], compareStatesMs } = options;
   const machine = new ReplicatedMachine({ create, codecs, verifyDeterminism, version, skips });
-  const room = new StateRoom();
+  const heapBudget = new HeapBudget();
   const hosted = { machine, revision: () => machine.appliedIndex() };
   const host: ReplicatedHost<View> = await Host.start(
     { ...resolved, state: machineKind(options.stateName), skips },
@@ -351,13 +361,13 @@ export async function startReplicated<Command, Result, State, View>(
     withSnapshots(options, environment),
   );
   if (compareStatesMs !== null) new StateComparison(host, machine, compareStatesMs).start();
-  room.start();
-  host.onClose(async () => room.close());
+  heapBudget.start();
+  host.onClose(async () => heapBudget.close());
   await host.begin();
   const rules = { codec: given.command, check, isRead: machine.readsCommands };
   return new Replicated(host, {
     encode: (command) => {
-      room.check();
+      heapBudget.check();
       return encodeCommand(command, rules);
     },
     decode: (result) => codecs.result.decode(result),

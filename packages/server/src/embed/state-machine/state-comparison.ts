@@ -24,7 +24,7 @@ const COST_SHARE = 0.01;
 const STATE_BYTES_MAX = 16 * 1024 * 1024;
 const EVERY_MS = 5_000;
 /** A no-op: it ends session 0, which cannot exist, because a session's id is the index of the entry that opened it. */
-const WITHOUT_EFFECT = encodeEnvelope({ type: 'end', session: 0 });
+const NO_OP = encodeEnvelope({ type: 'end', session: 0 });
 
 type ComparisonHost = Pick<
   Host<unknown, never, unknown, never>,
@@ -40,7 +40,7 @@ interface Comparable {
    * Calls `onState` right after that entry is applied, or never if it was applied already. `state` starts encoding the
    * state of that moment; the copy phase must finish before `onState` returns.
    */
-  stateAfter(index: number, tell: (state: () => StateEncoding) => void): void;
+  stateAfter(index: number, onState: (state: () => StateEncoding) => void): void;
 }
 
 interface Frame {
@@ -58,7 +58,7 @@ export class StateComparison {
   readonly #stateBytesMax: number;
   readonly #network: Network;
   /** Whether a member whose state differs stops. Otherwise it only warns. */
-  readonly #isSure: boolean;
+  readonly #stopsOnMismatch: boolean;
   /** The entry after which states are compared, and the digests by member. */
   #index = 0;
   readonly #digests = new Map<number, number>();
@@ -71,36 +71,36 @@ export class StateComparison {
     this.#host = host;
     this.#machine = machine;
     this.#everyMs = everyMs ?? EVERY_MS;
-    this.#isSure = everyMs !== undefined || machine.isComparable;
+    this.#stopsOnMismatch = everyMs !== undefined || machine.isComparable;
     this.#stateBytesMax = everyMs === undefined ? STATE_BYTES_MAX : Number.POSITIVE_INFINITY;
     this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
   }
 
   start(): void {
-    const timer = setInterval(() => this.#ask(), this.#everyMs);
+    const timer = setInterval(() => this.#startRound(), this.#everyMs);
     timer.unref();
     this.#host.onClose(async () => clearInterval(timer));
   }
 
   /** Starts a comparison. Only the leader does, and only if something was applied since the last one. */
-  #ask(): void {
+  #startRound(): void {
     const { role, appliedIndex, lastIndex } = this.#host.status();
     if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#notBeforeMs) return;
     if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#stateBytesMax)) return;
     this.#send({ index: lastIndex + 1, digest: null });
-    this.#await(lastIndex + 1);
-    this.#host.propose(WITHOUT_EFFECT).catch(() => undefined);
+    this.#joinRound(lastIndex + 1);
+    this.#host.propose(NO_OP).catch(() => undefined);
   }
 
-  #await(index: number): void {
+  #joinRound(index: number): void {
     if (index <= this.#index) return;
     this.#index = index;
     this.#digests.clear();
     this.#isReported = false;
-    this.#machine.stateAfter(index, (state) => this.#tell(index, state));
+    this.#machine.stateAfter(index, (state) => this.#hashState(index, state));
   }
 
-  #tell(index: number, state: () => StateEncoding): void {
+  #hashState(index: number, state: () => StateEncoding): void {
     if (this.#machine.isLargerThan(this.#stateBytesMax)) return;
     const startMs = performance.now();
     const hash = createHash('sha256');
@@ -129,26 +129,26 @@ export class StateComparison {
     if (index !== this.#index) return;
     const digest = hash.digest().readUIntBE(0, DIGEST_BYTES);
     this.#send({ index, digest });
-    this.#take(this.#host.options.self.id, digest);
+    this.#recordDigest(this.#host.options.self.id, digest);
   }
 
   #onFrame(from: number, bytes: Uint8Array): void {
     const frame = readFrame(bytes);
     if (frame === null) return;
-    this.#await(frame.index);
+    this.#joinRound(frame.index);
     // Another version of the program may store the same state in another form.
     const isSameVersion = frame.version === this.#machine.rules.supported;
-    if (frame.digest !== null && frame.index === this.#index && isSameVersion) this.#take(from, frame.digest);
+    if (frame.digest !== null && frame.index === this.#index && isSameVersion) this.#recordDigest(from, frame.digest);
   }
 
-  #take(member: number, digest: number): void {
+  #recordDigest(member: number, digest: number): void {
     this.#digests.set(member, digest);
     const own = this.#digests.get(this.#host.options.self.id);
     const others = [...this.#digests].filter(([, each]) => each !== own);
     if (own === undefined || others.length === 0) return;
     const { members } = this.#host.clusterMembers;
     const names = others.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
-    if (!this.#isSure) return this.#warn(names);
+    if (!this.#stopsOnMismatch) return this.#warn(names);
     const error = diverged(this.#index, names);
     if (!this.#isReported) this.#host.reportDivergence({ index: this.#index, members: names, error });
     this.#isReported = true;

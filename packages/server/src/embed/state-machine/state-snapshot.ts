@@ -5,7 +5,7 @@
  */
 import { assert, ByteReader, ByteWriter, PolderError, type SnapshotSource, type SnapshotStage } from '@polder/core';
 import { asError } from '../../base/errors.ts';
-import { joined } from './codec/codec.ts';
+import { concatBytes } from './codec/codec.ts';
 import type { StateDecoding } from './codec/json-decoding.ts';
 import { EMPTY_BYTES, type StateEncoding } from './codec/json-encoding.ts';
 
@@ -71,7 +71,7 @@ export class StateSnapshot implements SnapshotSource {
       parts.push(part);
       left -= part.length;
     }
-    return parts.length === 1 ? (parts[0] as Uint8Array) : joined(parts);
+    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
   }
 
   #advance(): boolean {
@@ -87,7 +87,7 @@ export class StateSnapshot implements SnapshotSource {
     while (!this.prepare()) {
       // If the caller skipped `prepare`, encode the whole state now.
     }
-    return joined([this.#first, ...this.#pieces]);
+    return concatBytes([this.#first, ...this.#pieces]);
   }
 
   close(): void {
@@ -138,14 +138,14 @@ export class StateStage<Head> implements SnapshotStage {
   }
 
   #readStart(): void {
-    const start = joined(this.#start);
+    const start = concatBytes(this.#start);
     const sizeBytes = LENGTH_BYTES + new DataView(start.buffer).getFloat64(0);
-    if (!Number.isSafeInteger(sizeBytes) || start.length > sizeBytes) throw otherLength();
+    if (!Number.isSafeInteger(sizeBytes) || start.length > sizeBytes) throw lengthMismatch();
     const reader = new ByteReader(start.subarray(LENGTH_BYTES));
     try {
       const head = this.#parts.readHead(reader);
       const stateBytes = reader.varint();
-      if (start.length - reader.remaining + stateBytes !== sizeBytes) throw otherLength();
+      if (start.length - reader.remaining + stateBytes !== sizeBytes) throw lengthMismatch();
       this.#state = { head, decoding: this.#parts.newState(), sizeBytes: stateBytes, arrivedBytes: 0 };
     } catch (error) {
       const mayContinue = error instanceof PolderError && error.code === 'MalformedBytes' && start.length < sizeBytes;
@@ -160,7 +160,7 @@ export class StateStage<Head> implements SnapshotStage {
 
   #decode(state: Arriving<Head>, bytes: Uint8Array): void {
     state.arrivedBytes += bytes.length;
-    if (state.arrivedBytes > state.sizeBytes) throw otherLength();
+    if (state.arrivedBytes > state.sizeBytes) throw lengthMismatch();
     if (this.#failure !== null) return;
     try {
       state.decoding.write(bytes);
@@ -198,6 +198,9 @@ export class StateStage<Head> implements SnapshotStage {
   }
 }
 
-function otherLength(): PolderError {
-  return new PolderError('MalformedBytes', 'The length of the snapshot does not match its header. Use another snapshot.');
+function lengthMismatch(): PolderError {
+  return new PolderError(
+    'MalformedBytes',
+    'The length of the snapshot does not match its header. Use another snapshot.',
+  );
 }

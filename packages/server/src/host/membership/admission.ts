@@ -28,8 +28,8 @@ import {
 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
 import { describeState, isSameState, type StateKind } from '../../storage/disk/state-kind.ts';
-import { ANYONE, type Hello, type Refusal } from '../../transport/handshake.ts';
-import { RareWarnings, type TransportLogger } from '../../transport/logger.ts';
+import { ANYONE, type HandshakeRejection, type Hello } from '../../transport/handshake.ts';
+import { RateLimitedLogger, type TransportLogger } from '../../transport/logger.ts';
 import type { Address } from '../../transport/peer.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
 
@@ -37,15 +37,15 @@ import type { PeerTransport } from '../../transport/peer-transport.ts';
  * A deliberately invalid relay request. The first release responds with an error if it knows the sender. Later releases
  * ignore it.
  */
-const QUESTION = utf8('{"asks":0}');
-const ASK_AGAIN_MS = 250;
-const QUESTIONS_MAX = 40;
+const LEGACY_PROBE = utf8('{"asks":0}');
+const PROBE_INTERVAL_MS = 250;
+const MAX_PROBES = 40;
 /** Bounds the table, which also holds former members and unknown processes with made-up numbers. */
 const PEERS_MAX = 1_000;
 /** How long a rejection is cached. After that, the peer is checked again. */
-const REFUSAL_MS = 5_000;
+const REJECTION_TTL_MS = 5_000;
 /** Number of election timeouts for which a new PBFT member waits for the greetings of the others. */
-const PATIENCE_TIMEOUTS = 3;
+const GRACE_TIMEOUTS = 3;
 
 type Transport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'> & {
   /** Missing if the transport has no connections. */
@@ -90,7 +90,7 @@ interface Peer {
    */
   readonly joins: boolean;
   greeting: Greeting | null;
-  refusal: Refusal | null;
+  refusal: HandshakeRejection | null;
   refusedMs: number;
   askedMs: number;
   questions: number;
@@ -119,14 +119,14 @@ export interface AdmissionOptions {
 export class Admission implements RulesPeers {
   readonly #options: AdmissionOptions;
   /** Rate-limited, because a rejected member keeps reconnecting. */
-  readonly #warnings: RareWarnings;
+  readonly #warnings: RateLimitedLogger;
   readonly #nowMs: () => number;
   readonly #peers = new Map<number, Peer>();
   readonly #startedMs: number;
   /**
    * A random incarnation id, which distinguishes this process from another that runs on a copy of its data directory.
    */
-  readonly #process = randomInt(1, 2 ** 48 - 1);
+  readonly #incarnation = randomInt(1, 2 ** 48 - 1);
   #transport: Transport | null = null;
   #newcomer: Newcomer | null = null;
   /** The cluster id that this member sent in its last greetings. */
@@ -134,7 +134,7 @@ export class Admission implements RulesPeers {
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
-    this.#warnings = new RareWarnings(options.logger);
+    this.#warnings = new RateLimitedLogger(options.logger);
     this.#nowMs = options.nowMs ?? (() => performance.now());
     this.#startedMs = this.#nowMs();
   }
@@ -150,12 +150,13 @@ export class Admission implements RulesPeers {
       },
       send: (to, frame, channel) => {
         if (this.#cluster !== this.#greetedCluster) this.#greetAgain(transport);
-        if (this.#passes(to)) transport.send(to, frame, channel);
+        if (this.#isAdmitted(to)) transport.send(to, frame, channel);
       },
       ask: async (address, timeoutMs) => {
         const found = await transport.ask(address, timeoutMs);
-        const greeting = found.greeting === undefined ? this.#peers.get(found.member)?.greeting : read(found.greeting);
-        const refusal = this.#judge(found.member, greeting ?? this.#firstRelease);
+        const greeting =
+          found.greeting === undefined ? this.#peers.get(found.member)?.greeting : decodeGreeting(found.greeting);
+        const refusal = this.#checkGreeting(found.member, greeting ?? this.#firstRelease);
         if (refusal !== null) throw new PolderError(refusal.code, refusal.message);
         return found;
       },
@@ -230,9 +231,9 @@ export class Admission implements RulesPeers {
   async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
     const ours = this.greeting(false, { ...notice, name });
     const found = await this.#transport?.ask(address, timeoutMs, ours).catch(() => undefined);
-    const greeting = found?.greeting === undefined ? undefined : read(found.greeting);
+    const greeting = found?.greeting === undefined ? undefined : decodeGreeting(found.greeting);
     if (found === undefined || greeting === undefined) return null;
-    const isSameVersion = this.#isSameVersion(greeting) && this.#judge(found.member, greeting) === null;
+    const isSameVersion = this.#isSameVersion(greeting) && this.#checkGreeting(found.member, greeting) === null;
     return { about: found.about, appliesFor: greeting.appliesFor ?? 0, isSameVersion };
   }
 
@@ -245,7 +246,7 @@ export class Admission implements RulesPeers {
     writer.varint(skips.length);
     for (const index of skips) writer.varint(index);
     writer.varint(this.#cluster);
-    writer.varint(this.#process);
+    writer.varint(this.#incarnation);
     writer.varint(this.#newcomer?.appliesFor ?? 0);
     writer.bool(notice !== undefined);
     if (notice !== undefined) {
@@ -256,8 +257,8 @@ export class Admission implements RulesPeers {
   }
 
   /** Returns why a connecting process is rejected, or null. It may have been upgraded, so it must greet again. */
-  refusal({ member, to, joins }: Hello, frame: Uint8Array | null): Refusal | null {
-    const greeting = frame === null ? null : (read(frame) ?? null);
+  refusal({ member, to, joins }: Hello, frame: Uint8Array | null): HandshakeRejection | null {
+    const greeting = frame === null ? null : (decodeGreeting(frame) ?? null);
     const notice = greeting?.notice;
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#newcomer?.onNotice(notice);
     if (to === ANYONE) return null;
@@ -265,7 +266,8 @@ export class Admission implements RulesPeers {
     const present = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
     // A second process must not displace the one that is connected.
     if (present !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcess(member);
-    const refusal = greeting === null ? this.#refusalOf(this.#peers.get(member)) : this.#judge(member, greeting);
+    const refusal =
+      greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
     if (refusal === null || greeting !== null) {
       // Peers that are still connected will be asked to greet again.
       if (this.#peers.size >= PEERS_MAX) this.#peers.clear();
@@ -275,7 +277,7 @@ export class Admission implements RulesPeers {
   }
 
   /** Returns the rejection for peers that dial this member under its new number, which they learn before it does. */
-  renumbering(): Refusal | null {
+  renumbering(): HandshakeRejection | null {
     return (this.#newcomer?.appliesFor ?? 0) === 0 ? null : beingReplaced(this.#options.self?.name);
   }
 
@@ -286,19 +288,19 @@ export class Admission implements RulesPeers {
       return false;
     }
     if (channel === CHANNELS.relay) {
-      if (equalBytes(frame, QUESTION)) return false;
+      if (equalBytes(frame, LEGACY_PROBE)) return false;
       this.#peer(from).greeting ??= this.#firstRelease;
     }
-    return this.#passes(from, true);
+    return this.#isAdmitted(from, true);
   }
 
   #onGreeting(from: number, frame: Uint8Array): void {
-    const greeting = read(frame);
+    const greeting = decodeGreeting(frame);
     if (greeting === undefined) return;
     const askedMs = this.#peers.get(from)?.askedMs ?? Number.NEGATIVE_INFINITY;
     this.#peers.set(from, { ...newPeer(false), greeting, askedMs });
     // Reject a mismatched peer now rather than at its first proposal.
-    this.#passes(from);
+    this.#isAdmitted(from);
     if (greeting.asks) this.#transport?.send(from, this.greeting(), CHANNELS.greetings);
   }
 
@@ -306,16 +308,16 @@ export class Admission implements RulesPeers {
    * Whether frames may be exchanged with a peer. `speaks` is true if one has just arrived from it: the member that adds
    * this one is not a known peer before that.
    */
-  #passes(id: number, speaks = false): boolean {
+  #isAdmitted(id: number, speaks = false): boolean {
     const peer = this.#peer(id);
-    if (this.#refusalOf(peer) !== null || this.#isHeldBack) return false;
+    if (this.#cachedRejection(peer) !== null || this.#isHeldBack) return false;
     if (peer.greeting === null) {
       if (peer.joins && this.#rules.agreed === this.#rules.first) return true;
       if (speaks || this.#transport?.reachable().includes(id) === true) this.#ask(id, peer);
       return false;
     }
-    const refusal = this.#judge(id, peer.greeting);
-    if (refusal !== null) this.#refuse(id, peer, refusal);
+    const refusal = this.#checkGreeting(id, peer.greeting);
+    if (refusal !== null) this.#reject(id, peer, refusal);
     return refusal === null;
   }
 
@@ -335,18 +337,17 @@ export class Admission implements RulesPeers {
       this.#warnings.warn({ code: 'NotAdded', peer: elsewhere.id }, notAdded(elsewhere.id));
       return true;
     }
-    const isPatient =
-      this.#nowMs() < this.#startedMs + (PATIENCE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
-    return others.some(({ id }) => this.#isUnsure(id) || (isPatient && this.#peer(id).greeting === null));
+    const isPatient = this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
+    return others.some(({ id }) => this.#isStillLoading(id) || (isPatient && this.#peer(id).greeting === null));
   }
 
   /** Whether the peer is still loading its log, and so does not know its cluster yet. If so, greets it again. */
-  #isUnsure(id: number): boolean {
+  #isStillLoading(id: number): boolean {
     const peer = this.#peer(id);
     if (peer.greeting?.cluster !== CLUSTER_ID_UNREAD || this.#transport?.reachable().includes(id) !== true)
       return false;
     const nowMs = this.#nowMs();
-    if (nowMs >= peer.askedMs + ASK_AGAIN_MS) {
+    if (nowMs >= peer.askedMs + PROBE_INTERVAL_MS) {
       peer.askedMs = nowMs;
       this.#greet(id);
     }
@@ -365,24 +366,24 @@ export class Admission implements RulesPeers {
   /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols retransmit them. */
   #ask(id: number, peer: Peer): void {
     const nowMs = this.#nowMs();
-    if (nowMs < peer.askedMs + ASK_AGAIN_MS) return;
+    if (nowMs < peer.askedMs + PROBE_INTERVAL_MS) return;
     peer.askedMs = nowMs;
     peer.questions++;
-    if (peer.questions > QUESTIONS_MAX) {
+    if (peer.questions > MAX_PROBES) {
       const why = `Member ${id} does not say which version of the rules it supports`;
       const message = `${why}, like versions before the first release. Run the same version of Polder on every member.`;
-      return this.#refuse(id, peer, { code: 'VersionMismatch', message });
+      return this.#reject(id, peer, { code: 'VersionMismatch', message });
     }
     this.#greet(id);
-    this.#transport?.send(id, QUESTION, CHANNELS.relay);
+    this.#transport?.send(id, LEGACY_PROBE, CHANNELS.relay);
   }
 
   /** Sends a liveness probe to a connected peer. */
   probe(id: number): void {
     const peer = this.#peer(id);
-    if (this.#refusalOf(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
+    if (this.#cachedRejection(peer) !== null || this.#transport?.reachable().includes(id) !== true) return;
     // The first release does not greet.
-    if (peer.greeting?.state === null) this.#transport.send(id, QUESTION, CHANNELS.relay);
+    if (peer.greeting?.state === null) this.#transport.send(id, LEGACY_PROBE, CHANNELS.relay);
     else this.#greet(id);
   }
 
@@ -390,7 +391,7 @@ export class Admission implements RulesPeers {
     this.#transport?.send(peer, this.greeting(true), CHANNELS.greetings);
   }
 
-  #judge(id: number, { state, supported, skips, cluster = 0 }: Greeting): Refusal | null {
+  #checkGreeting(id: number, { state, supported, skips, cluster = 0 }: Greeting): HandshakeRejection | null {
     if (areDifferentClusters(cluster, this.#cluster))
       return { code: 'WrongCluster', message: describeOtherCluster(id) };
     const { agreed } = this.#rules;
@@ -410,7 +411,7 @@ export class Admission implements RulesPeers {
     return { code: 'WrongCluster', message: `${what}. Give it its own cluster name and data directory.` };
   }
 
-  #refuse(id: number, peer: Peer, refusal: Refusal): void {
+  #reject(id: number, peer: Peer, refusal: HandshakeRejection): void {
     peer.refusal = refusal;
     peer.refusedMs = this.#nowMs();
     peer.questions = 0;
@@ -418,9 +419,9 @@ export class Admission implements RulesPeers {
     this.#transport?.hangUp?.(id);
   }
 
-  #refusalOf(peer: Peer | undefined): Refusal | null {
+  #cachedRejection(peer: Peer | undefined): HandshakeRejection | null {
     if (peer === undefined || peer.refusal === null) return null;
-    if (this.#nowMs() >= peer.refusedMs + REFUSAL_MS) peer.refusal = null;
+    if (this.#nowMs() >= peer.refusedMs + REJECTION_TTL_MS) peer.refusal = null;
     return peer.refusal;
   }
 
@@ -433,7 +434,7 @@ export class Admission implements RulesPeers {
   }
 }
 
-function beingReplaced(name = 'That member'): Refusal {
+function beingReplaced(name = 'That member'): HandshakeRejection {
   const message = `${name} has lost data and is being replaced. It connects once the leader has admitted it with a new number.`;
   return { code: 'DirectoryMismatch', message, isExpected: true };
 }
@@ -444,7 +445,7 @@ function notAdded(peer: number): string {
   return `${why}. ${how}. Or start this member without member ${peer} in its list.`;
 }
 
-function secondProcess(member: number): Refusal {
+function secondProcess(member: number): HandshakeRejection {
   const why = `Another process is already connected as member ${member}. Either this one has a copy of its data directory`;
   const how = 'or both were given the same number. Together they would break the cluster, so stop one of them';
   return { code: 'DirectoryMismatch', message: `${why}, ${how}.` };
@@ -460,7 +461,7 @@ function newPeer(joins: boolean): Peer {
 }
 
 /** Returns undefined if the frame is not a greeting. Later versions may add fields at the end. */
-function read(frame: Uint8Array): (Greeting & { readonly asks: boolean }) | undefined {
+function decodeGreeting(frame: Uint8Array): (Greeting & { readonly asks: boolean }) | undefined {
   try {
     const reader = new ByteReader(frame);
     const [asks, state, supported] = [reader.bool(), reader.string(), reader.varint()];

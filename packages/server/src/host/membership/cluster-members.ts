@@ -37,7 +37,7 @@ export interface ClientAddress {
 }
 
 /** Listen addresses that mean "all interfaces". Clients cannot connect to them. */
-const EVERYWHERE: readonly string[] = ['0.0.0.0', '::', ''];
+const WILDCARD_HOSTS: readonly string[] = ['0.0.0.0', '::', ''];
 
 const NOT_ADDED =
   'This member waits to be added to a cluster, so nothing was read or changed. Add it with "polder member add", or ask another member.';
@@ -134,7 +134,7 @@ export class ClusterMembers {
   }
 
   /** Replaces the message of a no-leader error if the real cause is that this member has not been added yet. */
-  explained(error: OperationError): OperationError {
+  explainError(error: OperationError): OperationError {
     const isUnanswered = ['NoLeader', 'Timeout', 'Unknown'].includes(error.code) && error.outcome === 'notApplied';
     if (!isUnanswered || !this.waits) return error;
     return new OperationError(error.code, error.outcome, this.#advice ?? NOT_ADDED);
@@ -144,7 +144,7 @@ export class ClusterMembers {
   withExplainedFailure<Value>(outcome: Promise<Value>): Promise<Value> {
     if (!this.waits) return outcome;
     return outcome.catch((error: unknown) => {
-      throw error instanceof OperationError ? this.explained(error) : error;
+      throw error instanceof OperationError ? this.explainError(error) : error;
     });
   }
 
@@ -177,7 +177,7 @@ export class ClusterMembers {
     const added = given.filter(({ id }) => id >= (number || member) && id <= member);
     const how = given.some(({ clientPort }) => clientPort !== 0)
       ? added.map((each) => this.#command(each, cluster)).join(' && ')
-      : added.map((each) => calls(each, cluster?.name ?? 'member')).join(' ');
+      : added.map((each) => formatAddCalls(each, cluster?.name ?? 'member')).join(' ');
     return `${why} Run: ${how} (${otherwise})`;
   }
 
@@ -250,7 +250,7 @@ export class ClusterMembers {
   unannouncedPeer(): { readonly own: ClientAddress; readonly listed: ClientAddress | null } | null {
     const { peerHost: host = '', peerPort: port = 0 } = this.given(this.#options.member) ?? {};
     const known = this.byId(this.#options.member);
-    if (port === 0 || EVERYWHERE.includes(host) || known === undefined) return null;
+    if (port === 0 || WILDCARD_HOSTS.includes(host) || known === undefined) return null;
     if (known.peerHost === host && known.peerPort === port) return null;
     return {
       own: { host, port },
@@ -261,7 +261,7 @@ export class ClusterMembers {
   /** Returns a member's client address from the options, or null if they give no usable one. */
   #clientAddress(id: number): ClientAddress | null {
     const { clientHost: host = '', clientPort: port = 0 } = this.given(id) ?? {};
-    return port === 0 || EVERYWHERE.includes(host) ? null : { host, port };
+    return port === 0 || WILDCARD_HOSTS.includes(host) ? null : { host, port };
   }
 
   #list(configuration: Configuration): void {
@@ -307,7 +307,7 @@ export class ClusterMembers {
 }
 
 /** Returns the calls with which a program adds a member. `cluster` is a variable for a member of the cluster. */
-function calls({ name, peerHost, peerPort }: NumberedMember, cluster: string): string {
+function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, cluster: string): string {
   const joiner = peerPort === 0 ? `{ name: '${name}' }` : `{ peerHost: '${peerHost}', peerPort: ${peerPort} }`;
   return `await ${cluster}.membership.add(${joiner}); await ${cluster}.membership.promote('${name}');`;
 }

@@ -20,9 +20,9 @@ import type { TransportLogger } from '../../transport/logger.ts';
 import { encodeMemberContext, type MemberContext } from '../../transport/member-context.ts';
 import type { PeerTransport } from '../../transport/peer-transport.ts';
 import { type ClusterMember, type ClusterMembers, hostAndPort } from './cluster-members.ts';
+import { MembershipReconciler } from './reconciler.ts';
 import { Relay, type RelayOptions } from './relay.ts';
 import type { MembershipRequest, NumberedChange } from './request.ts';
-import { Upkeep } from './upkeep.ts';
 
 const RETRY_MS = 25;
 const ASK_TIMEOUT_MS = 2_000;
@@ -65,7 +65,7 @@ export class MembershipService {
   readonly #waiting = new Map<number, (outcome: ChangeOutcome) => void>();
   readonly #relay: Relay;
   /** The background reconciler, or null if the membership is fixed. */
-  readonly #upkeep: Upkeep | null;
+  readonly #reconciler: MembershipReconciler | null;
   #ended = false;
   #guard: (members: readonly number[]) => string | null = () => null;
 
@@ -78,19 +78,19 @@ export class MembershipService {
       isMember: (id) => clusterMembers.byId(id) !== undefined,
       perform: (request, signal) => this.perform(request, signal, true),
     });
-    this.#upkeep = clusterMembers.isFixed ? null : this.#newUpkeep();
+    this.#reconciler = clusterMembers.isFixed ? null : this.#newReconciler();
   }
 
-  #newUpkeep(): Upkeep {
+  #newReconciler(): MembershipReconciler {
     const { member, clusterMembers, transport, logger = SILENT, driver } = this.#options;
-    return new Upkeep({
+    return new MembershipReconciler({
       member,
       clusterMembers,
       transport,
       logger,
       status: () => driver().status(),
       perform: (request, signal) => this.perform(request, signal),
-      claim: (place, found, signal) => this.#claim(place, found, signal),
+      claim: (slot, found, signal) => this.#claim(slot, found, signal),
     });
   }
 
@@ -113,7 +113,7 @@ export class MembershipService {
         const code = error instanceof PolderError ? error.code : '';
         const later = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !forwarded);
         const behind = code === 'LearnerBehind' && request.type === 'change' && request.waits;
-        if ((!later && !behind) || this.#ended || !(await slept(RETRY_MS, signal))) throw error;
+        if ((!later && !behind) || this.#ended || !(await sleepUnlessAborted(RETRY_MS, signal))) throw error;
       }
     }
   }
@@ -126,14 +126,14 @@ export class MembershipService {
   end(): void {
     this.#ended = true;
     this.#relay.end();
-    this.#upkeep?.end();
+    this.#reconciler?.end();
     for (const settle of [...this.#waiting.values()]) settle({ type: 'rejected', reason: 'Unknown' });
   }
 
   #attempt(request: MembershipRequest, signal: AbortSignal, forwarded: boolean): Promise<number> {
     if (this.#ended)
       throw new PolderError('Stopped', 'This member is stopping, so nothing was changed. Ask another member.');
-    expectTime(signal);
+    throwIfTimedOut(signal);
     if (this.#options.clusterMembers.isFixed && request.type !== 'transfer') {
       const how =
         'A cluster that runs PBFT cannot change its members. Create a new cluster, and restore a backup there.';
@@ -167,7 +167,7 @@ export class MembershipService {
       return isRemoved && !configuration.joint && configurationIndex <= commitIndex;
     };
     const seen = (async () => {
-      while (!isDone()) if (!(await slept(RETRY_MS, answered.signal))) return new Promise<never>(() => {});
+      while (!isDone()) if (!(await sleepUnlessAborted(RETRY_MS, answered.signal))) return new Promise<never>(() => {});
       return leader;
     })();
     const asked = AbortSignal.any([signal, answered.signal]);
@@ -217,7 +217,7 @@ export class MembershipService {
       const how = `If it does not run yet, start it with --join and the number ${this.#configuration().nextMember}.`;
       throw new PolderError(error.code, `${error.message}. ${how}`, { cause: error });
     });
-    if (found === null) return this.#keepPlace({ host, port }, keepsPlaceFor === 'learner', signal);
+    if (found === null) return this.#reserveSlot({ host, port }, keepsPlaceFor === 'learner', signal);
     const { member: id, directory, about } = found;
     const { clusterMembers } = this.#options;
     const present = clusterMembers.byId(id);
@@ -248,7 +248,7 @@ export class MembershipService {
   }
 
   /** Reserves a slot: adds a learner with a number and an address, whose process has not started yet. */
-  async #keepPlace({ host, port }: Address, forLearner: boolean, signal: AbortSignal): Promise<number> {
+  async #reserveSlot({ host, port }: Address, forLearner: boolean, signal: AbortSignal): Promise<number> {
     const kept = this.#options.clusterMembers.members.find(
       ({ peerHost, peerPort }) => peerHost === host && peerPort === port,
     );
@@ -264,8 +264,8 @@ export class MembershipService {
    * Assigns a reserved slot to a process. The entry binds the process's data directory, so only one process can claim
    * it.
    */
-  async #claim(place: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
-    const { id, peerHost, peerPort } = place;
+  async #claim(slot: ClusterMember, { member, directory, joins, about }: Hello, signal: AbortSignal): Promise<void> {
+    const { id, peerHost, peerPort } = slot;
     const where = hostAndPort(peerHost, peerPort);
     if (!joins)
       throw new PolderError('NotJoining', `The process at ${where} was not started to join. Start it with --join.`);
@@ -290,7 +290,7 @@ export class MembershipService {
     // If the member already runs at the new address, it knows its client address.
     const about =
       client === undefined
-        ? ((await this.#found(id, host, port)) ?? before)
+        ? ((await this.#probeAddress(id, host, port)) ?? before)
         : { ...before, clientHost: client.host, clientPort: client.port };
     const addresses = encodeMemberContext({ ...about, name: before.name, peerHost: host, peerPort: port });
     const present = memberOf(this.#configuration(), id);
@@ -300,7 +300,7 @@ export class MembershipService {
   }
 
   /** Returns what the member at this address reports about itself, or null if it does not run there. */
-  async #found(id: number, host: string, port: number): Promise<MemberContext | null> {
+  async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
     const { member, clusterMembers, transport } = this.#options;
     if (id === member) return clusterMembers.given(id) ?? null;
     const found = await transport.ask({ host, port }, ASK_TIMEOUT_MS).catch(() => null);
@@ -309,7 +309,7 @@ export class MembershipService {
 
   async #change(changes: readonly MembershipChange[], signal: AbortSignal): Promise<void> {
     // Probing the new process may have used up the timeout.
-    expectTime(signal);
+    throwIfTimedOut(signal);
     if (this.#options.mayChange?.() === false) {
       const why = 'some member may still run the first release, which cannot change members with Paxos';
       const how = 'Upgrade all members, and let all of them connect once.';
@@ -391,7 +391,7 @@ export class MembershipService {
       if (role !== 'leader' && leader !== 0) return leader;
       if (role === 'leader' && turn % 10 === 0) driver().transferLeadership(to);
       schedule();
-      if (!(await slept(RETRY_MS, signal))) {
+      if (!(await sleepUnlessAborted(RETRY_MS, signal))) {
         throw new PolderError(
           'Timeout',
           `${clusterMembers.nameOf(to)} did not become leader in time. Run "polder status" to see the leader.`,
@@ -408,7 +408,7 @@ const REASONS: Readonly<Record<string, string>> = {
   Unknown: 'The leader changed, so the change may or may not take effect. List the members.',
 };
 
-function expectTime(signal: AbortSignal): void {
+function throwIfTimedOut(signal: AbortSignal): void {
   if (signal.aborted)
     throw new PolderError('Aborted', 'The request timed out before it began, so nothing was changed.');
 }
@@ -422,7 +422,7 @@ function notFound(id: number): PolderError {
 }
 
 /** Returns false if the signal fired first. */
-function slept(delayMs: number, signal: AbortSignal): Promise<boolean> {
+function sleepUnlessAborted(delayMs: number, signal: AbortSignal): Promise<boolean> {
   if (signal.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {
     const done = (value: boolean): void => {

@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { type Network, PolderError, utf8 } from '@polder/core';
 import { CHANNELS } from '../../base/channels.ts';
-import { unicode } from '../../base/unicode.ts';
+import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import { type MembershipRequest, parseMembershipCall } from './request.ts';
 
 /** Maximum time that the leader gets for one attempt. */
@@ -28,7 +28,7 @@ export interface RelayOptions {
   readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
 }
 
-interface Answer {
+interface RelayResponse {
   readonly answers: number;
   readonly member?: number;
   readonly error?: { readonly code: string; readonly message: string };
@@ -37,7 +37,7 @@ interface Answer {
 export class Relay {
   readonly #options: RelayOptions;
   readonly #network: Network;
-  readonly #waiting = new Map<number, (answer: Answer) => void>();
+  readonly #waiting = new Map<number, (answer: RelayResponse) => void>();
   /**
    * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
    */
@@ -56,19 +56,19 @@ export class Relay {
     const isThere = (): boolean => this.#options.reachable().includes(leader);
     if (!isThere()) throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
     const number = this.#nextNumber++;
-    const { member, error } = await new Promise<Answer>((resolve) => {
-      const settle = (answer: Answer): void => {
+    const { member, error } = await new Promise<RelayResponse>((resolve) => {
+      const settle = (answer: RelayResponse): void => {
         this.#waiting.delete(number);
         clearInterval(timer);
         signal.removeEventListener('abort', onAbort);
         resolve(answer);
       };
-      const onAbort = (): void => settle(unanswered('Timeout'));
+      const onAbort = (): void => settle(noResponse('Timeout'));
       let gone = 0;
       const timer = setInterval(() => {
         gone = isThere() ? 0 : gone + 1;
         // A response that was lost with its connection is not retransmitted.
-        if (gone === GONE_CHECKS) settle(unanswered('Unknown'));
+        if (gone === GONE_CHECKS) settle(noResponse('Unknown'));
       }, CHECK_EVERY_MS);
       signal.addEventListener('abort', onAbort, { once: true });
       this.#waiting.set(number, settle);
@@ -83,18 +83,18 @@ export class Relay {
 
   /** Fails all waiting requests, because their outcome is unknown. */
   end(): void {
-    for (const settle of [...this.#waiting.values()]) settle(unanswered('Unknown'));
+    for (const settle of [...this.#waiting.values()]) settle(noResponse('Unknown'));
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
-    const json = unicode(frame) ?? '';
-    const { asks, ...answer } = parsed(json);
-    if (answer.answers !== undefined) return this.#waiting.get(answer.answers)?.(answer as Answer);
+    const json = decodeStrictUtf8(frame) ?? '';
+    const { asks, ...answer } = parseFrame(json);
+    if (answer.answers !== undefined) return this.#waiting.get(answer.answers)?.(answer as RelayResponse);
     if (asks === undefined || !this.#options.isMember(from)) return;
     void this.#answer(json).then((outcome) => this.#send(from, { answers: asks, ...outcome }));
   }
 
-  async #answer(json: string): Promise<Omit<Answer, 'answers'>> {
+  async #answer(json: string): Promise<Omit<RelayResponse, 'answers'>> {
     try {
       const { request, timeoutMs } = parseMembershipCall(json);
       return { member: await this.#options.perform(request, AbortSignal.timeout(timeoutMs)) };
@@ -109,7 +109,7 @@ export class Relay {
   }
 }
 
-function unanswered(code: 'Timeout' | 'Unknown'): Answer {
+function noResponse(code: 'Timeout' | 'Unknown'): RelayResponse {
   return {
     answers: 0,
     error: { code, message: 'The leader did not answer, so the change may or may not take effect. List the members.' },
@@ -117,9 +117,9 @@ function unanswered(code: 'Timeout' | 'Unknown'): Answer {
 }
 
 /** Returns an empty object for frames that this version does not understand. */
-function parsed(json: string): Partial<Answer> & { readonly asks?: number } {
+function parseFrame(json: string): Partial<RelayResponse> & { readonly asks?: number } {
   try {
-    return Object(JSON.parse(json)) as ReturnType<typeof parsed>;
+    return Object(JSON.parse(json)) as ReturnType<typeof parseFrame>;
   } catch {
     return {};
   }

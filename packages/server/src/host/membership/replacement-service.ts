@@ -15,7 +15,7 @@ import {
 import type { Exposition } from '../../metrics/exposition.ts';
 import { FileDisk } from '../../storage/disk/file-disk.ts';
 import type { MemoryDisk } from '../../storage/memory-disk.ts';
-import { RareWarnings } from '../../transport/logger.ts';
+import { RateLimitedLogger } from '../../transport/logger.ts';
 import { encodeMemberContext } from '../../transport/member-context.ts';
 import type { Host } from '../host.ts';
 import type { MemberEnvironment } from '../options.ts';
@@ -50,7 +50,7 @@ export class ReplacementService {
   readonly #replacements: Replacements;
   /** This member's own replacement, or null if it has no data directory. */
   readonly #own: SelfReplacement | null;
-  readonly #warnings: RareWarnings;
+  readonly #warnings: RateLimitedLogger;
   readonly #closed = new AbortController();
   /** When each member may be probed again. Infinite while a probe is in flight. */
   readonly #nextProbeMs = new Map<number, number>();
@@ -64,7 +64,7 @@ export class ReplacementService {
     this.#host = host;
     this.#admission = admission;
     this.#replacements = new Replacements({ intervalUs: intervalMs === undefined ? undefined : intervalMs * 1_000 });
-    this.#warnings = new RareWarnings(host.options.logger);
+    this.#warnings = new RateLimitedLogger(host.options.logger);
     this.#own = disk instanceof FileDisk ? new SelfReplacement(host, disk) : null;
     if (this.#own !== null) admission.greetFor(this.#own);
     if (host.tcp === null || host.clusterMembers.isFixed) return;

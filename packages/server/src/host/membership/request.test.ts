@@ -36,6 +36,6 @@ describe('a request to change the membership', () => {
   });
 
   it.each([0, -1, 60_001, '5'])('that would wait %s ms is refused', (timeoutMs) => {
-    expect(() => parse({ type: 'transfer', to: 0 }, { timeoutMs })).toThrow('timeoutMs is from 1 to 60000');
+    expect(() => parse({ type: 'transfer', to: 0 }, { timeoutMs })).toThrow('timeoutMs must be from 1 to 60000');
   });
 });

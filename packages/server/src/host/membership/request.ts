@@ -29,7 +29,7 @@ export function parseMembershipCall(json: string): MembershipCall {
 function parseRequest(request: Record<string, unknown>): MembershipRequest {
   switch (request['type']) {
     case 'add':
-      return { type: 'add', ...address(request), ...keptPlace(request['keepsPlaceFor']) };
+      return { type: 'add', ...address(request), ...parseReservation(request['keepsPlaceFor']) };
     case 'change':
       return { type: 'change', changes: changes(request['changes']), waits: request['waits'] === true };
     case 'readdress':
@@ -46,7 +46,7 @@ function parseRequest(request: Record<string, unknown>): MembershipRequest {
   }
 }
 
-function keptPlace(value: unknown): { keepsPlaceFor?: 'voter' | 'learner' } {
+function parseReservation(value: unknown): { keepsPlaceFor?: 'voter' | 'learner' } {
   if (value === undefined) return {};
   if (value !== 'voter' && value !== 'learner') throw invalid('keepsPlaceFor must be voter or learner');
   return { keepsPlaceFor: value };
@@ -68,7 +68,8 @@ function changes(value: unknown): NumberedChange[] {
 function address({ host, port }: Record<string, unknown>): { host: string; port: number } {
   if (typeof host !== 'string' || host === '' || host.length > 255) throw invalid('host must be a name or an address');
   // On a `LocalNetwork` the name is the address, and the port is 0.
-  if (!Number.isInteger(port) || (port as number) < 0 || (port as number) > 65_535) throw invalid('port must be from 0 to 65535');
+  if (!Number.isInteger(port) || (port as number) < 0 || (port as number) > 65_535)
+    throw invalid('port must be from 0 to 65535');
   return { host, port: port as number };
 }
 

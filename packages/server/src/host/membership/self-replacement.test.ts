@@ -177,7 +177,7 @@ describe('a member that may replace itself', () => {
     const [move] = encodeEpochChange({ epoch: 0, first: [], voting: [] });
     expect(awaited.mock.calls.filter(([command]) => command[0] === move)).toEqual([]);
     expect(
-      cluster.logs.filter((line) => /"stack"|--replace|Start it again|Check the peer|"peer refused: c /.test(line)),
+      cluster.logs.filter((line) => /"stack"|--replace|Start it again|Check the peer|"peer rejected: c /.test(line)),
     ).toEqual([]);
     await cluster.expectLog(/replacement: The leader has admitted this member with the new number 4\. The next start/);
   });

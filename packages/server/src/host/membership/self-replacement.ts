@@ -163,7 +163,7 @@ export class SelfReplacement {
   async #recordSuccessor(): Promise<void> {
     this.#successor = 'writing';
     const { successor = newDirectoryId() } = this.#disk.identity;
-    this.#successor = (await this.#disk.keepDurably({ successor })) ? 'durable' : 'none';
+    this.#successor = (await this.#disk.updateIdentityDurably({ successor })) ? 'durable' : 'none';
   }
 
   onNotice(notice: ReplacementNotice): void {
@@ -183,7 +183,7 @@ export class SelfReplacement {
 
   #onAdmitted(number: number): void {
     if (this.#failure !== null) return;
-    this.#disk.keepNumber(number);
+    this.#disk.recordNumber(number);
     const summary = `The leader has admitted this member with the new number ${number}`;
     const cause = new PolderError('Admitted', `${summary}. Start it again to join.`);
     this.#host.onStopped(new ReplacementStop(cause, true, summary));
@@ -196,7 +196,7 @@ export class SelfReplacement {
       const message = `${why}. Start it with that directory. ${REPLACE_ADVICE}`;
       this.#host.onStopped(new PolderError('DirectoryReplaced', message));
     } else if (failure instanceof ReplacementStop && !failure.continues) {
-      this.#disk.keep({ unusable: failure.code });
+      this.#disk.updateIdentity({ unusable: failure.code });
       failure.continues = true;
     }
   }
@@ -214,7 +214,7 @@ export class SelfReplacement {
     // The log still has the votes, so a restart can repair the state. If startup itself failed, no peer could supply
     // it.
     if (error.code === 'CorruptSnapshot') return this.#hasStarted ? new ReplacementStop(error, true) : error;
-    if (isUnusableDirectory(error)) this.#disk.keep({ unusable: error.code });
+    if (isUnusableDirectory(error)) this.#disk.updateIdentity({ unusable: error.code });
     return isUnusableDirectory(error) || error.code === 'DirectoryLost' ? new ReplacementStop(error, true) : error;
   }
 

@@ -150,7 +150,7 @@ export class RealWorld implements World {
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
-    setImmediate(() => this.#turn());
+    setImmediate(() => this.#tick());
   }
 
   /** Stops the delivery of events to the driver. */
@@ -159,7 +159,7 @@ export class RealWorld implements World {
     this.clock.wakeAt(Number.POSITIVE_INFINITY);
   }
 
-  #turn(): void {
+  #tick(): void {
     this.#scheduled = false;
     if (this.#stopped) return;
     assert(this.#sink !== null, 'a driver is attached');

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase } from '../sql/database.ts';
 
-/** Functions that read the clock unless they get a time. The number is that of the arguments before the time. */
+/** SQL functions that read the clock unless they get a time, each with the number of arguments before that time. */
 const TIMES: Readonly<Record<string, number>> = {
   date: 0,
   time: 0,
@@ -15,8 +15,8 @@ const TIMES: Readonly<Record<string, number>> = {
 const CURRENT = ['date', 'time', 'timestamp'];
 
 /**
- * Gives the clock and random numbers the same values at every member, because each executes the SQL at another time. They
- * follow from the time and the entry that the returned function gets before each migration.
+ * Makes the clock and randomness deterministic, because each member executes the SQL at a different time. Call the
+ * returned function before each migration with its time and log index, from which the values are derived.
  */
 export function replaceClock(database: DatabaseSync): (atMs: number, entry: number) => void {
   const real = openDatabase(':memory:');

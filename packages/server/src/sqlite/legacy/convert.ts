@@ -1,4 +1,7 @@
-/** Turns a database of version 0, or a backup of one, into the present format, and compares the two. It runs in the child process. */
+/**
+ * Converts a database of rules version 0, or a backup of one, to the current format, and compares the two. It runs in
+ * the child process.
+ */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
 import { createOwnTables, hasTable, nameOfDigest, readSequence, recordMigration } from '../sql/own-tables.ts';
@@ -7,7 +10,10 @@ const MAX_REPORTED_ROWS = 1_000;
 const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'
   and name not like 'polder\\_%' escape '\\' and name not like 'sqlite\\_%' escape '\\'`;
 
-/** Leaves any database with its triggers, its history of migrations, and a new `polder_state`. All members get the same bytes. */
+/**
+ * Prepares any database for replication: restores its triggers and migration history, and creates a new `polder_state`.
+ * All members get the same bytes.
+ */
 export function adoptDatabase(database: DatabaseSync): void {
   const isLegacy = hasTable(database, 'polder_triggers') && hasTable(database, 'polder_parts');
   const column = (text: string): string[] =>
@@ -31,7 +37,7 @@ export interface TableDifference {
 
 export interface Comparison {
   readonly tableCount: number;
-  /** Null if the converted database has changed already. */
+  /** The differences, or null if the converted database has already changed. */
   readonly differences: readonly TableDifference[] | null;
 }
 

@@ -44,7 +44,7 @@ export function* copyOf({ database, log }: DatabaseFiles, end: () => void): Gene
   }
 }
 
-/** Returns the size of the log's part that belongs to the present round. What follows was left by earlier ones. */
+/** Returns the size of the WAL's current generation. Frames after that are left over from earlier ones. */
 function validBytes(log: number, salts: Buffer): number {
   const { size } = fstatSync(log);
   if (size < WAL_HEADER_BYTES) return 0;

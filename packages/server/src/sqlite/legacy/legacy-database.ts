@@ -35,14 +35,14 @@ export class LegacyDatabase {
   /** Closing these descriptors would drop SQLite's locks, so they stay open as long as the database. */
   readonly #files: DatabaseFiles;
   readonly #setClock: ReturnType<typeof replaceClock>;
-  /** Members of version 0 need it in a copy. */
+  /** The dedup table of calls. Members of version 0 need it in a copy. */
   readonly #calls = new SessionTable();
   /** The last entry that changed the data. */
   #base = 0;
-  /** The commands of the open transaction, which must be repeated if a migration rolls it back. */
+  /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
   #uncommitted: (readonly [command: Uint8Array, index: number])[] = [];
   #copies = 0;
-  /** Whether a leader has built on an entry that had no effect here. */
+  /** Whether the leader has based a batch on an entry that had no effect here. */
   hasDiverged = false;
 
   constructor(path: string) {
@@ -73,13 +73,13 @@ export class LegacyDatabase {
     return name === nameOfDigest(digest) && find.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
   }
 
-  /** Returns whether the command had an effect. One that stopped the members of version 0 has none. */
+  /** Returns whether the command had an effect. A command that would have stopped a member of version 0 has none. */
   apply(command: Uint8Array, index: number): boolean {
     this.#begin();
     const reader = new ByteReader(command);
     const hasEffect = reader.u8() === MIGRATE ? this.#migrate(reader, index) : this.#applyPart(reader, index);
     if (isInTransaction(this.#database)) this.#uncommitted.push([command, index]);
-    else this.#repeatUncommitted();
+    else this.#replayUncommitted();
     return hasEffect;
   }
 
@@ -87,7 +87,7 @@ export class LegacyDatabase {
     if (!isInTransaction(this.#database)) this.#database.exec('begin immediate');
   }
 
-  #repeatUncommitted(): void {
+  #replayUncommitted(): void {
     this.#base = Number(this.#database.prepare('select base from polder_state').get()?.['base'] ?? 0);
     for (const [command, index] of this.#uncommitted.splice(0)) this.apply(command, index);
   }
@@ -147,7 +147,7 @@ export class LegacyDatabase {
     return hasEffect;
   }
 
-  /** Undoes the work unless it returns true. Throws only the errors of the disk. */
+  /** Rolls the work back unless it returns true. Throws only disk errors. */
   #attempt(work: () => boolean): boolean {
     let isKept = false;
     this.#database.exec('savepoint attempt');
@@ -191,7 +191,7 @@ export class LegacyDatabase {
 
   copy(): Iterable<Uint8Array> {
     const pin = openDatabase(this.path, { readOnly: true });
-    // The first read fixes the moment.
+    // The first read pins the snapshot.
     pin.exec('begin; select 1 from polder_state');
     this.retain();
     return copyOf(this.#files, () => {

@@ -28,7 +28,7 @@ export class Batches {
   #unfinished: UnfinishedBatch | null = null;
   #sequence: number;
   #checksum: number;
-  /** The calls that have an outcome, for dedup. */
+  /** The dedup table: the calls that have an outcome. */
   readonly calls: SessionTable;
 
   /** Throws `CorruptStore`. */
@@ -52,7 +52,7 @@ export class Batches {
     return this.#sequence;
   }
 
-  /** Whether the log has yet to repeat batches that the file already has. */
+  /** Whether the log is still replaying batches that the file already has. */
   get isReplaying(): boolean {
     return this.#sequence < this.#fileSequence;
   }
@@ -73,12 +73,14 @@ export class Batches {
     this.#unfinished = batch;
   }
 
-  /** Returns the batch that the part completes, or whether the part counts. Throws `CorruptStore`. */
+  /**
+   * Returns the batch if this part completes it, and otherwise whether the part was accepted. Throws `CorruptStore`.
+   */
   apply(command: Uint8Array): AppliedBatch | boolean {
     const part = decodePart(command);
     const batch = this.#batchOf(part);
     if (batch === null) return false;
-    // Patches must not be applied to other pages than the writer's, whose size may even differ.
+    // Patches apply only to exactly the pages that the writer had. Others could even have a different size.
     if (part.checksumBefore !== this.#checksum) this.#replica.fail("its checksum differs from the cluster's");
     this.#stage(batch, part);
     if (part.end !== null) return this.#finish(batch, part.end);

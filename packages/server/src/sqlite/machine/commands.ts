@@ -2,14 +2,14 @@
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 import { type CallId, readCallId, writeCallId } from '../write/call.ts';
 
-/** The version of the rules from which on pages are replicated. Version 0 replicated changesets. */
+/** The first rules version that replicates pages. Version 0 replicated changesets. */
 export const PAGES_VERSION = 1;
 
 /** The first byte of a command. 1 and 2 belong to version 0. */
 const BEGIN = 0;
 const PART = 3;
 
-/** Changes nothing. Its index becomes the number of the proposer's incarnation. */
+/** A no-op. Its log index becomes the proposer's incarnation number. */
 export const BEGIN_COMMAND = Uint8Array.of(BEGIN);
 
 export interface Outcome {
@@ -19,9 +19,12 @@ export interface Outcome {
   readonly value: Uint8Array;
 }
 
-/** A batch is the common effect of some transactions, or that of a migration. A large one takes several commands. */
+/**
+ * A batch is the combined effect of several transactions, or of one migration. A large one is split into parts, one per
+ * command.
+ */
 export interface Part {
-  /** Follows the sequence number of the state on which the batch was made. */
+  /** The sequence number of the state on which the batch was made, plus one. */
   readonly sequence: number;
   /** Random, because several batches may compete for one sequence number. */
   readonly batchId: number;
@@ -32,7 +35,7 @@ export interface Part {
   readonly patches: Uint8Array;
   /** A fragment of the encoded outcomes. */
   readonly outcomes: Uint8Array;
-  /** Only the last part has it. */
+  /** Set only in the last part. */
   readonly end: BatchEnd | null;
 }
 

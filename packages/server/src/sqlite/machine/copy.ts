@@ -1,4 +1,7 @@
-/** The stream in which a member's files travel to another member. The first byte of each piece says where the rest belongs. */
+/**
+ * The stream in which a member's files are sent to another member. The first byte of each piece says which file it
+ * belongs to.
+ */
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
@@ -10,7 +13,7 @@ export const REPLICA_FILE = 'replica.sqlite';
 /** The database of version 0, until it is converted. */
 export const LEGACY_FILE = 'database.sqlite';
 
-/** Version 0 knows the first four. The state comes before the spool. */
+/** The piece types. Version 0 knows the first four. The state is sent before the spool. */
 export const PIECE = {
   legacyDatabase: 0,
   legacyWal: 1,

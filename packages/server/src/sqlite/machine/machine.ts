@@ -40,12 +40,15 @@ interface Parts {
   readonly batches: Batches;
 }
 
-/** A command's result says whether it had its effect. */
+/** The result of a command is whether it took effect. */
 export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, null> {
   readonly #listener: MachineListener;
   #directory = '';
   readonly #opened: Partial<{ -readonly [Name in keyof Parts]: Parts[Name] }> = {};
-  /** The database of version 0, which holds the data until the first batch, and stays until it is compared with that. */
+  /**
+   * The database of version 0. It holds the data until the first batch, and is kept until it has been compared with the
+   * converted one.
+   */
   legacy: LegacyDatabase | null = null;
   #usesPages = false;
   #record: Uint8Array | null = null;
@@ -54,7 +57,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   #durableSequence = 0;
   #isClosed = false;
   damage: PolderError | null = null;
-  /** The batch whose pages the shadow has already, because it was made there. */
+  /** The batch whose pages the shadow already has, because it was made there. */
   ownBatchId = 0;
   /** Whether entries must wait, because the converted database is about to be compared with `legacy`. */
   isPaused = false;
@@ -124,7 +127,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     this.#opened.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
-    // What an earlier process has left counts as durable from now on, and SQLite has just created the WAL's file.
+    // Sync everything, because what an earlier process left counts as durable from now on, and SQLite has just created
+    // the WAL file.
     await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
     this.#usesPages = stored?.usesPages ?? false;
     this.#durableSequence = position.sequence;
@@ -223,7 +227,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   *copy(): Generator<Uint8Array> {
-    // Members of version 0 understand this.
+    // Use the old format, which members of version 0 understand.
     if (this.legacy !== null && !this.#usesPages) return yield* this.legacy.copy();
     const [legacy, spool] = [this.unconverted, this.#committedSpool];
     const snapshot = this.replica.snapshot();
@@ -251,7 +255,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
   }
 
   onReplaced(successor: this): void {
-    // A successor of version 0 keeps its own file when it is converted.
+    // A successor of version 0 has its own legacy file, which is kept when it is converted.
     if (this.legacy !== null && successor.legacy === null) moveOutOfStore(this.legacy.path);
   }
 
@@ -259,7 +263,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     if (this.#isClosed) return;
     this.#isClosed = true;
     const { reader, shadow, replica } = this.#opened;
-    // The last connection to close moves the WAL into the database file, if it may write.
+    // The order matters: the last connection to close checkpoints the WAL into the database file, if it may write.
     for (const part of [this.legacy, reader, shadow, replica]) part?.close();
   }
 }

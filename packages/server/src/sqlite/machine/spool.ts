@@ -1,7 +1,6 @@
 /**
- * Keeps the first parts of a large batch, because the log may be compacted before the last one arrives.
- *
- *   (length (4), CRC-32 (4), command)*
+ * Spools the first parts of a large batch to a file, because the log may be compacted before the last one arrives. Each
+ * record has a length (4 bytes), a CRC-32 (4 bytes) and the command.
  */
 import { appendFileSync, existsSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
@@ -25,7 +24,7 @@ export function appendToSpool(path: string, offset: number, command: Uint8Array)
   return offset + HEADER_BYTES + command.length;
 }
 
-/** Yields the commands in the first `bytes`, and removes the rest, which the log repeats. Throws `CorruptStore`. */
+/** Yields the commands in the first `bytes`, and truncates the rest, which the log replays. Throws `CorruptStore`. */
 export async function* recoverSpool(path: string, bytes: number): AsyncGenerator<Uint8Array> {
   if (!existsSync(path)) throw corruptDatabase(path, 'the file is missing');
   const file = await open(path, 'r+');
@@ -45,7 +44,7 @@ export async function* recoverSpool(path: string, bytes: number): AsyncGenerator
   }
 }
 
-/** `isNeeded` is asked right before each removal, because a new batch may begin meanwhile. */
+/** `isNeeded` is called right before each removal, because a new batch may begin meanwhile. */
 export async function removeSpools(directory: string, isNeeded: (name: string) => boolean): Promise<void> {
   for (const name of await readdir(directory)) {
     if (SPOOL_FILE.test(name) && !isNeeded(name)) await rm(join(directory, name), { force: true });

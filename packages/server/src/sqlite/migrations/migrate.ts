@@ -1,4 +1,4 @@
-/** The rewrites that users and upgrades ask for. */
+/** The kinds of rewrite: migrations, VACUUM and the conversion from version 0. */
 import { OperationError } from '../../base/errors.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
@@ -56,17 +56,20 @@ function rewriteOf(migrations: readonly PlannedMigration[], source: Migration | 
   };
 }
 
-/** `pragma foreign_keys` is left out: generated migrations switch it on again before they rebuild the next table. */
-function isKept(text: string): boolean {
+/**
+ * Filters out `pragma foreign_keys`, because generated migrations switch it on again before they rebuild the next
+ * table.
+ */
+function shouldRun(text: string): boolean {
   return checkStatement(text, 'migration') !== 'foreignKeys';
 }
 
 async function runSource(source: Migration, run: RunJob): Promise<void> {
-  if ('sql' in source) return run({ type: 'exec', statements: splitStatements(source.sql).filter(isKept) });
+  if ('sql' in source) return run({ type: 'exec', statements: splitStatements(source.sql).filter(shouldRun) });
   let hasEnded = false;
   const execute: ExecuteStatement = async (text, values = [], { readBigInts = false } = {}) => {
     if (hasEnded) throw lateStatementError('migration');
-    return isKept(text) ? run({ type: 'execute', text, values, readBigInts }) : NO_RESULT;
+    return shouldRun(text) ? run({ type: 'execute', text, values, readBigInts }) : NO_RESULT;
   };
   try {
     await source.run(execute);

@@ -1,4 +1,4 @@
-/** Migrations as users give them, and how each is recognized. */
+/** The public types of migrations, and how each migration is identified. */
 import { PolderError } from '@polder/core';
 import type { CallOptions } from '../../host/calls.ts';
 import { digestOf, type MigrationRecord, nameOfDigest } from '../sql/own-tables.ts';
@@ -12,12 +12,15 @@ export type ExecuteStatement = (
 
 export type Migration =
   | { readonly name: string; readonly sql: string }
-  /** `run` may wait for anything but this database's writes, and may be called again after a change of the leader. */
+  /** `run` may await anything except this database's writes, and may be called again after a leader change. */
   | { readonly name: string; readonly run: (execute: ExecuteStatement) => Promise<void> };
 
 export interface MigrationProgress {
   readonly name: string;
-  /** It waits for a leader or for another member's migration, runs its statements, or sends the changed pages. */
+  /**
+   * `waiting`: for a leader or for another member's migration. `running`: its statements. `replicating`: the changed
+   * pages.
+   */
   readonly stage: 'waiting' | 'running' | 'replicating';
   /** Size of the pages that were written or sent so far. */
   readonly bytes: number;
@@ -25,7 +28,7 @@ export interface MigrationProgress {
 }
 
 export interface MigrateOptions extends CallOptions {
-  /** The last migration that an existing database has already. It and the earlier ones are recorded without running. */
+  /** The last migration that an existing database already has. It and the earlier ones are recorded without running. */
   readonly baseline?: string;
   /** Called when the stage changes, and twice a second. */
   readonly onProgress?: (progress: MigrationProgress) => void;
@@ -34,7 +37,7 @@ export interface MigrateOptions extends CallOptions {
 export interface PlannedMigration extends MigrationRecord {
   /** The names under which it may be recorded. */
   readonly aliases: readonly string[];
-  /** Null if it is only recorded. */
+  /** The migration to run, or null if it is only recorded. */
   readonly source: Migration | null;
 }
 
@@ -73,7 +76,7 @@ function planNamed(source: Migration): PlannedMigration {
   };
 }
 
-/** Version 0 recorded the digest of the exact string, with whichever line ends it had. */
+/** Version 0 recorded the digest of the exact string, so both kinds of line ending are aliases. */
 function planUnnamed(sql: string): PlannedMigration {
   const normalized = withLineFeeds(sql);
   const aliases = [normalized, sql, normalized.replaceAll('\n', '\r\n')].map((text) => nameOfDigest(digestOf(text)));

@@ -1,8 +1,11 @@
-/** Lets a child process change the shadow, and replicates the result as one batch. Migrations, VACUUM and the conversion do. */
+/**
+ * A rewrite changes the shadow in a child process, and replicates the result as one batch. Migrations, VACUUM and the
+ * conversion are rewrites.
+ */
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { aborted, OperationError, stopped, stoppedMeanwhile, timedOut } from '../../base/errors.ts';
+import { abortError, OperationError, stoppedInFlightError, stoppingError, timeoutError } from '../../base/errors.ts';
 import { type CallOptions, timerMs } from '../../host/calls.ts';
 import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
@@ -16,14 +19,16 @@ import type { MigrationProgress } from './migration.ts';
 const DEFAULT_TIMEOUT_MS = 600_000;
 const RETRY_MS = 100;
 const PROGRESS_MS = 500;
-/** Errors of the cluster, after which a rewrite starts again. */
+/** Cluster errors after which a rewrite is retried. */
 const TRANSIENT_CODES = new Set(['NoLeader', 'NotApplied', 'NotLeader', 'TooManyRequests', 'Unknown', 'CorruptStore']);
 
 export type RunJob = <Type extends JobType>(job: Job<Type>) => Promise<JobResult<Type>>;
 
 export interface Rewrite {
   readonly name: string;
-  /** Whether the rewrite is unnecessary. It is asked when this member is current, also under the write lock. */
+  /**
+   * Whether the rewrite is unnecessary. It is called when this member is up to date, and again under the write lock.
+   */
   readonly isDone: (machine: SqliteMachine) => boolean;
   /** Only the conversion runs before the database is converted. */
   readonly converts?: boolean;
@@ -36,7 +41,7 @@ export interface RewriterOptions extends CallOptions {
   readonly onProgress?: ((progress: MigrationProgress) => void) | undefined;
 }
 
-/** Performs rewrites one after another, within one time limit. */
+/** Performs rewrites one after another, within one timeout. */
 export class Rewriter {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
@@ -46,7 +51,7 @@ export class Rewriter {
   readonly #timers: NodeJS.Timeout[];
   #subprocess = new Subprocess();
   #progress = { name: '', stage: 'waiting' as MigrationProgress['stage'], startedMs: 0, bytes: (): number => 0 };
-  /** Whether the last part of a batch was proposed, and its fate is unknown. */
+  /** Whether the last part of a batch was proposed, so that its outcome is unknown. */
   #mayBeApplied = false;
 
   private constructor(member: SqliteMember, lock: WriteLock, options: RewriterOptions) {
@@ -56,7 +61,7 @@ export class Rewriter {
     this.#options = options;
     this.#signal = AbortSignal.any([this.#abort.signal, member.closed, ...(signal === undefined ? [] : [signal])]);
     this.#timers = [
-      setTimeout(() => this.#abort.abort(timedOut()), timerMs(timeoutMs)),
+      setTimeout(() => this.#abort.abort(timeoutError()), timerMs(timeoutMs)),
       setInterval(() => this.#report(), PROGRESS_MS),
     ];
   }
@@ -77,7 +82,7 @@ export class Rewriter {
     }
   }
 
-  /** The signal covers the time limit, so no step has one of its own. */
+  /** The signal already covers the timeout, so no step has its own. */
   get #limits(): { readonly signal: AbortSignal; readonly timeoutMs: number } {
     return { signal: this.#signal, timeoutMs: Number.POSITIVE_INFINITY };
   }
@@ -171,15 +176,15 @@ export class Rewriter {
 
   #cancellation(): OperationError {
     const { signal } = this.#options;
-    if (this.#member.closed.aborted) return this.#mayBeApplied ? stoppedMeanwhile(null) : stopped();
-    if (this.#mayBeApplied) return signal?.aborted === true ? aborted(signal, true) : timedOut();
+    if (this.#member.closed.aborted) return this.#mayBeApplied ? stoppedInFlightError(null) : stoppingError();
+    if (this.#mayBeApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError();
     const { name, stage } = this.#progress;
     const what = `${name === '' ? 'The operation' : `The migration ${JSON.stringify(name)}`} was cancelled while it was ${stage}, and had no effect`;
     if (signal?.aborted === true)
       return new OperationError('Aborted', 'notApplied', `${what}.`, { cause: signal.reason as unknown });
     const remedy =
       stage === 'waiting' ? 'Check that a majority is running, and that all members are upgraded' : 'Raise timeoutMs';
-    return new OperationError('Timeout', 'notApplied', `${what}: its time was over. ${remedy}.`);
+    return new OperationError('Timeout', 'notApplied', `${what}: it timed out. ${remedy}.`);
   }
 }
 
@@ -187,7 +192,7 @@ function sizeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 
-/** A migration's function may wait for anything, so it is abandoned rather than awaited. */
+/** A migration's function may await anything, so on abort it is abandoned rather than awaited. */
 async function untilAborted(work: Promise<void>, signal: AbortSignal): Promise<void> {
   const { promise, reject } = Promise.withResolvers<never>();
   const onAbort = (): void => reject(signal.reason);

@@ -15,7 +15,7 @@ import {
 } from 'drizzle-orm';
 import type { BatchItem, BatchResponse } from 'drizzle-orm/batch';
 import { BaseSQLiteDatabase, SQLiteAsyncDialect } from 'drizzle-orm/sqlite-core';
-import { ANYTHING, accept, fields, MILLISECONDS, oneOf, TEXT } from '../../base/accepted.ts';
+import { ANYTHING, checkArgument, fields, MILLISECONDS, oneOf, TEXT } from '../../base/arguments.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
@@ -30,7 +30,7 @@ export type { DrizzleTransaction, RunResult };
 
 export interface DrizzleOptions<Tables extends Schema = Record<string, never>>
   extends Omit<DrizzleConfig<Tables>, 'cache'> {
-  /** Time limit of each statement and batch. Default: that of `db.execute`. */
+  /** Timeout of each statement and batch. Default: that of `db.execute`. */
   readonly timeoutMs?: number;
 }
 
@@ -108,8 +108,8 @@ export function drizzle<Tables extends Schema = Record<string, never>>(
   db: ReplicatedSqlite,
   options: DrizzleOptions<Tables> = {},
 ): ReplicatedDrizzle<Tables> {
-  accept(DATABASE, db, 'db');
-  accept(OPTIONS, options, 'options');
+  checkArgument(DATABASE, db, 'db');
+  checkArgument(OPTIONS, options, 'options');
   return new ReplicatedDrizzle(db, options);
 }
 
@@ -121,8 +121,8 @@ export async function migrate<Tables extends Schema>(
   { $client: db }: ReplicatedDrizzle<Tables>,
   { migrationsFolder, migrationsTable = '__drizzle_migrations', ...options }: DrizzleMigrateOptions,
 ): Promise<void> {
-  accept(DATABASE, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
-  accept(TEXT, migrationsTable, 'options.migrationsTable');
+  checkArgument(DATABASE, db, 'orm.$client', 'migrate(drizzle(db), { migrationsFolder })');
+  checkArgument(TEXT, migrationsTable, 'options.migrationsTable');
   const migrations = await readMigrations(migrationsFolder);
   const journal = await readJournal(migrationsFolder);
   if (journal === null || !journal.every(({ when }) => Number.isSafeInteger(when))) {

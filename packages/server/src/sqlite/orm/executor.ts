@@ -1,5 +1,5 @@
 /** What the adapters share: where an ORM's statements run, and the types of the values that come back. */
-import { kind } from '../../base/accepted.ts';
+import { kind } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { ReplicatedSqlite, SQLInputValue, SQLOutputValue, StatementResult } from '../index.ts';

@@ -2,7 +2,7 @@
 import { inspect } from 'node:util';
 import { Kysely, type KyselyConfig } from 'kysely';
 import type { MigrationProvider } from 'kysely/migration';
-import { ANYTHING, accept, FLAG, fields, MILLISECONDS, objectWith, TEXT } from '../../base/accepted.ts';
+import { ANYTHING, checkArgument, FLAG, fields, MILLISECONDS, objectWith, TEXT } from '../../base/arguments.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
 import { versionOf } from '../write/writes.ts';
@@ -14,7 +14,7 @@ import { defineTransaction } from './named-transaction.ts';
 export interface KyselyOptions extends Omit<KyselyConfig, 'dialect'> {
   /** Return all integers as BigInts. Default: only those that a number cannot hold exactly. */
   readonly readBigInts?: boolean;
-  /** Time limit of each statement. Default: that of `db.execute`. */
+  /** Timeout of each statement. Default: that of `db.execute`. */
   readonly timeoutMs?: number;
 }
 
@@ -59,8 +59,8 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
 
 /** Returns a Kysely instance in which each `select` is a linearizable read, and each write a transaction of its own. */
 export function kysely<Tables>(db: ReplicatedSqlite, options: KyselyOptions = {}): ReplicatedKysely<Tables> {
-  accept(DATABASE, db, 'db');
-  accept(OPTIONS, options, 'options');
+  checkArgument(DATABASE, db, 'db');
+  checkArgument(OPTIONS, options, 'options');
   return new ReplicatedKysely(db, options);
 }
 
@@ -73,9 +73,9 @@ export async function migrate<Tables>(
   { provider, migrationTableName = 'kysely_migration', ...options }: KyselyMigrateOptions,
 ): Promise<void> {
   const usage = 'migrate(kysely(db), { provider })';
-  accept(DATABASE, orm.$client, 'orm.$client', usage);
-  accept(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
-  accept(TEXT, migrationTableName, 'options.migrationTableName');
+  checkArgument(DATABASE, orm.$client, 'orm.$client', usage);
+  checkArgument(objectWith('a MigrationProvider', 'getMigrations'), provider, 'options.provider', usage);
+  checkArgument(TEXT, migrationTableName, 'options.migrationTableName');
   const provided = Object.entries(await provider.getMigrations()).sort(([a], [b]) => (a < b ? -1 : 1));
   const applied = new Set(await readMigrationTable(orm.$client, migrationTableName, 'name', options));
   const pending = provided

@@ -10,7 +10,8 @@ export async function readMigrationTable(
   options: MigrateOptions,
 ): Promise<SQLOutputValue[]> {
   const { baseline: _, ...limits } = options;
-  // This waits until the member is current, with a migration's patience: the other members may not have started yet.
+  // This waits until the member is up to date, with a migration's long timeout, because the other members may not have
+  // started yet.
   await db.migrate([], limits);
   return db.read(
     (sql) => {

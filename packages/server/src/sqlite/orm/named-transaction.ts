@@ -2,7 +2,7 @@
  * Runs an ORM's code in a named transaction. A forgotten `await` must fail the call. As an unhandled rejection it would end the
  * leader's process, and then that of each new leader to which the call is retried.
  */
-import { accept, FUNCTION } from '../../base/accepted.ts';
+import { checkArgument, FUNCTION } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { ReplicatedSqlite, Sql, Transaction } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
@@ -19,7 +19,7 @@ export function defineTransaction<Orm, Args extends unknown[], Result>(
   connect: (execute: Executor, watch: Watch) => Orm,
   run: (orm: Orm, ...args: Args) => Result,
 ): Transaction<Args, Awaited<Result>> {
-  accept(FUNCTION, run, 'run');
+  checkArgument(FUNCTION, run, 'run');
   const runOnce = async (sql: Sql, ...args: Args): Promise<Awaited<Result>> => {
     const attempt = new Attempt(sql);
     const orm = connect(attempt.execute, attempt.watch);

@@ -30,7 +30,7 @@ class Level {
   }
 }
 
-/** One for all transactions, because each instance makes every promise of the process slower. */
+/** Shared by all transactions, because each AsyncLocalStorage instance slows down every promise of the process. */
 const running = new AsyncLocalStorage<{ readonly owner: Savepoints; readonly level: Level }>();
 
 export class Savepoints {

@@ -36,7 +36,7 @@ export class PublishedFile {
   /** The newest committed frame of each page that is in the WAL. */
   #frames = new Map<number, number>();
   #hasLock = true;
-  /** After it, the index in memory no longer matches its file, so nothing more may be written. */
+  /** After such a failure the index in memory no longer matches its file, so nothing more may be written. */
   #indexFailure: Error | null = null;
   /** Whether another program has committed while the write lock was released for a checkpoint. */
   hasForeignCommit = false;
@@ -83,7 +83,7 @@ export class PublishedFile {
   /** Reads committed pages. */
   readonly read: PageReader = (first, count) => this.#read(this.#frames, first, count);
 
-  /** Returns a reader of the present pages. It stays valid until the next `renewLock` or `restartWal`. */
+  /** Returns a reader of the current pages. It stays valid until the next `renewLock` or `restartWal`. */
   snapshot(): PageReader {
     const frames = new Map(this.#frames);
     return (first, count) => this.#read(frames, first, count);
@@ -107,7 +107,7 @@ export class PublishedFile {
     this.#writeFrames(pages, 0);
   }
 
-  /** Appends at least one more page, and shows all appended pages to readers at once. */
+  /** Appends at least one more page, and makes all appended pages visible to readers atomically. */
   commit(pages: readonly NumberedPage[], pageCount: number): void {
     this.#writeFrames(pages, pageCount);
     const header = { ...this.#tail, pageCount, commitCount: (this.#header.commitCount + 1) >>> 0 };

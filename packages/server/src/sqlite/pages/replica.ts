@@ -6,20 +6,20 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { nextTurn } from '../../base/next-turn.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { isCorruption, SQLITE, sqliteCodeOf } from '../sql/database.ts';
 import { lockPageNumber, type NumberedPage } from './format.ts';
 import { checksumPage, PageChecksums } from './page-checksums.ts';
 import { type PageReader, PublishedFile } from './published-file.ts';
 
-/** Scans read this much between two turns of the event loop. */
+/** Scans yield to the event loop after this many bytes. */
 const SLICE_BYTES = 1024 * 1024;
 const MAX_UNPUBLISHED_BYTES = 8 * 1024 * 1024;
 const CHECKPOINT_WAL_BYTES = 16 * 1024 * 1024;
 const LOCK_TIMEOUT_MS = 30_000;
 const LOCK_RETRY_MS = 100;
 
-/** The pages of one moment. No checkpoint runs before `close`. */
+/** A consistent view of the pages. No checkpoint runs before `close`. */
 export interface ReplicaSnapshot {
   slices(): Iterable<Buffer>;
   close(): void;
@@ -59,7 +59,7 @@ export class Replica {
   async #scan(): Promise<void> {
     const { pageCount } = this.#file;
     for (let first = 1; first <= pageCount; first += this.slicePages) {
-      if (first > 1) await nextTurn();
+      if (first > 1) await yieldToEventLoop();
       const count = Math.min(this.slicePages, pageCount - first + 1);
       const pages = this.#split(first, this.#file.read(first, count));
       const checksums = new Map(pages.map(([pageNumber, page]) => [pageNumber, checksumPage(pageNumber, page)]));
@@ -98,7 +98,7 @@ export class Replica {
     for (let first = 1; first <= this.pageCount; first += this.slicePages) {
       onSlice();
       this.readSlice(first);
-      await nextTurn();
+      await yieldToEventLoop();
     }
   }
 
@@ -164,7 +164,7 @@ export class Replica {
     this.#file.rollback();
   }
 
-  /** Shows all commits to SQLite's connections. */
+  /** Makes all commits visible to SQLite's connections. */
   publish(): void {
     if (!this.#hasUnpublishedCommit) return;
     this.#file.commit(
@@ -225,7 +225,7 @@ export class Replica {
 export function corruptDatabase(path: string, evidence: string, cause?: unknown): PolderError {
   return new PolderError(
     'CorruptStore',
-    `The database ${path} is damaged: ${evidence}. A member without others needs restoreSqlite, from a backup or from this file.`,
+    `The database ${path} is damaged: ${evidence}. If this is the only member, run restoreSqlite on a backup or on this file.`,
     { cause },
   );
 }

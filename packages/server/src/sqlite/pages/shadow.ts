@@ -8,7 +8,7 @@
 import { closeSync, constants, fstatSync, ftruncateSync, openSync, rmSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
-import { nextTurn } from '../../base/next-turn.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { openShadowDatabase } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import type { NumberedPage } from './format.ts';
@@ -38,7 +38,7 @@ export class Shadow {
   #isLent = false;
   /** False if pages that are not marked as stale may differ from the replica. */
   #isVerified = false;
-  /** The file's time of modification after this process last wrote it. */
+  /** The file's modification time after this process last wrote it. */
   #modifiedNs = 0n;
   #isClosed = false;
 
@@ -98,7 +98,10 @@ export class Shadow {
     return this.#isVerified && this.#stale.size === 0;
   }
 
-  /** Transactions verify no page that they only read, so a write by another program must not wait for the scrub. */
+  /**
+   * Detects writes by other programs. Transactions do not verify pages that they only read, so this cannot wait for the
+   * scrub.
+   */
   #noticeOtherWriters(): void {
     if (this.#updateModifiedTime()) this.distrust();
   }
@@ -111,7 +114,7 @@ export class Shadow {
     return this.#modifiedNs !== before;
   }
 
-  /** Whether `catchUp` has so much to do that it should not wait for the next write. */
+  /** Whether `catchUp` has so much to do that it should run now rather than before the next write. */
   get isFarBehind(): boolean {
     return !this.#isVerified || this.#stale.size > this.#replica.slicePages;
   }
@@ -125,10 +128,10 @@ export class Shadow {
       const found = this.#findDifferences(this.#replica.readSlice(first));
       differing += found.filter((pageNumber) => !this.#stale.has(pageNumber)).length;
       this.markStale(found);
-      await nextTurn();
+      await yieldToEventLoop();
     }
     this.#isVerified = true;
-    while (!this.#write(() => this.#copyStalePages())) await nextTurn();
+    while (!this.#write(() => this.#copyStalePages())) await yieldToEventLoop();
     return differing;
   }
 
@@ -141,7 +144,7 @@ export class Shadow {
     }
   }
 
-  /** Returns whether none is left. */
+  /** Returns whether all stale pages have been copied. */
   #copyStalePages(): boolean {
     this.#assertOpen();
     const { pageSize, pageCount, slicePages } = this.#replica;
@@ -252,12 +255,15 @@ export class Shadow {
     const changed: number[] = [];
     for (let first = 1; first <= Math.min(pageCount, this.#replica.pageCount); first += slicePages) {
       changed.push(...this.#findDifferences(this.#replica.readSlice(first)));
-      await nextTurn();
+      await yieldToEventLoop();
     }
     return this.#withNewPages(changed, pageCount, (pageNumber) => this.#readFile(pageNumber));
   }
 
-  /** `isReplicated`: whether the replica has the borrower's changes. The borrower must have closed the file, or be dead. */
+  /**
+   * `isReplicated` says whether the replica has the borrower's changes. The borrower must have closed the file, or be
+   * dead.
+   */
   takeBack(isReplicated: boolean): void {
     this.#isLent = false;
     this.#updateModifiedTime();

@@ -1,4 +1,4 @@
-/** Gives users' functions a connection, for as long as they run and within the rules of their context. */
+/** Lends a connection to user functions while they run, and enforces the rules of their context. */
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
 import { PolderError } from '@polder/core';
 import { asError } from '../../base/errors.ts';
@@ -23,7 +23,7 @@ export class Connection {
     this.context = context;
   }
 
-  /** Node 22 keeps the number of columns that a statement had before the schema changed. */
+  /** Needed after a schema change, because Node 22 caches a statement's column count. */
   clearCache(): void {
     this.#cache.clear();
   }
@@ -56,14 +56,14 @@ export class Scope {
   #hasEnded = false;
   /** The kinds of statements that were compiled. */
   readonly kinds = new Set<StatementKind>();
-  /** The error that has doomed the whole transaction, as `raise(rollback)` does. */
+  /** The error that has rolled back the whole transaction, as `raise(rollback)` does. */
   rollbackError: Error | null = null;
   /** The last statement that SQLite could not compile. */
   invalidText: string | null = null;
   readonly sql = {
     prepare: (text: string, options?: PrepareOptions) => this.#prepare(text, options ?? {}),
     exec: (text: string) => {
-      // Unlike `run`, `all` steps a statement to its end. No integer may be out of range.
+      // Unlike `run`, `all` steps a statement to its end. BigInts avoid range errors for large integers.
       for (const statement of splitStatements(text)) this.#prepare(statement, { readBigInts: true }).all();
     },
   } as Sql;
@@ -112,7 +112,7 @@ export class Scope {
 
   #guard<Value>(use: () => Value): Value {
     if (this.#hasEnded) throw lateStatementError(this.#connection.context);
-    // Further statements would commit one by one.
+    // After a rollback, further statements would run in autocommit mode.
     if (this.rollbackError !== null) throw this.rollbackError;
     try {
       return use();

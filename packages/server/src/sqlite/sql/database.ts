@@ -4,7 +4,10 @@ import type { DatabaseSync, DatabaseSyncOptions } from 'node:sqlite';
 /** Primary result codes (https://www.sqlite.org/rescode.html). */
 export const SQLITE = { error: 1, busy: 5, ioError: 10, corrupt: 11, full: 13, notADatabase: 26 } as const;
 
-/** Loads `node:sqlite` on first use: with an import, a Node that lacks it fails before this package can say which Node it needs. */
+/**
+ * Loads `node:sqlite` on first use. With a static import, a Node that lacks it would fail before this package can say
+ * which version it needs.
+ */
 export function openDatabase(path: string, options: DatabaseSyncOptions = {}): DatabaseSync {
   // Defensive mode, which newer versions of Node switch on, forbids writes to the tables behind a full-text index.
   return new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path, { defensive: false, ...options });

@@ -1,4 +1,4 @@
-/** What is kept of an error that travels to another process. */
+/** The fields of an error that are sent to another process. */
 
 const MAX_MESSAGE_LENGTH = 16_384;
 const MAX_CAUSES = 8;

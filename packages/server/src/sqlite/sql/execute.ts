@@ -5,7 +5,7 @@ interface Preparer {
   prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;
 }
 
-/** Runs one statement of any kind, and returns all that a database driver needs. */
+/** Runs one statement of any kind, and returns everything that a database driver needs. */
 export function executeStatement(
   sql: Preparer,
   { text, values = [], readBigInts = false }: BoundStatement,
@@ -18,7 +18,7 @@ export function executeStatement(
   const statement = sql.prepare(text, { readBigInts, returnArrays: true });
   const narrow = (value: unknown): number | bigint =>
     readBigInts || !Number.isSafeInteger(Number(value)) ? BigInt(value as bigint) : Number(value);
-  // Without this, an object in the first place would be taken for named parameters, and shift the other values.
+  // Without the empty object, an object as the first value would be read as named parameters, and shift the others.
   const rows = statement.all({}, ...values);
   const columns = statement.columns().map(({ name }) => name);
   if (isSelect(text)) return { columns, rows, changes: narrow(0), lastInsertRowid: narrow(0) };

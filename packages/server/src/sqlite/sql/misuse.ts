@@ -1,6 +1,7 @@
 /**
- * Errors for work that a transaction's function starts in the wrong place. It often lacks an `await`, so nobody handles the
- * rejection. Node would end the leader's process for it, and then that of each new leader to which the call is retried.
+ * Errors for work that a transaction's function starts outside its scope. Such code often lacks an `await`, so the
+ * rejection is unhandled. That would crash the leader's process, and then that of each new leader at which the call is
+ * retried.
  */
 import { OperationError } from '../../base/errors.ts';
 

@@ -52,7 +52,7 @@ export function readSequence(database: DatabaseSync): number | null {
 
 export interface MigrationRecord {
   readonly name: string;
-  /** Of the SQL with LF as line ends. Empty for a function. */
+  /** SHA-256 of the SQL with LF line endings. It is empty for a function. */
   readonly digest: string;
 }
 

@@ -35,7 +35,7 @@ export class Reader {
     const scope = new Scope(this.#connection);
     try {
       const result = query(scope.sql);
-      // The caller iterates after the read has ended.
+      // Buffer an iterator's rows, because the caller iterates after the read has ended.
       return ITERATOR_PROTOTYPE.isPrototypeOf(result as object)
         ? ([...(result as Iterable<unknown>)].values() as Result)
         : result;

@@ -22,7 +22,10 @@ export interface StatementOptions {
   readonly readBigInts?: boolean;
 }
 
-/** It and its statements throw `TransactionEnded` once the function that received it has finished. */
+/**
+ * The handle that a transaction or read receives. It and its statements throw `TransactionEnded` once that function has
+ * finished.
+ */
 export interface Sql {
   /** With `returnArrays`, rows are arrays, which keeps columns with equal names apart. Needs Node 22.16. */
   prepare(text: string, options: StatementOptions & { readonly returnArrays: true }): Statement<SQLOutputValue[]>;

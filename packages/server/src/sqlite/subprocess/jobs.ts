@@ -1,4 +1,4 @@
-/** The work of the child process: whatever may take long, and so must not block the member, or must be killed. */
+/** The jobs of the child process: work that may take long, and so must not block the member and must be killable. */
 import { truncateSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { adoptDatabase, compareWithConverted } from '../legacy/convert.ts';
@@ -48,10 +48,10 @@ export const JOBS = {
     checkpointer.database.exec('pragma wal_checkpoint(passive)');
   },
 
-  /** Makes a private copy of any database fit to be a replica. Returns the problems that keep it from that. */
+  /** Prepares a private copy of any database for use as a replica. Returns the integrity problems that prevent that. */
   adopt: ({ path }: { path: string }): string[] =>
     withDatabase(path, false, (database) => {
-      // Rows that break a CHECK constraint are no damage: `pragma ignore_check_constraints` lets them in.
+      // Rows that violate a CHECK constraint are not corruption: `pragma ignore_check_constraints` lets them in.
       database.exec('pragma ignore_check_constraints = on');
       const problems = database
         .prepare('pragma integrity_check(5)')

@@ -8,7 +8,7 @@ export type JobMessage =
   | { readonly type: 'result'; readonly result: unknown }
   | { readonly type: 'error'; readonly error: ErrorFields };
 
-/** A running statement blocks the main thread, so another one looks for the parent. */
+/** A running statement blocks the main thread, so a worker thread watches for the parent's exit. */
 const WATCHDOG = `
   const { workerData: parent } = require('node:worker_threads');
   setInterval(() => process.ppid === parent || process.kill(process.pid, 'SIGKILL'), 200);`;

@@ -2,7 +2,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { aborted, OperationError, stopped, timedOut, unread } from '../../base/errors.ts';
+import { abortError, asReadError, OperationError, stoppingError, timeoutError } from '../../base/errors.ts';
 import { timerMs } from '../../host/calls.ts';
 import { restoreError } from '../sql/errors.ts';
 import type { Job, JobResult, JobType } from './jobs.ts';
@@ -32,7 +32,10 @@ export class Subprocess {
   #idleTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  /** The process starts with the first job, and is killed after `idleMs` without one. Null keeps it, and its state. */
+  /**
+   * The process starts with the first job, and is killed after `idleMs` without one. With null it stays, and keeps its
+   * state.
+   */
   constructor(idleMs: number | null = null) {
     this.#idleMs = idleMs;
   }
@@ -42,12 +45,12 @@ export class Subprocess {
     job: Job<Type>,
     { signal, timeoutMs, onProgress }: JobOptions,
   ): Promise<JobResult<Type>> {
-    if (this.#isClosed) throw stopped();
-    if (signal?.aborted === true) throw aborted(signal, false);
+    if (this.#isClosed) throw stoppingError();
+    if (signal?.aborted === true) throw abortError(signal, false);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
     const pending = { job, onProgress, resolve, reject };
-    const timer = setTimeout(() => reject(unread(timedOut())), timerMs(timeoutMs));
-    const onAbort = (): void => reject(unread(aborted(signal as AbortSignal, true)));
+    const timer = setTimeout(() => reject(asReadError(timeoutError())), timerMs(timeoutMs));
+    const onAbort = (): void => reject(asReadError(abortError(signal as AbortSignal, true)));
     signal?.addEventListener('abort', onAbort, { once: true });
     this.#queue.add(pending);
     this.#startNext();
@@ -126,7 +129,7 @@ export class Subprocess {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#idleTimer);
-    for (const pending of [this.#running, ...this.#queue]) pending?.reject(stopped());
+    for (const pending of [this.#running, ...this.#queue]) pending?.reject(stoppingError());
     this.#kill();
     await this.#exited;
   }

@@ -1,14 +1,14 @@
-/** A call of a named transaction, as it travels between members. */
+/** A call of a named transaction, as it is sent between members. */
 import { deserialize, serialize } from 'node:v8';
 import type { ByteReader, ByteWriter } from '@polder/core';
 import { findOpaqueObject } from './opaque-object.ts';
 
 export interface CallId {
   readonly member: number;
-  /** Grows with each incarnation of the member. */
+  /** The member's incarnation number. */
   readonly boot: number;
   readonly sequence: number;
-  /** The member waits for none of its calls up to this one. */
+  /** The member no longer waits for any of its calls up to this one, so their dedup entries can be dropped. */
   readonly acknowledgedThrough: number;
 }
 

@@ -1,11 +1,11 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type Call, encodeValue } from './call.ts';
-import { Calls } from './calls.ts';
+import { PendingTransactions } from './calls.ts';
 
 async function startCall() {
   const sent = Promise.withResolvers<Call>();
-  const calls = new Calls({ member: 1, boot: async () => 2, send: sent.resolve, contains: () => true });
+  const calls = new PendingTransactions({ member: 1, boot: async () => 2, send: sent.resolve, contains: () => true });
   const result = calls.call('book', [], {});
   const { id } = await sent.promise;
   await nextTick();

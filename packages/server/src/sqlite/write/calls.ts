@@ -1,9 +1,16 @@
 /**
- * The calls of this member's program. Each is sent to the leader, whichever that is, until this member applies its outcome.
- * Members remember which calls have an outcome, so a retry has no second effect.
+ * The pending calls of this member's program. Each is sent to the current leader until this member applies its outcome.
+ * Members deduplicate calls, so retries are idempotent.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { aborted, OperationError, rejected, stopped, stoppedMeanwhile, timedOut } from '../../base/errors.ts';
+import {
+  abortError,
+  OperationError,
+  rejectionError,
+  stoppedInFlightError,
+  stoppingError,
+  timeoutError,
+} from '../../base/errors.ts';
 import { type CallOptions, timerMs } from '../../host/calls.ts';
 import type { Outcome } from '../machine/commands.ts';
 import type { ErrorFields } from '../sql/error-fields.ts';
@@ -17,7 +24,7 @@ const BOOT_RETRY_MS = 100;
 const MAX_ARGS_BYTES = 1024 * 1024;
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
-export interface CallsOptions {
+export interface PendingTransactionsOptions {
   readonly member: number;
   /** Resolves with a number that grows with each incarnation of this member. It is retried after an error. */
   readonly boot: () => Promise<number>;
@@ -29,17 +36,17 @@ export interface CallsOptions {
 interface Waiting {
   readonly definition: string;
   readonly args: Uint8Array;
-  /** Null until this incarnation has its number. */
+  /** The encoded call, or null until this incarnation has its number. */
   call: Call | null;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: Error) => void;
 }
 
-export class Calls {
-  readonly #options: CallsOptions;
-  /** By sequence number, ascending. */
+export class PendingTransactions {
+  readonly #options: PendingTransactionsOptions;
+  /** The pending calls by ascending sequence number. */
   readonly #waiting = new Map<number, Waiting>();
-  /** 0 until it is known. */
+  /** This incarnation's number, or 0 until it is known. */
   #boot = 0;
   #isBooting = false;
   #lastSequence = 0;
@@ -47,7 +54,7 @@ export class Calls {
   #timer: NodeJS.Timeout | null = null;
   #hasEnded = false;
 
-  constructor(options: CallsOptions) {
+  constructor(options: PendingTransactionsOptions) {
     this.#options = options;
   }
 
@@ -57,13 +64,13 @@ export class Calls {
     { signal, timeoutMs = CALL_TIMEOUT_MS }: CallOptions,
   ): Promise<unknown> {
     assertOutsideTransaction();
-    if (this.#hasEnded) throw stopped();
-    if (signal?.aborted === true) throw aborted(signal, false);
+    if (this.#hasEnded) throw stoppingError();
+    if (signal?.aborted === true) throw abortError(signal, false);
     const args = encodeArguments(values);
-    if (this.#waitingBytes + args.length > MAX_WAITING_BYTES) throw rejected('Overloaded', null);
+    if (this.#waitingBytes + args.length > MAX_WAITING_BYTES) throw rejectionError('Overloaded', null);
     const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-    const timer = setTimeout(() => reject(timedOut()), timerMs(timeoutMs));
-    const onAbort = (): void => reject(aborted(signal as AbortSignal, true));
+    const timer = setTimeout(() => reject(timeoutError()), timerMs(timeoutMs));
+    const onAbort = (): void => reject(abortError(signal as AbortSignal, true));
     signal?.addEventListener('abort', onAbort, { once: true });
     const [sequence, waiting] = [++this.#lastSequence, { definition, args, call: null, resolve, reject }];
     this.#waiting.set(sequence, waiting);
@@ -101,7 +108,7 @@ export class Calls {
     this.#options.send(waiting.call);
   }
 
-  /** Sends all waiting calls again, because there is another leader or no response. */
+  /** Retransmits all pending calls, after a leader change or a timeout. */
   retry(): void {
     if (this.#boot === 0) return;
     for (const [sequence, waiting] of this.#waiting) {
@@ -130,7 +137,7 @@ export class Calls {
   end(): void {
     this.#hasEnded = true;
     this.#stopRetrying();
-    for (const { reject } of this.#waiting.values()) reject(stoppedMeanwhile(null));
+    for (const { reject } of this.#waiting.values()) reject(stoppedInFlightError(null));
   }
 
   #stopRetrying(): void {

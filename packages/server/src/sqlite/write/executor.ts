@@ -1,6 +1,6 @@
 /**
- * Executes the waiting calls one after another on the shadow, and proposes their common effect as a batch. The next calls
- * run when that batch is applied. Usually only the leader has any.
+ * Executes the pending calls one after another on the shadow, and proposes their combined effect as a batch (group
+ * commit). The next calls run when that batch is applied. Usually only the leader has any.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ByteReader, ByteWriter, SessionTable } from '@polder/core';
@@ -14,11 +14,13 @@ import { type Batch, proposeBatch } from './propose-batch.ts';
 import { type TransactionFunction, TransactionRunner } from './transaction-runner.ts';
 import type { WriteLock } from './write-lock.ts';
 
-/** No batch begins another transaction after this time, because other work waits, heartbeats among it. */
+/**
+ * Time budget of a batch. After it, no further transaction begins, because other work such as heartbeats is waiting.
+ */
 const BATCH_MS = 10;
 const BATCH_RESULT_BYTES = 4 * 1024 * 1024;
 const MAX_CHANGED_BYTES = 256 * 1024 * 1024;
-/** Callers repeat their calls every second, so one that was not repeated for this long is abandoned. */
+/** Callers retransmit their calls every second, so a call without a retransmission for this long is abandoned. */
 const CALL_EXPIRY_MS = 10_000;
 const RETRY_MS = 100;
 const MAX_FAILURES = 10;
@@ -29,7 +31,7 @@ interface WaitingCall {
   receivedMs: number;
 }
 
-export class Executor {
+export class BatchExecutor {
   readonly #member: SqliteMember;
   readonly #lock: WriteLock;
   readonly #waiting = new Map<string, WaitingCall>();
@@ -44,7 +46,7 @@ export class Executor {
     this.#lock = lock;
   }
 
-  /** Accepts retries of a call. */
+  /** Queues a call. A retry of a queued call only refreshes it. */
   add(call: Call, run: TransactionFunction): void {
     const [key, receivedMs] = [keyOf(call.id), performance.now()];
     const known = this.#waiting.get(key);
@@ -52,7 +54,7 @@ export class Executor {
     else this.#waiting.set(key, { call, run, receivedMs });
     if (this.#isRunning) return;
     this.#isRunning = true;
-    // Calls that are made at the same time run together.
+    // Wait for the next event loop iteration, so that concurrent calls share a batch.
     setImmediate(() => void this.#runAll());
   }
 
@@ -78,7 +80,10 @@ export class Executor {
     this.#isRunning = false;
   }
 
-  /** Returns false after an error. Calls without an outcome stay, and the table of calls keeps them from running twice. */
+  /**
+   * Returns false after an error. Calls without an outcome stay queued, and the dedup table keeps them from running
+   * twice.
+   */
   async #runBatch(machine: SqliteMachine): Promise<boolean> {
     const member = this.#member;
     const { shadow } = machine;
@@ -90,7 +95,7 @@ export class Executor {
       if (batch === null) return true;
       const isApplied = await proposeBatch(member, batch, { signal: member.closed });
       if (isApplied) for (const { id } of batch.outcomes) this.#waiting.delete(keyOf(id));
-      if (isApplied && this.#runner?.isSpent === false) shadow.acceptChanges();
+      if (isApplied && this.#runner?.isTainted === false) shadow.acceptChanges();
       else shadow.disconnect();
       this.#failures = 0;
       return true;
@@ -129,7 +134,7 @@ export class Executor {
       read: (pageNumber) => replica.readPage(pageNumber),
     };
     const failAlone = (outcome: Outcome): Batch => {
-      runner.isSpent = true;
+      runner.isTainted = true;
       return { machine, base, changes: unchanged, outcomes: [outcome] };
     };
     if (runner.hasStorageError) {
@@ -157,7 +162,7 @@ export class Executor {
       const outcome = running instanceof Promise ? await running : running;
       outcomes.push(outcome);
       resultBytes += outcome.value.length;
-      if (runner.isSpent || runner.hasStorageError || resultBytes > BATCH_RESULT_BYTES || performance.now() > endMs)
+      if (runner.isTainted || runner.hasStorageError || resultBytes > BATCH_RESULT_BYTES || performance.now() > endMs)
         break;
     }
     return outcomes;

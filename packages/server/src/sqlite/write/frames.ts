@@ -1,4 +1,4 @@
-/** The messages between a member and its leader. Any of them may be lost, so their senders repeat them. */
+/** The messages between a member and its leader. Any of them may be lost, so their senders retransmit them. */
 import { ByteReader, ByteWriter, PolderError } from '@polder/core';
 import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
 

@@ -1,4 +1,7 @@
-/** Keeps a transaction's function from making calls. They would commit on their own, and again each time that it runs. */
+/**
+ * Keeps a transaction's function from calling other transactions. Those would commit on their own, and again at each
+ * retry.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { types } from 'node:util';
 import type { Scope } from '../sql/connection.ts';

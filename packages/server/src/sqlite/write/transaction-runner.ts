@@ -15,7 +15,10 @@ import { runInScope } from './nesting.ts';
 export type TransactionFunction = (sql: Sql, ...args: never[]) => unknown;
 
 const MAX_RESULT_BYTES = 64 * 1024 * 1024;
-/** How often an asynchronous function may wait for `process.nextTick`, as streams do, before it counts as suspended. */
+/**
+ * Number of `process.nextTick` rounds that an asynchronous function may await, as streams do, before it counts as
+ * suspended.
+ */
 const MAX_TICKS = 1_000;
 const MAX_ENDED_TEMPORARY_TABLES = 1_000;
 
@@ -23,8 +26,8 @@ export class TransactionRunner {
   readonly #connection: Connection;
   readonly #statements: Readonly<Record<'begin' | 'commit' | 'storeSequence', StatementSync>>;
   readonly #endedTemporaryTables: Set<string>;
-  /** Whether a call has left state in the connection, which the next one must not see. */
-  isSpent = false;
+  /** Whether a call has left state in the connection, so that it must not be reused. */
+  isTainted = false;
   /** Whether the last call failed because the shadow could not be read or written. */
   hasStorageError = false;
 
@@ -70,7 +73,7 @@ export class TransactionRunner {
     }
     if (scope.kinds.has('schema')) this.#endTemporaryObjects();
     this.#statements.commit.run();
-    this.isSpent ||= scope.kinds.has('setting');
+    this.isTainted ||= scope.kinds.has('setting');
     return { id, threw: false, value };
   }
 
@@ -88,14 +91,14 @@ export class TransactionRunner {
       }
       if (this.#endedTemporaryTables.size >= MAX_ENDED_TEMPORARY_TABLES) this.#endedTemporaryTables.clear();
       this.#endedTemporaryTables.add(String(name));
-      this.isSpent = true;
+      this.isTainted = true;
     }
   }
 
   #rollBack(call: Call, scope: Scope, error: unknown): Outcome {
     scope.end();
     if (isInTransaction(this.database)) this.database.exec('rollback');
-    this.isSpent ||= scope.kinds.has('setting');
+    this.isTainted ||= scope.kinds.has('setting');
     const fields = describeError(this.#explainMissingTable(scope, error));
     this.hasStorageError = isCorruption(fields) || sqliteCodeOf(fields) === SQLITE.ioError;
     return { id: call.id, threw: true, value: encodeValue(fields) };
@@ -112,7 +115,7 @@ export class TransactionRunner {
 
   /** Must follow the calls of a batch that has changed pages. */
   storeSequence(sequence: number): void {
-    if (this.isSpent) this.database.exec('pragma query_only = off');
+    if (this.isTainted) this.database.exec('pragma query_only = off');
     this.#statements.storeSequence.run({ sequence });
   }
 }

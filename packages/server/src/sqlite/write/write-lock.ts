@@ -1,17 +1,17 @@
 /**
- * Lets one member at a time make a batch. The leader grants the lock, in the order of the requests. It only saves wasted
- * work: if two members believe that they hold it, the first batch in the log wins and the other member retries.
+ * Lets one member at a time make a batch. The leader grants the lock in FIFO order. It is only an optimization: if two
+ * members believe that they hold it, the first batch in the log wins and the other member retries.
  */
 import { randomInt } from 'node:crypto';
 import type { LockFrame } from './frames.ts';
 
-/** A request that its member has not repeated for this long is dropped. */
+/** A request that its member has not renewed for this long is dropped. */
 const EXPIRY_MS = 5_000;
 
 /** The leader's side. */
 export class LockGrantor {
   readonly #send: (to: number, frame: LockFrame) => void;
-  /** By member. The first one holds the lock. */
+  /** The requests by member, in FIFO order. The first one holds the lock. */
   readonly #requests = new Map<number, { readonly ticket: number; readonly renewedMs: number }>();
 
   constructor(send: (to: number, frame: LockFrame) => void) {
@@ -46,13 +46,15 @@ export class LockGrantor {
   }
 }
 
-/** A member's side. It also keeps this member's own users of the shadow apart, which is needed for safety. */
+/**
+ * A member's side. It also gives this member's own users of the shadow mutual exclusion, which is needed for safety.
+ */
 export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
-  /** The first one has asked the leader, or holds the lock. */
+  /** The local queue. The first waiter has asked the leader, or holds the lock. */
   readonly #waiters: { readonly ticket: number; readonly grant: () => void }[] = [];
   #localWork: Promise<void> | null = null;
-  /** Random, so that a grant for an earlier incarnation means nothing to this one. */
+  /** Starts at random, so that a grant for an earlier incarnation is ignored. */
   #nextTicket = randomInt(2 ** 40);
 
   constructor(sendToLeader: (frame: LockFrame) => void) {

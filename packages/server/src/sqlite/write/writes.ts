@@ -9,8 +9,8 @@ import { sqliteVersion } from '../sql/database.ts';
 import { executeStatement } from '../sql/execute.ts';
 import type { BoundStatement } from '../sql/types.ts';
 import type { Call } from './call.ts';
-import { Calls } from './calls.ts';
-import { Executor } from './executor.ts';
+import { PendingTransactions } from './calls.ts';
+import { BatchExecutor } from './executor.ts';
 import { decodeFrame, encodeFrame, type Frame } from './frames.ts';
 import type { TransactionFunction } from './transaction-runner.ts';
 import { LockGrantor, WriteLock } from './write-lock.ts';
@@ -25,12 +25,12 @@ export function versionOf(run: (...args: never[]) => unknown): string {
   return source.endsWith('{ [native code] }') ? randomUUID() : source;
 }
 
-export class Writes {
-  readonly calls: Calls;
+export class WriteRouter {
+  readonly calls: PendingTransactions;
   readonly lock: WriteLock;
   readonly #member: SqliteMember;
   readonly #network: Network;
-  readonly #executor: Executor;
+  readonly #executor: BatchExecutor;
   readonly #grantor = new LockGrantor((to, frame) => this.#send(to, frame));
   readonly #names = new Set<string>();
   readonly #definitions = new Map<string, TransactionFunction>([
@@ -45,8 +45,8 @@ export class Writes {
       this.#onFrame(from, decodeFrame(bytes)),
     );
     this.lock = new WriteLock((frame) => this.#sendToLeader(frame));
-    this.#executor = new Executor(member, this.lock);
-    this.calls = new Calls({
+    this.#executor = new BatchExecutor(member, this.lock);
+    this.calls = new PendingTransactions({
       member: member.id,
       boot: async () => (await member.replicated.proposeAt(BEGIN_COMMAND)).index,
       contains: ({ member: caller, boot, sequence }) =>
@@ -67,7 +67,7 @@ export class Writes {
     if (this.#names.has(name)) {
       throw new PolderError(
         'InvalidOptions',
-        `There is a transaction ${JSON.stringify(name)} already. Use another name.`,
+        `A transaction named ${JSON.stringify(name)} already exists. Use another name.`,
       );
     }
     const definition = createHash('sha256')

@@ -10,8 +10,8 @@
 import { createHash } from 'node:crypto';
 import { type FileHandle, open } from 'node:fs/promises';
 import { crc32c, PolderError, type SnapshotEncoder } from '@polder/core';
-import { accept, TEXT } from '../../base/accepted.ts';
-import { nextTurn } from '../../base/next-turn.ts';
+import { checkArgument, TEXT } from '../../base/arguments.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { olderBackup } from '../unknown-format.ts';
 
 const SECTOR_BYTES = 512;
@@ -27,8 +27,8 @@ const MAGIC = 'PLDS';
 const CRC_BYTES = 4;
 
 /**
- * Produces a backup file piece by piece, and leaves time for other work after each piece, however fast its reader is.
- * The store keeps this state until the backup is closed.
+ * Produces a backup file in chunks, and yields to the event loop before each, however fast its reader is. The store
+ * retains this state until the backup is closed.
  */
 export class Backup {
   readonly #snapshot: Pick<SnapshotEncoder, 'read' | 'close'>;
@@ -44,7 +44,7 @@ export class Backup {
 
   /** Resolves to no bytes after the last piece, or if the backup was closed. Rejects with `StateReplaced`. */
   async read(): Promise<Uint8Array> {
-    await nextTurn();
+    await yieldToEventLoop();
     if (this.isWhole || this.#isClosed) return NOTHING;
     const piece = this.#snapshot.read(STEP_BYTES);
     this.#snapshotBytes += piece.length;
@@ -75,7 +75,7 @@ export class Backup {
  * only after the last piece.
  */
 export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void, void> {
-  accept(TEXT, path, 'path', "readBackup('store.backup')");
+  checkArgument(TEXT, path, 'path', "readBackup('store.backup')");
   const file = await open(path);
   try {
     const { size } = await file.stat();
@@ -88,35 +88,35 @@ export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void
       if (left > 0) yield piece.subarray(0, left);
       left -= piece.length;
     }
-    if (!hash.digest().equals(await readAt(file, size - HASH_BYTES, HASH_BYTES))) throw damaged();
+    if (!hash.digest().equals(await readAt(file, size - HASH_BYTES, HASH_BYTES))) throw corruptBackupError();
   } finally {
     await file.close();
   }
 }
 
 /** Returns a checksum of the file's content. Throws `MalformedBytes`. */
-export async function sumOfBackup(path: string): Promise<number> {
+export async function checksumOfBackup(path: string): Promise<number> {
   const file = await open(path);
   try {
     const { size } = await file.stat();
-    if (size < HASH_BYTES) throw damaged();
+    if (size < HASH_BYTES) throw corruptBackupError();
     return Buffer.from(await readAt(file, size - HASH_BYTES, HASH_BYTES)).readUInt32LE();
   } finally {
     await file.close();
   }
 }
 
-/** Returns the length of the snapshot that the file contains, if the file ends as a backup does. */
+/** Returns the length of the snapshot in the file. Throws if the file does not end with a valid trailer. */
 async function snapshotBytesOf(file: FileHandle, size: number): Promise<number> {
   const at = size - HASH_BYTES - LENGTH_BYTES;
-  if (at < 0) throw await whyNone(file, size);
+  if (at < 0) throw await invalidBackupError(file, size);
   const length = Buffer.from(await readAt(file, at, LENGTH_BYTES)).readBigUInt64LE();
-  if (length >= size || sealedBytes(Number(length)) !== size) throw await whyNone(file, size);
+  if (length >= size || sealedBytes(Number(length)) !== size) throw await invalidBackupError(file, size);
   return Number(length);
 }
 
 /** Explains why a file is not a complete backup. Earlier versions wrote a snapshot without anything after it. */
-async function whyNone(file: FileHandle, size: number): Promise<PolderError> {
+async function invalidBackupError(file: FileHandle, size: number): Promise<PolderError> {
   const start = await readAt(file, 0, Math.min(size, MAGIC.length));
   if (Buffer.from(start).toString('latin1') !== MAGIC) {
     const message = 'This is not a backup of Polder. Choose a file that "polder snapshot save" wrote.';
@@ -129,7 +129,7 @@ async function whyNone(file: FileHandle, size: number): Promise<PolderError> {
     at += piece.length;
   }
   const written = Buffer.from(await readAt(file, Math.max(0, size - CRC_BYTES), Math.min(size, CRC_BYTES)));
-  if (written.length < CRC_BYTES || written.readUInt32LE() !== crc) return damaged();
+  if (written.length < CRC_BYTES || written.readUInt32LE() !== crc) return corruptBackupError();
   return olderBackup();
 }
 
@@ -139,11 +139,11 @@ function sealedBytes(snapshotBytes: number): number {
 
 async function readAt(file: FileHandle, at: number, length: number): Promise<Uint8Array> {
   const { buffer, bytesRead } = await file.read(new Uint8Array(length), 0, length, at);
-  // The file has become shorter while it is read.
-  if (bytesRead < length) throw damaged();
+  // The file was truncated while it was being read.
+  if (bytesRead < length) throw corruptBackupError();
   return buffer;
 }
 
-function damaged(): PolderError {
+function corruptBackupError(): PolderError {
   return new PolderError('MalformedBytes', 'This backup is incomplete or damaged. Use another backup.');
 }

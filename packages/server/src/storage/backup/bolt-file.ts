@@ -136,7 +136,7 @@ function* pagesOf<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): 
   if (page.length > 0) yield page;
 }
 
-/** Moves pages so that each branch has at least two, as bbolt requires. */
+/** Rebalances the last two branches so that each has at least two children, as bbolt requires. */
 function withoutSingles(branches: Child[][]): Child[][] {
   const [before, last] = branches.slice(-2);
   const moved = last?.length === 1 ? before?.pop() : undefined;

@@ -11,17 +11,17 @@ import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { KeyValue } from '@polder/client/generated/mvccpb/kv';
 import { SnapshotDecoder } from '@polder/core';
 import { KvSnapshotInspector, type KvSnapshotSummary, type Lease, type Version } from '@polder/core/kv';
-import { accept, TEXT } from '../../base/accepted.ts';
+import { checkArgument, TEXT } from '../../base/arguments.ts';
 import { syncDirectory } from '../disk/sync-directory.ts';
 import { readBackup } from './backup.ts';
 import { BoltFile, type BoltItem } from './bolt-file.ts';
 
 const UNDERSCORE = 0x5f;
-/** Last byte of a deletion's key. */
+/** Last byte of a tombstone's key. */
 const TOMBSTONE = 0x74;
 
 /** Position of a version in the temporary file. */
-interface Place {
+interface VersionLocation {
   readonly main: number;
   readonly sub: number;
   readonly offset: number;
@@ -35,16 +35,16 @@ interface Place {
  */
 export async function writeEtcdFile(backup: string, to: string): Promise<KvSnapshotSummary> {
   const usage = "writeEtcdFile('store.backup', 'snapshot.db')";
-  accept(TEXT, backup, 'backup', usage);
-  accept(TEXT, to, 'to', usage);
+  checkArgument(TEXT, backup, 'backup', usage);
+  checkArgument(TEXT, to, 'to', usage);
   const versionsPath = `${to}.versions`;
   const versions = openSync(versionsPath, 'wx+', 0o600);
   try {
-    const { places, leases, summary } = await collected(backup, versions);
+    const { locations, leases, summary } = await spoolVersions(backup, versions);
     const file = openSync(to, 'wx', 0o600);
     try {
       writeBuckets(new BoltFile((bytes, offset) => writeSync(file, bytes, 0, bytes.length, offset)), {
-        keys: itemsOf(places, versions),
+        keys: itemsOf(locations, versions),
         leases,
         compactRevision: summary.compactRevision,
       });
@@ -63,8 +63,8 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
   }
 }
 
-async function collected(backup: string, versions: number) {
-  const places: Place[] = [];
+async function spoolVersions(backup: string, versions: number) {
+  const locations: VersionLocation[] = [];
   const leases: Lease[] = [];
   let offset = 0;
   const inspector = new KvSnapshotInspector({
@@ -73,26 +73,26 @@ async function collected(backup: string, versions: number) {
       const bytes = bytesOf(version);
       writeSync(versions, bytes, 0, bytes.length, offset);
       const { modRevision: main, sub, value } = version;
-      places.push({ main, sub, offset, length: bytes.length, isTombstone: value === null });
+      locations.push({ main, sub, offset, length: bytes.length, isTombstone: value === null });
       offset += bytes.length;
     },
   });
   const opener = new SnapshotDecoder(inspector);
   for await (const piece of readBackup(backup)) opener.write(piece);
   opener.end();
-  places.sort((a, b) => a.main - b.main || a.sub - b.sub);
-  return { places, leases, summary: inspector.summary() };
+  locations.sort((a, b) => a.main - b.main || a.sub - b.sub);
+  return { locations, leases, summary: inspector.summary() };
 }
 
 function bytesOf({ key, createRevision, modRevision, version, value, lease }: Version): Uint8Array {
   const revisions = { createRevision: BigInt(createRevision), modRevision: BigInt(modRevision) };
   const whole = { key, ...revisions, version: BigInt(version), value: value ?? new Uint8Array(0), lease };
-  // For a deletion etcd stores only the key.
+  // For a tombstone etcd stores only the key.
   return KeyValue.encode(value === null ? { ...whole, modRevision: 0n } : whole).finish();
 }
 
-function* itemsOf(places: readonly Place[], versions: number): Generator<BoltItem, void, void> {
-  for (const { main, sub, offset, length, isTombstone } of places) {
+function* itemsOf(locations: readonly VersionLocation[], versions: number): Generator<BoltItem, void, void> {
+  for (const { main, sub, offset, length, isTombstone } of locations) {
     const value = new Uint8Array(length);
     readSync(versions, value, 0, length, offset);
     yield { key: revisionKey(main, sub, isTombstone), value };

@@ -41,10 +41,10 @@ async function lockFile(directory: string, fileSystem: FileSystem): Promise<() =
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'EAGAIN' && code !== 'EBUSY') throw error;
-    throw locked(directory, await holderOf(path, fileSystem));
+    throw lockedError(directory, await holderOf(path, fileSystem));
   }
   await file.truncate(0);
-  await writeOwnNumber(file);
+  await writePid(file);
   // The file stays. If it were removed, others could lock a new file of this name while one process holds the old one.
   return async () => {
     await file.truncate(0);
@@ -56,7 +56,7 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
   const path = join(directory, LOCK_FILE);
   const { dev, ino } = await fileSystem.stat(directory);
   const server = await listenAbstract(`\0polder-directory:${dev}:${ino}`);
-  if (server === null) throw locked(directory, await holderOf(path, fileSystem));
+  if (server === null) throw lockedError(directory, await holderOf(path, fileSystem));
   let socket: SocketLock | null = null;
   const release = async (): Promise<void> => {
     await socket?.release();
@@ -66,7 +66,7 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
     socket = await lockForContainers(directory);
     const file = await fileSystem.open(path, 'replace');
     try {
-      await writeOwnNumber(file);
+      await writePid(file);
     } finally {
       await file.close();
     }
@@ -80,7 +80,7 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
   };
 }
 
-async function writeOwnNumber(file: OpenFile): Promise<void> {
+async function writePid(file: OpenFile): Promise<void> {
   const bytes = utf8(`${process.pid}\n`);
   await file.write(bytes, 0, bytes.length);
 }
@@ -92,7 +92,7 @@ async function lockForContainers(directory: string): Promise<SocketLock | null> 
   } catch {
     return null; // Some network file systems have no sockets.
   }
-  if (lock === null) throw locked(directory, 'a process in another container');
+  if (lock === null) throw lockedError(directory, 'a process in another container');
   return lock;
 }
 
@@ -120,7 +120,7 @@ async function holderOf(path: string, fileSystem: FileSystem): Promise<number | 
   }
 }
 
-function locked(directory: string, holder: number | string | null): PolderError {
+function lockedError(directory: string, holder: number | string | null): PolderError {
   const who = typeof holder === 'number' ? `process ${holder}` : (holder ?? 'another process');
   return new PolderError(
     'DirectoryLocked',

@@ -1,6 +1,6 @@
 /**
- * Notices that a data directory or a log segment is no longer where the next start will look for it. Writes and syncs
- * still succeed through open descriptors, so nothing else would.
+ * Detects that a data directory or a log segment was deleted, moved or replaced. Writes and syncs still succeed through
+ * open descriptors, so the loss would otherwise show only at the next start.
  */
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
@@ -11,7 +11,7 @@ const CHECK_EVERY_MS = 500;
 /** Other errors say nothing about the file, and surface at the next write. */
 const MISSING: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 
-/** Device and inode. null: the path does not exist. undefined: not known. */
+/** Device and inode. It is null if the path does not exist, and undefined if that is unknown. */
 type Inode = string | null | undefined;
 
 export interface Loss {

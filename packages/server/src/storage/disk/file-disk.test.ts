@@ -273,7 +273,7 @@ test('a full disk is an error with its own code', async ({ skip }) => {
 test('an append on a full disk waits for space if it may, continues where it stopped, and ends with the disk (R24)', async () => {
   const fileSystem = new WatchedFileSystem();
   const disk = await opened(undefined, fileSystem);
-  disk.waitForRoom();
+  disk.waitWhenFull();
   fileSystem.room = 1;
   fileSystem.onFull = () => {
     fileSystem.room = 2;
@@ -317,7 +317,7 @@ test('the identity lasts as long as the directory, and an emptied directory gets
 test('the directory records which number its member has in the cluster, for good', async () => {
   const path = join(root, 'data');
   for (const number of [3, 4]) {
-    (await opened(path)).keepNumber(number);
+    (await opened(path)).recordNumber(number);
     writeFileSync(join(path, 'log-1.wal'), '');
     await disks.pop()?.close();
   }
@@ -367,7 +367,7 @@ test('a directory of an earlier format is refused with the way to move its data'
   };
   expect(await refusal(formatVersion - 1)).toMatchObject({
     code: 'UnknownFormat',
-    message: expect.stringMatching(/polder copy.*Revisions begin anew/),
+    message: expect.stringMatching(/polder copy.*Revisions restart/),
   });
   expect(await refusal(formatVersion + 1)).toMatchObject({
     code: 'UnknownFormat',

@@ -1,6 +1,6 @@
 /**
- * The disk of a member: a directory of files. Each operation has a token, with which its result is delivered later.
- * Operations on the same file keep their order.
+ * The disk of a member: a directory of files, including the write-ahead log. Each operation has a token, with which its
+ * result is delivered later. Operations on the same file keep their order.
  */
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,8 +9,8 @@ import { DirectoryLock, LOCK_FILE } from './directory-lock.ts';
 import { DirectoryWatch, type Loss } from './directory-watch.ts';
 import { type FileSystem, type OpenFile, protectFiles, realFileSystem } from './file-system.ts';
 import {
-  IDENTITY_DRAFT,
   IDENTITY_FILE,
+  IDENTITY_TEMP_FILE,
   type Identity,
   type Owner,
   readOrMakeIdentity,
@@ -23,9 +23,9 @@ type IdentityUpdate = Pick<Identity, 'number' | 'recovered' | 'lostSegment' | 'u
 const MAX_OPEN_FILES = 64;
 const MAX_READ_BYTES = 256 * 1024 * 1024;
 /** Time between attempts to append while the disk is full. */
-const ROOM_RETRY_MS = 100;
+const DISK_FULL_RETRY_MS = 100;
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}$/;
-const OWN_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_DRAFT]);
+const OWN_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_TEMP_FILE]);
 const isOwn = (name: string): boolean => OWN_FILES.has(name) || name.startsWith('lock-');
 
 export interface FileDiskOptions extends Owner {
@@ -34,11 +34,13 @@ export interface FileDiskOptions extends Owner {
 
 interface Handle {
   readonly file: OpenFile;
-  /** Whether bytes were written since the last sync. The system reports their loss only through this descriptor. */
+  /**
+   * Whether bytes were written since the last sync. The kernel reports a failed writeback only through this descriptor.
+   */
   dirty: boolean;
 }
 
-/** An append that later syncs can be combined with. */
+/** An append into which later syncs can be coalesced. */
 interface Joinable {
   readonly syncs: number[];
   readonly isWritten: boolean;
@@ -62,7 +64,7 @@ export class FileDisk implements Disk {
   readonly #handles = new Map<string, Handle>();
   /** The last operation on each file. The promise resolves when it is done, and never rejects. */
   readonly #tails = new Map<string, Promise<void>>();
-  /** If the last operation on a file is an append that was submitted in this turn. */
+  /** The last operation on each file, if it is an append that was submitted in this tick. */
   readonly #joinable = new Map<string, Joinable>();
   /** Files whose write or sync failed. Their content is unknown, so they are not written again (zoo rule R24). */
   readonly #failed = new Map<string, Failure>();
@@ -72,7 +74,7 @@ export class FileDisk implements Disk {
   /** Once set, every operation fails, because its bytes would not survive a restart. */
   #loss: PolderError | null = null;
   #reportLoss: (error: PolderError) => void = () => {};
-  #waitsForRoom = false;
+  #waitsWhenFull = false;
   #closed = false;
 
   private constructor(
@@ -114,30 +116,30 @@ export class FileDisk implements Disk {
   }
 
   /** Records the member's number in its cluster, unless the directory has one. */
-  keepNumber(number: number): void {
-    if (this.identity.number === undefined) this.keep({ number });
+  recordNumber(number: number): void {
+    if (this.identity.number === undefined) this.updateIdentity({ number });
   }
 
-  /** Adds to the identity. Without success, the next start tries again. */
-  keep(more: IdentityUpdate): void {
-    void this.keepDurably(more);
+  /** Updates the identity file in the background. If that fails, the next start tries again. */
+  updateIdentity(more: IdentityUpdate): void {
+    void this.updateIdentityDurably(more);
   }
 
-  /** As `keep`. Resolves with whether the next start will find the addition. */
-  keepDurably(more: IdentityUpdate): Promise<boolean> {
+  /** Like `updateIdentity`, but resolves with whether the update is durable. */
+  updateIdentityDurably(more: IdentityUpdate): Promise<boolean> {
     if (this.#loss !== null || this.#closed) return Promise.resolve(false);
     const identity = { ...this.identity, ...more };
     this.identity = identity;
     const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
     const isWritten = before
       .then(async () => {
-        // Another directory at this path would get this identity on top of its own log.
+        // If another directory has taken this path, the write would overwrite its identity.
         if (!(await this.#watch.isInPlace())) return false;
         await writeIdentity(this.directory, identity, this.#fileSystem);
         return true;
       })
       .catch(() => false);
-    // The directory is released only after this.
+    // Track the write, so that `close` waits for it.
     this.#tails.set(
       IDENTITY_FILE,
       isWritten.then(() => undefined),
@@ -145,13 +147,13 @@ export class FileDisk implements Disk {
     return isWritten;
   }
 
-  /** Sets who is told, with `DirectoryLost`, that the directory or a log segment was deleted, moved or replaced. */
+  /** Sets the listener that gets `DirectoryLost` when the directory or a log segment was deleted, moved or replaced. */
   onLost(report: (error: PolderError) => void): void {
     this.#reportLoss = report;
   }
 
   #onLost({ error, segment }: Loss): void {
-    if (segment !== undefined) this.keep({ lostSegment: segment });
+    if (segment !== undefined) this.updateIdentity({ lostSegment: segment });
     this.#loss = error;
     this.#reportLoss(error);
   }
@@ -169,8 +171,8 @@ export class FileDisk implements Disk {
    * full disk acts like a slow one. Results are delivered only when an append is complete. A crash in between leaves an
    * incomplete record at the end of the log, like any other crash.
    */
-  waitForRoom(): void {
-    this.#waitsForRoom = true;
+  waitWhenFull(): void {
+    this.#waitsWhenFull = true;
   }
 
   submit(token: number, operation: DiskOperation): void {
@@ -178,25 +180,25 @@ export class FileDisk implements Disk {
     assert(this.#deliver !== null, 'completions have a receiver');
     const names = namesOf(operation);
     for (const name of names) assert(NAME.test(name) && !isOwn(name), 'files go by plain names');
-    if (operation.type === 'sync' && this.#joined(token, operation.file)) return;
+    if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#joinable.delete(name);
     // An operation on the whole directory waits for all earlier ones.
     const before = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
-    const turn =
+    const tail =
       operation.type === 'append' ? this.#appendAfter(before, token, operation) : this.#after(before, token, operation);
     const keys = names.length === 0 ? [''] : names;
-    for (const key of keys) this.#tails.set(key, turn);
+    for (const key of keys) this.#tails.set(key, tail);
     // If the receiver throws, this becomes an unhandled rejection. The entry is removed only after the last operation.
-    void turn.finally(() => {
-      for (const key of keys) if (this.#tails.get(key) === turn) this.#tails.delete(key);
+    void tail.finally(() => {
+      for (const key of keys) if (this.#tails.get(key) === tail) this.#tails.delete(key);
     });
   }
 
   /**
-   * Combines a sync with the append before it. Both are then reported when both are done. Returns false if there is no
+   * Coalesces a sync with the append before it. Both are then reported when both are done. Returns false if there is no
    * such append.
    */
-  #joined(token: number, file: string): boolean {
+  #coalesceSync(token: number, file: string): boolean {
     const joinable = this.#joinable.get(file);
     if (joinable === undefined) return false;
     joinable.syncs.push(token);
@@ -205,8 +207,8 @@ export class FileDisk implements Disk {
   }
 
   /**
-   * Writes at once if the file is open and nothing comes first, so that the disk works while the member does other
-   * things. Returns the number of bytes written. An error shows when the rest is written.
+   * Writes synchronously if the file is open and idle, so that the disk works while the member does other things.
+   * Returns the number of bytes written. An error surfaces when the rest is written.
    */
   #writeNow(before: Before, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
@@ -235,13 +237,13 @@ export class FileDisk implements Disk {
 
   async #after(before: Before, token: number, operation: DiskOperation): Promise<void> {
     await Promise.all(before);
-    this.#tell(token, await this.#attempt(operation));
+    this.#complete(token, await this.#attempt(operation));
   }
 
   async #appendAfter(before: Before, token: number, operation: Append): Promise<void> {
     const { file, bytes } = operation;
     const written = this.#writeNow(before, operation);
-    // An append of nothing still creates the file.
+    // An empty append must still create the file.
     const isWritten = written > 0 && written === bytes.length;
     const joinable: Joinable = { syncs: [], isWritten, synced: null };
     this.#joinable.set(file, joinable);
@@ -249,13 +251,13 @@ export class FileDisk implements Disk {
     if (this.#joinable.get(file) === joinable) this.#joinable.delete(file);
     const rest = { ...operation, bytes: bytes.subarray(written) };
     const result: DiskResult = isWritten ? { type: 'done' } : await this.#attempt(rest);
-    if (joinable.syncs.length === 0) return this.#tell(token, result);
+    if (joinable.syncs.length === 0) return this.#complete(token, result);
     const synced = await (joinable.synced ?? this.#attempt({ type: 'sync', file }));
-    this.#tell(token, result);
-    for (const each of joinable.syncs) this.#tell(each, synced);
+    this.#complete(token, result);
+    for (const each of joinable.syncs) this.#complete(each, synced);
   }
 
-  #tell(token: number, result: DiskResult): void {
+  #complete(token: number, result: DiskResult): void {
     if (!this.#closed) this.#deliver?.(token, result);
   }
 
@@ -326,19 +328,19 @@ export class FileDisk implements Disk {
         if (bytesWritten === 0) throw new PolderError('EIO', 'the file takes no more bytes');
         offset += bytesWritten;
       } catch (error) {
-        await this.#roomAfter(error);
+        await this.#waitForSpace(error);
       }
     }
     return { type: 'done' };
   }
 
   /**
-   * Waits for space if that can resolve the error; otherwise throws it. A failed sync cannot be repeated (zoo rule
+   * Waits for free space if that can resolve the error; otherwise rethrows it. A failed sync is never retried (zoo rule
    * R24).
    */
-  async #roomAfter(error: unknown): Promise<void> {
-    if (!this.#waitsForRoom || !isForLackOfRoom(error)) throw error;
-    await sleep(ROOM_RETRY_MS, undefined, { signal: this.#ending.signal }).catch(() => {
+  async #waitForSpace(error: unknown): Promise<void> {
+    if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;
+    await sleep(DISK_FULL_RETRY_MS, undefined, { signal: this.#ending.signal }).catch(() => {
       throw error;
     });
   }
@@ -386,7 +388,7 @@ export class FileDisk implements Disk {
       return kept;
     }
     const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), dirty: false };
-    assert(!this.#handles.has(name), 'operations on one file take turns');
+    assert(!this.#handles.has(name), 'operations on one file are serialized');
     this.#handles.set(name, handle);
     this.#watch.track(name);
     await this.#closeIdle(name);
@@ -439,7 +441,7 @@ async function syncParents(made: string, directory: string, fileSystem: FileSyst
   }
 }
 
-function isForLackOfRoom(error: unknown): boolean {
+function isOutOfSpace(error: unknown): boolean {
   return error instanceof Error && 'code' in error && (error.code === 'ENOSPC' || error.code === 'EDQUOT');
 }
 

@@ -6,7 +6,7 @@ import { windowsFileSystem } from './windows-file-system.ts';
 
 export interface OpenFile {
   /**
-   * Writes small pieces before it returns, and others not at all. Returns the number of bytes written. Without this
+   * Writes small buffers synchronously, and larger ones not at all. Returns the number of bytes written. Without this
    * method, `write` gets everything.
    */
   writeNow?(bytes: Uint8Array): number;
@@ -53,7 +53,7 @@ const FLAGS = {
 } as const;
 
 /** Up to this size, the kernel copies the bytes to its cache faster than they could be passed to another thread. */
-const WRITE_AT_ONCE_BYTES = 64 * 1024;
+const MAX_SYNC_WRITE_BYTES = 64 * 1024;
 
 /**
  * Uses callbacks, because every batch of the log passes here. node:fs/promises would roughly double the cost of a call.
@@ -66,7 +66,7 @@ class RealFile implements OpenFile {
   }
 
   writeNow(bytes: Uint8Array): number {
-    return bytes.length > WRITE_AT_ONCE_BYTES ? 0 : writeSync(this.#handle.fd, bytes);
+    return bytes.length > MAX_SYNC_WRITE_BYTES ? 0 : writeSync(this.#handle.fd, bytes);
   }
 
   write(bytes: Uint8Array, offset: number, length: number): Promise<{ bytesWritten: number }> {

@@ -1,4 +1,7 @@
-/** Records to whom a data directory belongs. The file is written durably before anything else (zoo rule R26). */
+/**
+ * Records which member and cluster a data directory belongs to. The file is written durably before anything else (zoo
+ * rule R26).
+ */
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
 import { crc32c, PolderError, text, utf8 } from '@polder/core';
@@ -8,7 +11,7 @@ import { describeState, findStateKind, isSameState, type StateKind } from './sta
 import { syncDirectory } from './sync-directory.ts';
 
 export const IDENTITY_FILE = 'identity.json';
-export const IDENTITY_DRAFT = 'identity.json.new';
+export const IDENTITY_TEMP_FILE = 'identity.json.new';
 export const FORMAT_VERSION = 2;
 export const REPLACE_ADVICE =
   'If it is lost, start the member once with "polder serve --replace": it then rejoins its cluster as a new member. ' +
@@ -18,30 +21,32 @@ export interface Identity {
   readonly cluster: string;
   /** Name of the member. */
   readonly member: string;
-  /** Random number of the directory, between 1 and 2^48. A new directory gets another one, even at the same path. */
+  /** Random id of the directory, between 1 and 2^48. A new directory gets a new id, even at the same path. */
   readonly directory: number;
-  /** Protocol that wrote the log. Missing: Raft. */
+  /** Protocol that wrote the log. Default: Raft. */
   readonly consensus?: string;
-  /** `StateKind` of the log's entries. Missing: written by an earlier version that did not record it. */
+  /** `StateKind` of the log's entries. Earlier versions did not record it. */
   readonly state?: string;
-  /** The member's number in its cluster. Absent: it belongs to none yet, or an earlier version did not record it. */
+  /**
+   * The member's number. It is missing until the member belongs to a cluster, and earlier versions did not record it.
+   */
   readonly number?: number;
-  /** It was made for a member that was to be added to a cluster: it never founds one. Absent: false. */
+  /** Whether the directory was created to join a cluster, and so never founds one. */
   readonly joins?: boolean;
-  /** The recovery that this member has done. Absent: none. */
+  /** Name of the last recovery that this member has done. */
   readonly recovered?: string;
-  /** It was made to replace a member's lost directory. Until it has a `number`, it only applies for one. Absent: false. */
+  /** Whether the directory was created to replace a lost one. Until it has a `number`, the member only requests one. */
   readonly replaces?: boolean;
-  /** Code of the error after which the member decided to replace itself. The next start sets the files aside. */
+  /** Code of the error after which the member decided to replace itself. The next start quarantines the files. */
   readonly unusable?: string;
-  /** The `directory` of the next identity, for which the member applied while it still ran. */
+  /** The `directory` of the next identity, for which the member requested a replacement while it was still running. */
   readonly successor?: number;
   /** A log segment that disappeared while the member ran. The others alone would look like a complete log. */
   readonly lostSegment?: string | undefined;
   readonly formatVersion: number;
 }
 
-/** `joins` and `replaces` matter only while the directory is made. */
+/** The expected identity. `joins` and `replaces` matter only when the directory is created. */
 export interface Owner extends Pick<Identity, 'cluster' | 'member' | 'consensus' | 'joins' | 'replaces'> {
   /** Expected kind of state. Default: not checked. */
   readonly state?: StateKind;
@@ -57,8 +62,8 @@ export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem:
   const found = await readIdentity(path, fileSystem);
   if (found === null) return makeIdentity(path, owner, fileSystem);
   checkOwner(path, found, owner);
-  const whole = await withWholeLog(path, found, fileSystem);
-  return owner.state === undefined ? whole : holding(path, whole, owner.state, fileSystem);
+  const whole = await checkLogSegments(path, found, fileSystem);
+  return owner.state === undefined ? whole : checkStateKind(path, whole, owner.state, fileSystem);
 }
 
 export function isLogSegment(name: string): boolean {
@@ -66,7 +71,7 @@ export function isLogSegment(name: string): boolean {
 }
 
 /** Rejects a directory that has lost log segments. Its peers would still accept it, although it has forgotten its votes. */
-async function withWholeLog(path: string, found: Identity, fileSystem: FileSystem): Promise<Identity> {
+async function checkLogSegments(path: string, found: Identity, fileSystem: FileSystem): Promise<Identity> {
   const { lostSegment, ...identity } = found;
   if (identity.number === undefined && lostSegment === undefined) return found;
   const segments = (await fileSystem.readdir(path)).filter(isLogSegment);
@@ -95,7 +100,12 @@ function checkOwner(path: string, found: Identity, owner: Owner): void {
 }
 
 /** Checks that the log belongs to the expected kind of state, and records the kind if the identity lacks it. */
-async function holding(path: string, found: Identity, state: StateKind, fileSystem: FileSystem): Promise<Identity> {
+async function checkStateKind(
+  path: string,
+  found: Identity,
+  state: StateKind,
+  fileSystem: FileSystem,
+): Promise<Identity> {
   const held = found.state ?? (await findStateKind(path, fileSystem)) ?? state;
   if (!isSameState(held, state)) {
     const what = `${path} contains ${describeState(held)}, but was opened for ${describeState(state)}`;
@@ -124,7 +134,7 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
       checksumsOf(identity).every((checksum, i) => checksum === (checksums[i] ?? checksum));
     if (isIdentity(value) && (value.formatVersion !== FORMAT_VERSION || isIntact(value))) return value;
   } catch {
-    // Continue: an unreadable file and an incomplete one need the same reaction.
+    // Fall through: a malformed file is reported like an incomplete one.
   }
   throw new PolderError(
     'CorruptIdentity',
@@ -133,8 +143,8 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
 }
 
 /**
- * Without these, a flipped bit would look like the directory of another member. The number has its own checksum, because
- * earlier releases add it to the file and leave the checksums as they are.
+ * Without checksums, a flipped bit would look like the directory of another member. The number has its own checksum,
+ * because earlier releases add it to the file and leave the checksums as they are.
  */
 function checksumsOf({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
   const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];
@@ -181,7 +191,7 @@ export async function makeIdentity(
 
 export async function writeIdentity(path: string, identity: Identity, fileSystem: FileSystem): Promise<void> {
   const bytes = utf8(`${JSON.stringify({ ...identity, checksums: checksumsOf(identity) })}\n`);
-  const draft = join(path, IDENTITY_DRAFT);
+  const draft = join(path, IDENTITY_TEMP_FILE);
   const file = await fileSystem.open(draft, 'replace');
   try {
     const { bytesWritten } = await file.write(bytes, 0, bytes.length);

@@ -52,7 +52,7 @@ test('a directory that has just taken the place of the open one never gets its i
   const { path, disk } = await withLog();
   renameSync(path, `${path}.old`);
   mkdirSync(path);
-  disk.keepNumber(4);
+  disk.recordNumber(4);
   await disk.close();
   expect(readdirSync(path)).toEqual([]);
 });
@@ -75,7 +75,7 @@ test.each([
   ['CorruptIdentity', ['identity.json']],
 ])('a member’s directory is rejected with %s if it lacks %s', async (code, files) => {
   const { path, disk } = await withLog();
-  disk.keepNumber(1);
+  disk.recordNumber(1);
   await disk.close();
   for (const file of files) rmSync(join(path, file));
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code });
@@ -87,7 +87,7 @@ test.each([
   ['"cluster":"test"', '"cluster":"tesu"'],
 ])('an identity in which a bit has turned %s into %s is damaged, not foreign', async (sound, flipped) => {
   const { path, disk } = await withLog();
-  disk.keepNumber(1);
+  disk.recordNumber(1);
   await disk.close();
   const file = join(path, 'identity.json');
   writeFileSync(file, readFileSync(file, 'utf8').replace(sound, flipped));

@@ -1,5 +1,5 @@
 /**
- * Moves a member's files into a folder of its data directory, and gives the directory a new identity that applies to
+ * Quarantines a member's files in a folder of its data directory, and gives the directory a new identity that applies to
  * replace the old one. The data directory itself stays, because it may be a mount point.
  *
  *   create the unfinished folder ──► move the files ──► write the new identity ──► rename the folder

@@ -1,7 +1,7 @@
 /**
- * A lock on a directory that also works between containers, which have separate process numbers and networks but may
- * share a volume. The holder listens on a socket in the directory, `lock-N.sock`. Whoever can connect to it knows that
- * the holder lives; the kernel ends the socket with its process, also after a crash.
+ * A directory lock that also works between containers, which have separate PID and network namespaces but may share a
+ * volume. The holder listens on a socket in the directory, `lock-N.sock`. A successful connection proves that the
+ * holder is alive; the kernel closes the socket with its process, even after a crash.
  */
 import { randomUUID } from 'node:crypto';
 import { chmod, type FileHandle, link, open, readdir, unlink } from 'node:fs/promises';
@@ -9,7 +9,7 @@ import { connect, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 
 const NAME = /^lock-(\d{1,15})\.sock$/;
-/** Attempts while others take and release the lock at the same moment. */
+/** Maximum attempts while other processes contend for the lock. */
 const ATTEMPTS = 10;
 
 export interface SocketLock {
@@ -38,31 +38,32 @@ class Candidate {
   }
 
   async take(): Promise<SocketLock | null> {
-    // The socket listens before it gets its number. So a numbered socket that nobody answers belongs to a dead process.
+    // The socket listens before it gets its number. So a numbered socket that refuses connections belongs to a dead
+    // process.
     const server = await listen(join(this.#address, this.#draft));
     let number: number | null = null;
     try {
       await chmod(join(this.#directory, this.#draft), 0o600);
-      number = await this.#number();
+      number = await this.#claimNumber();
     } finally {
       await unlink(join(this.#directory, this.#draft));
-      if (number === null) await closed(server);
+      if (number === null) await closeServer(server);
     }
     if (number === null) return null;
     const own = this.#path(number);
     return {
       release: async () => {
         await unlink(own).catch(() => undefined); // The directory may be gone.
-        await closed(server);
+        await closeServer(server);
       },
     };
   }
 
   /** Gives the socket the next number. Returns null if another socket is alive. */
-  async #number(): Promise<number | null> {
+  async #claimNumber(): Promise<number | null> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const before = await this.#numbers();
-      if (await this.#someoneElse(before, 0)) return null;
+      if (await this.#isHeldByOther(before, 0)) return null;
       const own = Math.max(0, ...before) + 1;
       try {
         await link(join(this.#directory, this.#draft), this.#path(own));
@@ -72,7 +73,7 @@ class Candidate {
       }
       // Another process may have read the directory before this socket had its number.
       const after = await this.#numbers();
-      if (await this.#someoneElse(after, own)) {
+      if (await this.#isHeldByOther(after, own)) {
         await unlink(this.#path(own));
         return null;
       }
@@ -82,19 +83,19 @@ class Candidate {
     return null;
   }
 
-  async #someoneElse(numbers: readonly number[], own: number): Promise<boolean> {
-    for (const number of numbers) if (number !== own && (await this.#lives(number))) return true;
+  async #isHeldByOther(numbers: readonly number[], own: number): Promise<boolean> {
+    for (const number of numbers) if (number !== own && (await this.#isAlive(number))) return true;
     return false;
   }
 
-  #lives(number: number): Promise<boolean> {
+  #isAlive(number: number): Promise<boolean> {
     return new Promise((resolve) => {
       const socket = connect(join(this.#address, `lock-${number}.sock`));
       socket.once('connect', () => {
         socket.destroy();
         resolve(true);
       });
-      // A full queue of connections belongs to a living process. ENOENT: it has just released the lock.
+      // A full accept backlog belongs to a live process. ENOENT means that it has just released the lock.
       socket.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code !== 'ECONNREFUSED' && code !== 'ENOENT'));
     });
   }
@@ -117,6 +118,6 @@ function listen(path: string): Promise<Server> {
   });
 }
 
-function closed(server: Server): Promise<void> {
+function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => server.close(() => resolve()));
 }

@@ -1,6 +1,6 @@
 /**
  * The kind of state that a log's entries change: the store, or a user's state machine. A member that executed the
- * entries of another kind would stop for good, and so would its cluster.
+ * entries of another kind would stop permanently, and so would its cluster.
  */
 import { join } from 'node:path';
 import { firstCommand, PolderError, segmentNumber } from '@polder/core';

@@ -22,7 +22,7 @@ export async function syncFile(path: string): Promise<void> {
   }
 }
 
-/** Blocks, for small files that must be durable before the current tick ends. */
+/** The blocking variant, for small files that must be durable before the current tick ends. */
 export function syncDirectorySync(path: string): void {
   // Windows cannot open directories and does not need this.
   if (process.platform === 'win32') return;

@@ -25,7 +25,7 @@ const FLAGS = {
 } as const;
 
 /** How long virus scanners and backup programs may keep a file open that is to be replaced or removed. */
-const PATIENCE_MS = 10_000;
+const BUSY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 20;
 
 export function windowsFileSystem(calls: FileCalls): FileSystem {
@@ -37,8 +37,8 @@ export function windowsFileSystem(calls: FileCalls): FileSystem {
       return new WindowsFile(handle, (await handle.stat()).size);
     },
     mkdir: (path) => calls.mkdir(path, { recursive: true }),
-    rename: (from, to) => patiently(() => calls.rename(from, to)),
-    unlink: (path) => patiently(() => calls.unlink(path)),
+    rename: (from, to) => retryWhileBusy(() => calls.rename(from, to)),
+    unlink: (path) => retryWhileBusy(() => calls.unlink(path)),
     readdir: (path) => calls.readdir(path),
     readFile: (path) => calls.readFile(path),
     stat: (path) => calls.stat(path),
@@ -87,7 +87,7 @@ class WindowsFile implements OpenFile {
   }
 }
 
-/** Can be synced if it could be opened for writing, as etcd does. Otherwise Windows offers no way to sync it. */
+/** Syncs a directory if it could be opened for writing, as etcd does. Otherwise Windows offers no way to sync it. */
 class WindowsDirectory extends WindowsFile {
   constructor(handle: FileHandle) {
     super(handle, 0);
@@ -113,9 +113,9 @@ function isDenied({ code = '' }: NodeJS.ErrnoException): boolean {
   return ['EPERM', 'EACCES', 'EISDIR', 'EINVAL', 'ENOTSUP'].includes(code);
 }
 
-/** Repeats a call while another program has the file open. */
-async function patiently(call: () => Promise<void>): Promise<void> {
-  const untilMs = performance.now() + PATIENCE_MS;
+/** Retries a call while another program has the file open. */
+async function retryWhileBusy(call: () => Promise<void>): Promise<void> {
+  const untilMs = performance.now() + BUSY_TIMEOUT_MS;
   for (;;) {
     try {
       return await call();

@@ -1,14 +1,14 @@
-/** Begins the log of a restored member, whose state is complete already. */
+/** Creates the first log of a restored member, whose state is already complete. */
 import { assert, type DiskOperation, type DiskResult, Log } from '@polder/core';
 import type { FileDisk } from '../disk/file-disk.ts';
 
 /** All members of a new cluster begin at this index with the same data. */
 export const FIRST_INDEX = 1;
-/** Terms are between 1 and this number, which is small enough to read. */
+/** Upper bound of the first term, small enough to be readable. */
 const TERMS = 65_521;
 
 /**
- * Returns a term that follows from the data. If members were restored from different files, their terms differ, and the
+ * Derives the first term from the data. If members were restored from different files, their terms differ, and the
  * first one that hears from another's leader stops.
  */
 export function firstTerm(sum: number): number {
@@ -22,7 +22,7 @@ export function firstStore(term: number): string {
 /**
  * Records the store in the log. This comes last, because without it the directory counts as that of an empty member.
  */
-export async function nameInLog(
+export async function recordInLog(
   disk: FileDisk,
   completions: Completions,
   term: number,
@@ -82,7 +82,7 @@ export class Completions {
     });
   }
 
-  /** Passes results on until there are no more. */
+  /** Calls `begin`, and passes results to `receive` until `isDone`. */
   async until(
     receive: (token: number, result: DiskResult) => void,
     isDone: () => boolean,

@@ -1,27 +1,27 @@
 /** Creates the data directory of a new cluster's member from a backup file. */
 import { CRASH_TOLERANT_PROTOCOLS, type DiskResult, PolderError, SnapshotDecoder } from '@polder/core';
 import { DurableKvStateMachine, KvSnapshotFounder } from '@polder/core/kv';
-import { accept, COUNT, fields, oneOf, TEXT } from '../../base/accepted.ts';
-import { readBackup, sumOfBackup } from '../backup/backup.ts';
+import { COUNT, checkArgument, fields, oneOf, TEXT } from '../../base/arguments.ts';
+import { checksumOfBackup, readBackup } from '../backup/backup.ts';
 import { FileDisk } from '../disk/file-disk.ts';
 import { LmdbStorage } from '../lmdb-storage.ts';
-import { Completions, firstStore, firstTerm, nameInLog } from './first-log.ts';
+import { Completions, firstStore, firstTerm, recordInLog } from './first-log.ts';
 
 export interface RestoreOptions {
   /** A file from `polder snapshot save` or `etcdctl snapshot save`. */
   readonly file: string;
   /** Must be missing or empty. */
   readonly dataDirectory: string;
-  /** Must differ from the old cluster's name, so that members of the two clusters refuse each other. */
+  /** The new cluster's name. It must differ from the old one, so that members of the two clusters reject each other. */
   readonly cluster: string;
   /** Name of the member. */
   readonly member: string;
   /** Protocol of the new cluster, which may differ from the old one's. Default: "raft". */
   readonly consensus?: string;
   /**
-   * Number of revisions that the new cluster skips. The history before counts as compacted, so clients that have seen
+   * Number of revisions that the new cluster skips. The earlier history counts as compacted, so clients that have seen
    * revisions after the backup must read again. Default: a billion, more than any cluster creates between two backups.
-   * 0 keeps revisions and history, for clients that have seen no later ones. It must be the same for all members.
+   * 0 keeps revisions and history, which is safe if no client has seen later ones. It must be the same for all members.
    */
   readonly bumpRevision?: number;
 }
@@ -50,9 +50,9 @@ const BUMP_REVISION = 1_000_000_000;
  * if the backup is damaged or incomplete, `InvalidRequest`, and the errors of `FileDisk.open`.
  */
 export async function restoreMember(options: RestoreOptions): Promise<void> {
-  accept(OPTIONS, options, 'options');
+  checkArgument(OPTIONS, options, 'options');
   const { file, dataDirectory, cluster, member, consensus = 'raft', bumpRevision = BUMP_REVISION } = options;
-  const term = firstTerm((await sumOfBackup(file)) + bumpRevision);
+  const term = firstTerm((await checksumOfBackup(file)) + bumpRevision);
   const disk = await FileDisk.open(dataDirectory, { cluster, member, consensus, state: 'store' });
   const completions = new Completions();
   disk.onComplete((token, result) => completions.deliver(token, result));
@@ -63,7 +63,7 @@ export async function restoreMember(options: RestoreOptions): Promise<void> {
   try {
     const machine = new DurableKvStateMachine({ storage });
     await fillStore(machine, completions, { file, term, skippedRevisions: bumpRevision });
-    await nameInLog(disk, completions, term);
+    await recordInLog(disk, completions, term);
   } finally {
     await storage.close();
     await disk.close();

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DurableKvStateMachine, isCorruptStore, type OpenStore } from '@polder/core/kv';
-import { nextTurn } from '../../base/next-turn.ts';
+import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
 import { LmdbEngine } from '../../storage/lmdb-engine.ts';
 import type { KvHost } from '../member-store.ts';
 
@@ -20,7 +20,7 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
     for (const _ of store.checksums.verifyAll(VERIFY_STEP_BYTES)) {
       // The engine reports the abort.
       if (signal.aborted) break;
-      await nextTurn();
+      await yieldToEventLoop();
     }
     const { beforeBytes, afterBytes } = await engine.defragment(signal);
     options.logger.info({ store: store.name, beforeBytes, afterBytes }, 'defragmented the store');

@@ -2,19 +2,19 @@
 import { ByteReader, ByteWriter } from '@polder/core';
 import { type LeaseId, readLeaseId, writeLeaseId } from '@polder/core/kv';
 
-export type Question = 'keepAlive' | 'remaining';
+export type LeaseRequestType = 'keepAlive' | 'remaining';
 
 export type LeaseFrame =
-  | { readonly type: 'question'; readonly number: number; readonly question: Question; readonly id: LeaseId }
+  | { readonly type: 'question'; readonly number: number; readonly question: LeaseRequestType; readonly id: LeaseId }
   /** `seconds` is null if the request must be retried. */
   | { readonly type: 'answer'; readonly number: number; readonly seconds: number | null };
 
-const ANSWER = 0;
-const QUESTIONS = ['keepAlive', 'remaining'] as const satisfies readonly Question[];
+const RESPONSE = 0;
+const REQUEST_TYPES = ['keepAlive', 'remaining'] as const satisfies readonly LeaseRequestType[];
 
 export function encodeLeaseFrame(frame: LeaseFrame): Uint8Array {
   const writer = new ByteWriter(32);
-  writer.u8(frame.type === 'answer' ? ANSWER : 1 + QUESTIONS.indexOf(frame.question));
+  writer.u8(frame.type === 'answer' ? RESPONSE : 1 + REQUEST_TYPES.indexOf(frame.question));
   writer.varint(frame.number);
   if (frame.type === 'question') writeLeaseId(writer, frame.id);
   else writer.varint(frame.seconds === null ? 0 : 1 + frame.seconds);
@@ -26,10 +26,10 @@ export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
   const reader = new ByteReader(bytes);
   const kind = reader.u8();
   const number = reader.varint();
-  if (kind === ANSWER) {
+  if (kind === RESPONSE) {
     const seconds = reader.varint();
     return { type: 'answer', number, seconds: seconds === 0 ? null : seconds - 1 };
   }
-  const question = QUESTIONS[kind - 1];
+  const question = REQUEST_TYPES[kind - 1];
   return question === undefined ? null : { type: 'question', number, question, id: readLeaseId(reader) };
 }

@@ -7,14 +7,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Network, PolderError } from '@polder/core';
 import type { KvRequest, KvResult, LeaseGrantRequest, LeaseId, Lessor } from '@polder/core/kv';
 import { CHANNELS } from '../../base/channels.ts';
-import { aborted, cutOff, OperationError, timedOut } from '../../base/errors.ts';
+import { abortError, noQuorumError, OperationError, timeoutError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import type { Host } from '../../host/host.ts';
-import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type Question } from './frames.ts';
+import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type LeaseRequestType } from './frames.ts';
 
-const ASK_AGAIN_MS = 25;
+const RETRY_DELAY_MS = 25;
 /** Time after which a request is retransmitted, because it or its response may be lost. */
-const ANSWER_MS = 1_000;
+const RESPONSE_TIMEOUT_MS = 1_000;
 /** The time that etcd waits for a leader. */
 const TIMEOUT_MS = 7_000;
 
@@ -52,8 +52,8 @@ export class LeaseKeeper {
    */
   grantRequest(id: LeaseId, ttlSeconds: number): LeaseGrantRequest {
     const { electionTimeoutUs = 1_000_000 } = this.#host.options.timing ?? {};
-    const leastSeconds = Math.ceil((1.5 * electionTimeoutUs) / 1_000_000);
-    return { type: 'leaseGrant', id: id === 0n ? newLeaseId() : id, ttlSeconds: Math.max(leastSeconds, ttlSeconds) };
+    const minSeconds = Math.ceil((1.5 * electionTimeoutUs) / 1_000_000);
+    return { type: 'leaseGrant', id: id === 0n ? newLeaseId() : id, ttlSeconds: Math.max(minSeconds, ttlSeconds) };
   }
 
   /**
@@ -61,41 +61,45 @@ export class LeaseKeeper {
    * responded, `NoLeader` if this member is cut off, `Aborted` and `Stopped`; the lease may or may not be renewed then.
    */
   keepAlive(id: LeaseId, options: CallOptions = {}): Promise<number> {
-    return this.#ask('keepAlive', id, options);
+    return this.#request('keepAlive', id, options);
   }
 
   /**
    * Resolves with the remaining whole seconds, or 0 if the lease has expired. Throws the same errors as `keepAlive`.
    */
   remainingSeconds(id: LeaseId, options: CallOptions = {}): Promise<number> {
-    return this.#ask('remaining', id, options);
+    return this.#request('remaining', id, options);
   }
 
-  async #ask(question: Question, id: LeaseId, { signal, timeoutMs = TIMEOUT_MS }: CallOptions): Promise<number> {
+  async #request(
+    question: LeaseRequestType,
+    id: LeaseId,
+    { signal, timeoutMs = TIMEOUT_MS }: CallOptions,
+  ): Promise<number> {
     const endsMs = performance.now() + timeoutMs;
     for (let leftMs = timeoutMs; ; leftMs = endsMs - performance.now()) {
       if (this.#closed.signal.aborted) throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
-      if (signal?.aborted === true) throw aborted(signal, true);
-      if (leftMs <= 0) throw timedOut();
-      if (this.#host.isCutOff) throw cutOff();
+      if (signal?.aborted === true) throw abortError(signal, true);
+      if (leftMs <= 0) throw timeoutError();
+      if (this.#host.isCutOff) throw noQuorumError();
       const seconds = await this.#attempt(question, id, leftMs);
       if (seconds !== null) return seconds;
-      await sleep(Math.min(ASK_AGAIN_MS, leftMs));
+      await sleep(Math.min(RETRY_DELAY_MS, leftMs));
     }
   }
 
   /** Resolves with null if the request must be retried. */
-  async #attempt(question: Question, id: LeaseId, timeoutMs: number): Promise<number | null> {
+  async #attempt(question: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const { role, leader } = this.#host.status();
-    if (role === 'leader') return this.#answer(question, id, timeoutMs);
-    return leader === 0 ? null : this.#askLeader(leader, question, id, Math.min(timeoutMs, ANSWER_MS));
+    if (role === 'leader') return this.#serve(question, id, timeoutMs);
+    return leader === 0 ? null : this.#forward(leader, question, id, Math.min(timeoutMs, RESPONSE_TIMEOUT_MS));
   }
 
   // ── at the leader ───────────────────────────────────────────────────────────────────────────────────────────
 
-  async #answer(question: Question, id: LeaseId, timeoutMs: number): Promise<number | null> {
+  async #serve(question: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     // A linearizable read succeeds only at the current leader, after it has applied all leases granted before.
-    const found = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(noAnswer);
+    const found = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
     if (found === null || !this.#lessor.leads) return null;
     if (found.value.type === 'error') return 0;
     if (question === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
@@ -107,7 +111,7 @@ export class LeaseKeeper {
 
   // ── between members ─────────────────────────────────────────────────────────────────────────────────────────
 
-  #askLeader(leader: number, question: Question, id: LeaseId, timeoutMs: number): Promise<number | null> {
+  #forward(leader: number, question: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const number = this.#nextNumber++;
     return new Promise((resolve) => {
       const settle = (seconds: number | null): void => {
@@ -129,7 +133,7 @@ export class LeaseKeeper {
       this.#waiting.get(number)?.(frame.seconds);
       return;
     }
-    void this.#answer(frame.question, frame.id, ANSWER_MS).then((seconds) => {
+    void this.#serve(frame.question, frame.id, RESPONSE_TIMEOUT_MS).then((seconds) => {
       if (!this.#closed.signal.aborted) this.#network.send(from, encodeLeaseFrame({ type: 'answer', number, seconds }));
     });
   }
@@ -152,7 +156,7 @@ function readFrame(bytes: Uint8Array): LeaseFrame | null {
 }
 
 /** Turns errors of a read into null. A read has no effect, so it can be retried. */
-function noAnswer(error: unknown): null {
+function ignoreReadError(error: unknown): null {
   if (error instanceof OperationError) return null;
   throw error;
 }

@@ -125,11 +125,11 @@ export class Certificates {
   }
 
   /** Returns OpenSSL's code for why the other side's certificate is rejected, or null. */
-  refusal(raw: Buffer): string | null {
+  whyRejected(raw: Buffer): string | null {
     if (!this.#isAllowed(raw)) return 'CERT_NAME_NOT_ALLOWED';
     if (this.#revocations === null) return null;
     this.#revocations.refresh(this.#current.ca ?? '');
-    return this.#revocations.refusal(raw);
+    return this.#revocations.whyRejected(raw);
   }
 
   #isAllowed(raw: Buffer): boolean {
@@ -190,20 +190,18 @@ function isSame(one: Credentials, other: Credentials): boolean {
 
 /** Finds problems that would make each handshake fail. */
 function check({ cert, key, ca }: Credentials, { certFile, keyFile, trustedCaFile = '' }: TlsFiles): void {
-  const certificate = parsed(certFile, 'a certificate', () => new X509Certificate(cert));
-  const privateKey = parsed(keyFile, 'a private key without a passphrase', () => createPrivateKey(key));
-  if (ca !== undefined) parsed(trustedCaFile, 'a certificate', () => new X509Certificate(ca));
+  const certificate = parseOrThrow(certFile, 'a certificate', () => new X509Certificate(cert));
+  const privateKey = parseOrThrow(keyFile, 'a private key without a passphrase', () => createPrivateKey(key));
+  if (ca !== undefined) parseOrThrow(trustedCaFile, 'a certificate', () => new X509Certificate(ca));
   if (!certificate.checkPrivateKey(privateKey)) {
-    throw invalid(
-      `the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`,
-    );
+    throw invalid(`the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`);
   }
-  parsed(certFile, 'a certificate that can be used', () =>
+  parseOrThrow(certFile, 'a certificate that can be used', () =>
     nodeTls().createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) }),
   );
 }
 
-function parsed<T>(path: string, what: string, parse: () => T): T {
+function parseOrThrow<T>(path: string, what: string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {

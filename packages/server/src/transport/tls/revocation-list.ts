@@ -28,7 +28,7 @@ const [INTEGER, BIT_STRING, UTC_TIME, GENERALIZED_TIME, SEQUENCE] = [0x02, 0x03,
 const PEM = /-----BEGIN (?:X509 )?CRL-----([^-]+)-----END (?:X509 )?CRL-----/g;
 
 /** Returns the lists in a file, each in DER. A file in PEM can have several. */
-export function listsIn(file: Buffer): Buffer[] {
+export function splitLists(file: Buffer): Buffer[] {
   const texts = [...file.toString('latin1').matchAll(PEM)];
   return texts.length === 0 ? [file] : texts.map(([, base64 = '']) => Buffer.from(base64, 'base64'));
 }
@@ -42,7 +42,7 @@ export function readRevocationList(der: Buffer, authorities: readonly X509Certif
   const [, , , next, afterNext] = parts;
   const hasNext = next?.tag === UTC_TIME || next?.tag === GENERALIZED_TIME;
   const revoked = hasNext ? afterNext : next;
-  const serials = revoked?.tag === SEQUENCE ? serialsIn(der, revoked) : new Set<string>();
+  const serials = revoked?.tag === SEQUENCE ? readSerials(der, revoked) : new Set<string>();
   const nextUpdateMs = hasNext ? timeOf(next.tag, contentOf(der, next, next.tag)) : Number.POSITIVE_INFINITY;
   // A bit string begins with the number of unused bits.
   const bytes = contentOf(der, signature, BIT_STRING).subarray(1);
@@ -58,7 +58,7 @@ export function plainSerial(hexadecimal: string): string {
 }
 
 /** Each entry begins with a serial number. */
-function serialsIn(der: Buffer, { from, end }: Element): Set<string> {
+function readSerials(der: Buffer, { from, end }: Element): Set<string> {
   const found = new Set<string>();
   for (let at = from; at < end; ) {
     const entry = elementAt(der, at);

@@ -37,7 +37,7 @@ function open(trustedCaFile = authority.caFile): Certificates {
 }
 
 function refusal(certificates: Certificates, { certFile }: IssuedFiles): string | null {
-  return certificates.refusal(new X509Certificate(readFileSync(certFile)).raw);
+  return certificates.whyRejected(new X509Certificate(readFileSync(certFile)).raw);
 }
 
 test('a list in PEM or DER is used as soon as the file is replaced', async () => {

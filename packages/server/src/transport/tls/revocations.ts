@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { PolderError } from '@polder/core';
 import type { TlsLogger } from './certificates.ts';
-import { listsIn, plainSerial, type RevocationList, readRevocationList } from './revocation-list.ts';
+import { plainSerial, type RevocationList, readRevocationList, splitLists } from './revocation-list.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -50,7 +50,7 @@ export class Revocations {
    * Returns OpenSSL's code for why a certificate is rejected, or null. Its issuers are looked up among the trusted CAs,
    * because some versions of Node do not expose the chain that a client sent (nodejs/node#65579).
    */
-  refusal(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
+  whyRejected(raw: Buffer): 'CERT_REVOKED' | 'UNABLE_TO_GET_CRL' | null {
     let certificate = new X509Certificate(raw);
     for (const _ of this.#authorities) {
       if (this.#isRevoked(certificate)) return 'CERT_REVOKED';
@@ -86,8 +86,9 @@ export class Revocations {
 
   #readLists(authorities: readonly X509Certificate[]): RevocationList[] {
     const bytes = this.#access(() => readFileSync(this.#file));
-    if (bytes.length === 0) throw invalid(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
-    return listsIn(bytes).map((der) => {
+    if (bytes.length === 0)
+      throw invalid(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
+    return splitLists(bytes).map((der) => {
       const list = this.#parse(der, authorities);
       if (list !== null) return list;
       throw invalid(

@@ -50,7 +50,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     });
   });
   let warnedMs = Number.NEGATIVE_INFINITY;
-  const logRefusal = (error: { code?: string; message: string }, remote: string | undefined): void => {
+  const logRejection = (error: { code?: string; message: string }, remote: string | undefined): void => {
     const reason = whyNotTrusted(error);
     const nowMs = performance.now();
     // TCP health checks are not worth a warning, and real failures are logged at most once a second.
@@ -63,13 +63,13 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   server.on('secureConnection', (socket) => {
     forget(addressOf(socket));
     socket.on('error', () => socket.destroy());
-    const refusal = used.ca === undefined ? null : certificates.refusal(socket.getPeerCertificate().raw);
+    const refusal = used.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
     if (refusal === null) return onConnection(socket);
-    logRefusal({ code: refusal, message: refusal }, socket.remoteAddress);
+    logRejection({ code: refusal, message: refusal }, socket.remoteAddress);
     socket.destroy();
   });
   server.on('tlsClientError', (error, { authorizationError, remoteAddress }) => {
-    logRefusal(
+    logRejection(
       authorizationError ? { code: String(authorizationError), message: error.message } : error,
       remoteAddress,
     );

@@ -18,7 +18,7 @@ import {
   windowUpdate,
 } from './raw-client.test-support.ts';
 import type { ServerStream } from './stream.ts';
-import { TURN_MS } from './turns.ts';
+import { TIME_SLICE_MS } from './time-slice.ts';
 
 const OK = encodeHeaders({ ':status': 200 });
 const END = encodeHeaders({ end: 'yes' });
@@ -208,7 +208,7 @@ describe('while one client sends a storm, another is answered before the end of'
   const GRANTED = 1_000_000;
   /** Takes longer than the turn of one connection. */
   const work = (): void => {
-    for (const endMs = performance.now() + 2 * TURN_MS; performance.now() < endMs; );
+    for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
   };
   const each = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();

@@ -1,6 +1,6 @@
 /**
- * The server's side of HTTP/2 (RFC 9113), without priorities and push. node:http2 takes 17 µs for each call, writes each
- * answer in two pieces, and ends a connection because of single calls.
+ * The server side of HTTP/2 (RFC 9113), without priorities and push. It replaces node:http2, which takes 17 µs per
+ * call, needs two writes per response, and closes a whole connection because of a single call.
  */
 
 import { EventEmitter } from 'node:events';
@@ -25,43 +25,46 @@ import {
 } from './frames.ts';
 import { HEADERS_BYTES, HeaderDecoder } from './hpack.ts';
 import { ServerStream, STREAM_WINDOW_BYTES } from './stream.ts';
-import { inTurns, TURN_MS } from './turns.ts';
+import { forEachTimeSliced, TIME_SLICE_MS } from './time-slice.ts';
 
 const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
-/** Bytes that a client may send on one connection before the server has taken them. */
+/** The connection's flow-control window for receiving. */
 const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
-/** A window's size until an endpoint says otherwise. */
-const FIRST_WINDOW_BYTES = 65_535;
-/** An encoded block that is larger ends the connection, because nobody can read the next one without it. */
+/** The initial window size until SETTINGS change it. */
+const INITIAL_WINDOW_BYTES = 65_535;
+/** A larger header block is a connection error, because HPACK cannot skip a block. */
 const BLOCK_BYTES = 1024 * 1024;
-/** While more than this waits for a slow client, its answers stay where they are. */
+/** High-water mark of the send buffer. Above it, streams get backpressure. */
 const HIGH_WATER_BYTES = 256 * 1024;
-/** Up to this size, copying the frames of one turn into one piece is cheaper than handing over each. */
+/** Up to this size, copying the frames of one tick into one buffer is cheaper than writing each. */
 const COPIED_BYTES = 64 * 1024;
-/** Larger data are not copied to follow their frame's header. */
+/** Larger DATA payloads are not copied behind their frame header. */
 const SMALL_BYTES = 4 * 1024;
-/** While more than this waits for a client, nothing more is read from it. Only replies and headers exceed the high water. */
+/**
+ * Above this much unsent data, the server stops reading. Only control frames and headers can exceed the high-water
+ * mark.
+ */
 const UNREAD_BYTES = 1024 * 1024;
-/** Ended streams whose clients may still be sending. */
+/** Number of reset streams to remember, because their clients may still be sending. */
 const ENDED_STREAMS = 1_000;
-/** How many frames are handled before the time is measured. */
+/** Number of frames between two checks of the time budget. */
 const TIMED_FRAMES = 4;
 
-/** Time in which a client that broke a rule may read why its connection ends. */
-const FAREWELL_MS = 1_000;
+/** Time that a client gets to read the GOAWAY after a connection error. */
+const GOAWAY_LINGER_MS = 1_000;
 
 const Setting = { push: 2, maxStreams: 3, windowBytes: 4, frameBytes: 5, headersBytes: 6 } as const;
-/** Some clients read the announced number of streams with a sign. */
+/** Some clients parse SETTINGS_MAX_CONCURRENT_STREAMS as a signed integer. */
 const MAX_STREAMS = 2 ** 31 - 1;
-/** The largest frame that a client may allow. */
+/** The largest valid SETTINGS_MAX_FRAME_SIZE. */
 const FRAME_BYTES = 2 ** 24 - 1;
-/** Begins the first headers: this side uses no table for compression, whatever size the client allows (RFC 7541 §4.2). */
+/** Prefix of the first header block. It sets the size of this side's dynamic table to 0 (RFC 7541 §4.2). */
 const NO_TABLE = Uint8Array.of(0x20);
 
 export interface ConnectionOptions {
   /** Called with each call, once its headers have arrived. */
   readonly serve: (stream: ServerStream) => void;
-  /** Calls that a client may have open at once. Further ones are refused, and clients may try them again. Default: no limit. */
+  /** Maximum concurrent streams. Further ones get REFUSED_STREAM, which clients may retry. Default: no limit. */
   readonly maxStreams?: number | undefined;
 }
 
@@ -74,33 +77,33 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   readonly #splitter = new FrameSplitter((head, payload) => this.#onFrame(head, payload));
   readonly #decoder = new HeaderDecoder();
   readonly #streams = new PendingMap<number, ServerStream>();
-  /** Streams that may send more once the connection has room. */
+  /** Streams that wait for the connection's window or send buffer. */
   readonly #waiting = new Set<ServerStream>();
-  /** Streams that have sent all that the client allows on each of them. */
+  /** Streams whose own window is exhausted. */
   readonly #blocked = new Set<ServerStream>();
   readonly #pings: ((error: Error | null) => void)[] = [];
   #prefaceLeft: Buffer = PREFACE;
-  /** Headers that continue in the next frame. */
+  /** A header block that awaits a CONTINUATION frame. */
   #headers: { readonly stream: number; readonly isLast: boolean; readonly parts: Uint8Array[]; bytes: number } | null =
     null;
-  /** Streams that this side ended, or refused, before their requests were complete. */
+  /** Streams that this side reset before their requests were complete. */
   readonly #ended = new Set<number>();
   #hasSettings = false;
-  /** The newest stream that the client has begun. */
+  /** The highest stream id that the client has opened. */
   #newestStream = 0;
-  /** The newest stream whose call may have had an effect. */
+  /** The highest stream id that may have been processed, for GOAWAY. */
   #lastStream = 0;
   #isClosing = false;
   #receiveWindow = CONNECTION_WINDOW_BYTES;
-  #window = FIRST_WINDOW_BYTES;
-  /** Bytes that the client allows to send on each stream before it says more. */
-  streamWindow = FIRST_WINDOW_BYTES;
-  /** Whether `streamWindow` has grown in this turn. */
+  #window = INITIAL_WINDOW_BYTES;
+  /** The client's SETTINGS_INITIAL_WINDOW_SIZE. */
+  streamWindow = INITIAL_WINDOW_BYTES;
+  /** Whether `streamWindow` has grown in this tick. */
   #hasGrown = false;
   #out: Uint8Array[] = [];
   #outBytes = 0;
   #hasSentHeaders = false;
-  /** Time since others had their turn. */
+  /** Time spent on this connection since it last yielded. */
   #spentMs = 0;
   #isPaused = false;
 
@@ -112,34 +115,34 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('drain', () => {
       this.#sendWaiting();
-      this.#readOn();
+      this.#resumeReading();
     });
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#onClose());
-    this.#introduce();
+    this.#sendPreface();
     socket.resume();
   }
 
-  #introduce(): void {
+  #sendPreface(): void {
     const settings = [
       ...(this.#maxStreams > MAX_STREAMS ? [] : [settingOf(Setting.maxStreams, this.#maxStreams)]),
       settingOf(Setting.windowBytes, STREAM_WINDOW_BYTES),
       settingOf(Setting.headersBytes, HEADERS_BYTES),
     ];
     this.#push(frameOf({ type: FrameType.settings, flags: 0, stream: 0 }, Buffer.concat(settings)));
-    this.grant(0, CONNECTION_WINDOW_BYTES - FIRST_WINDOW_BYTES);
+    this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - INITIAL_WINDOW_BYTES);
   }
 
   // ── what arrives ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** Reads frames until the turn is over. The rest waits in the socket. */
+  /** Reads frames until the time budget is used up. The rest waits in the socket. */
   #onData(chunk: Buffer): void {
     if (this.destroyed) return;
     const startMs = performance.now() - this.#spentMs;
     let at = 0;
     try {
       if (this.#prefaceLeft.length > 0) at = this.#readPreface(chunk);
-      for (let frames = 1; at < chunk.length && this.#spentMs < TURN_MS; frames++) {
+      for (let frames = 1; at < chunk.length && this.#spentMs < TIME_SLICE_MS; frames++) {
         at = this.#splitter.take(chunk, at);
         // Reading the clock takes as long as a small frame.
         if (at === chunk.length || frames % TIMED_FRAMES === 0) this.#spentMs = performance.now() - startMs;
@@ -149,15 +152,15 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       return this.#endWith(error);
     }
     if (this.#hasGrown) this.#unblock();
-    if (this.#spentMs < TURN_MS && this.#unreadBytes <= UNREAD_BYTES) return;
+    if (this.#spentMs < TIME_SLICE_MS && this.#unreadBytes <= UNREAD_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
     if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
-    setImmediate(() => this.#readOn());
+    setImmediate(() => this.#resumeReading());
   }
 
-  /** Continues to read, unless the client has to read first. */
-  #readOn(): void {
+  /** Resumes reading, unless too much output is still unsent. */
+  #resumeReading(): void {
     this.#spentMs = 0;
     if (!this.#isPaused || this.#unreadBytes > UNREAD_BYTES) return;
     this.#isPaused = false;
@@ -173,7 +176,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#flush();
     this.#abandon();
     this.socket.end();
-    setTimeout(() => this.socket.destroy(), FAREWELL_MS).unref();
+    setTimeout(() => this.socket.destroy(), GOAWAY_LINGER_MS).unref();
   }
 
   /** Returns where the first frame begins. */
@@ -193,7 +196,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       throw new Http2Error(ErrorCode.protocol, 'the headers of a request are interrupted');
     }
     if (!this.#hasSettings && type !== FrameType.settings) {
-      throw new Http2Error(ErrorCode.protocol, 'the first frame has no settings');
+      throw new Http2Error(ErrorCode.protocol, 'the first frame is not SETTINGS');
     }
     checkFrame(head, payload.length);
     switch (type) {
@@ -212,18 +215,18 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       case FrameType.settings:
         return this.#onSettings(flags, payload);
       case FrameType.pushPromise:
-        throw new Http2Error(ErrorCode.protocol, 'clients promise nothing');
+        throw new Http2Error(ErrorCode.protocol, 'a client must not send PUSH_PROMISE');
       case FrameType.ping:
         return this.#onPing(flags, payload);
       case FrameType.windowUpdate:
         return this.#onWindowUpdate(stream, payload);
     }
-    // Endpoints ignore other types. A client that says goodbye finishes its calls and then closes the connection.
+    // Other frame types are ignored. A client that sends GOAWAY finishes its calls and then closes the connection.
   }
 
   /** Returns undefined if the stream is closed. */
   #streamAt(id: number): ServerStream | undefined {
-    if (id > this.#newestStream) throw new Http2Error(ErrorCode.protocol, `nobody has opened stream ${id}`);
+    if (id > this.#newestStream) throw new Http2Error(ErrorCode.protocol, `stream ${id} is idle`);
     return this.#streams.get(id);
   }
 
@@ -233,7 +236,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'the connection’s window is exceeded');
     // Each stream has a window of its own, so one that is not read does not hold up the others.
     if (this.#receiveWindow < CONNECTION_WINDOW_BYTES / 2) {
-      this.grant(0, CONNECTION_WINDOW_BYTES - this.#receiveWindow);
+      this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - this.#receiveWindow);
       this.#receiveWindow = CONNECTION_WINDOW_BYTES;
     }
     const stream = this.#streamAt(head.stream);
@@ -241,14 +244,14 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     else stream.onData(payload, frame.length, (head.flags & Flag.endStream) !== 0);
   }
 
-  /** Frames of a call that this side has ended may still arrive. Others break a rule. */
+  /** Frames may still arrive for a stream that this side has reset. On any other closed stream they are an error. */
   #onLateFrame(stream: number): void {
     if (!this.#ended.has(stream)) this.reset(stream, ErrorCode.streamClosed);
   }
 
   #onBlock(part: Uint8Array, flags: number): void {
     const headers = this.#headers;
-    if (headers === null) throw new Http2Error(ErrorCode.protocol, 'there are no headers to continue');
+    if (headers === null) throw new Http2Error(ErrorCode.protocol, 'unexpected CONTINUATION frame');
     headers.parts.push(part);
     headers.bytes += part.length + FRAME_HEADER_BYTES;
     if (headers.bytes > BLOCK_BYTES) throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
@@ -260,7 +263,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #onHeaders(id: number, block: Uint8Array, isLast: boolean): void {
     const headers = this.#decoder.decode(block);
     if (id <= this.#newestStream) return this.#onTrailers(id, headers, isLast);
-    if (id % 2 === 0) throw new Http2Error(ErrorCode.protocol, 'the number of a request is not odd');
+    if (id % 2 === 0) throw new Http2Error(ErrorCode.protocol, 'a client stream id must be odd');
     this.#newestStream = id;
     if (this.#isClosing || this.#streams.size >= this.#maxStreams) return this.reset(id, ErrorCode.refusedStream);
     this.#lastStream = id;
@@ -294,7 +297,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#push(frameOf({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
   }
 
-  /** This side sends frames of the size that everybody accepts, and headers that need no table. */
+  /** Other settings need no action, because this side sends frames of the default size and uses no dynamic table. */
   #onSetting(setting: number, value: number): void {
     if (setting === Setting.windowBytes) {
       if (value > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
@@ -317,12 +320,12 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     const bytes = new DataView(payload.buffer, payload.byteOffset).getUint32(0) & MAX_WINDOW_BYTES;
     if (id > 0) {
       const stream = this.#streamAt(id);
-      if (bytes > 0) stream?.allow(bytes);
+      if (bytes > 0) stream?.onWindowUpdate(bytes);
       else if (stream === undefined) this.reset(id, ErrorCode.protocol);
       else stream.reset(ErrorCode.protocol);
       return;
     }
-    if (bytes === 0) throw new Http2Error(ErrorCode.protocol, 'a window grows by nothing');
+    if (bytes === 0) throw new Http2Error(ErrorCode.protocol, 'WINDOW_UPDATE has an increment of 0');
     this.#window += bytes;
     if (this.#window > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
     this.#sendWaiting();
@@ -330,22 +333,22 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   // ── what leaves ──────────────────────────────────────────────────────────────────────────────────────
 
-  /** Size of the data that may leave now, at most a frame. */
-  get room(): number {
+  /** Number of DATA bytes that may be sent now, at most one frame. */
+  get sendableBytes(): number {
     const isFull = this.#outBytes + this.socket.writableLength >= HIGH_WATER_BYTES;
     return isFull || this.destroyed ? 0 : Math.min(this.#window, MAX_FRAME_BYTES);
   }
 
-  /** Calls the stream's `continue` when it may send more. `hasWindow`: it waits for others on this connection. */
+  /** Calls the stream's `continue` when it may send more. If it `hasWindow`, it waits only for the connection. */
   wait(stream: ServerStream, hasWindow: boolean): void {
     (hasWindow ? this.#waiting : this.#blocked).add(stream);
   }
 
-  /** Streams take turns: one that still has to wait is last again. */
+  /** Serves waiting streams round-robin: one that must wait again goes to the back. */
   #sendWaiting(): void {
     if (this.#waiting.size === 0) return;
-    inTurns(this.#waiting.values(), (stream) => {
-      if (this.room <= 0) return false;
+    forEachTimeSliced(this.#waiting.values(), (stream) => {
+      if (this.sendableBytes <= 0) return false;
       this.#waiting.delete(stream);
       stream.continue();
       return true;
@@ -386,12 +389,12 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#push(bytes);
   }
 
-  /** Allows the client to send more on a stream; 0: on the connection. */
-  grant(stream: number, bytes: number): void {
+  /** Sends a WINDOW_UPDATE for a stream, or for the connection if `stream` is 0. */
+  sendWindowUpdate(stream: number, bytes: number): void {
     this.#push(frameOf({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
   }
 
-  /** Ends a stream whose request may not be complete. */
+  /** Sends RST_STREAM. */
   reset(stream: number, code: number): void {
     this.#ended.add(stream);
     if (this.#ended.size > ENDED_STREAMS) {
@@ -401,7 +404,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#push(frameOf({ type: FrameType.resetStream, flags: 0, stream }, uint32(code)));
   }
 
-  /** Resolves the callback with null when the client answers. */
+  /** Sends a PING, and calls back with null when it is acknowledged. */
   ping(callback: (error: Error | null) => void): void {
     this.#pings.push(callback);
     this.#push(frameOf({ type: FrameType.ping, flags: 0, stream: 0 }, new Uint8Array(8)));
@@ -412,7 +415,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     return frameOf({ type: FrameType.goAway, flags: 0, stream: 0 }, payload);
   }
 
-  /** Everything of one turn leaves in one write. */
+  /** Buffers a frame, so that all frames of one tick leave in one write. */
   #push(bytes: Uint8Array): void {
     if (this.destroyed) return;
     if (this.#out.length === 0) process.nextTick(() => this.#flush());
@@ -432,13 +435,13 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       for (const part of parts) this.socket.write(part);
       this.socket.uncork();
     }
-    // Without this, streams would wait for an event that only a full socket emits.
+    // The socket emits `drain` only after it was full, so resume the waiting streams explicitly.
     if (this.#waiting.size > 0 && !this.socket.writableNeedDrain) setImmediate(() => this.#sendWaiting());
   }
 
   // ── the end ──────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Accepts no more calls, and closes the connection after the present ones. */
+  /** Sends GOAWAY, and closes the connection when the calls in flight have finished. */
   close(): void {
     if (this.#isClosing || this.destroyed) return;
     this.#isClosing = true;
@@ -472,7 +475,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   #abandon(): void {
     this.destroyed = true;
-    inTurns(this.#streams.entries(), ([, stream]) => stream.close());
+    forEachTimeSliced(this.#streams.entries(), ([, stream]) => stream.close());
   }
 }
 

@@ -29,7 +29,7 @@ export const ErrorCode = {
   enhanceYourCalm: 11,
 } as const;
 
-/** The client has broken a rule of the whole connection, which therefore ends. */
+/** A connection error (RFC 9113 §5.4.1). */
 export class Http2Error extends Error {
   readonly code: number;
 
@@ -54,9 +54,9 @@ export interface FrameHead {
 export type OnFrame = (head: FrameHead, payload: Uint8Array) => void;
 
 interface FrameRule {
-  /** Whether the frame belongs to a stream, or to the connection. null: to either. */
+  /** Whether the frame belongs to a stream or to the connection, or null if either is allowed. */
   readonly hasStream: boolean | null;
-  /** Size of the payload. null: there are several. */
+  /** Size of the payload, or null if it varies. */
   readonly bytes: number | null;
 }
 
@@ -74,7 +74,7 @@ const RULES: Readonly<Record<number, FrameRule>> = {
   [FrameType.continuation]: { hasStream: true, bytes: null },
 };
 
-/** Throws an `Http2Error` if no frame of this type can look so. */
+/** Throws an `Http2Error` if the stream id or the size is invalid for this frame type. */
 export function checkFrame({ type, stream }: FrameHead, bytes: number): void {
   const rule = RULES[type];
   if (rule === undefined) return;
@@ -109,12 +109,12 @@ export function uint32(value: number): Uint8Array {
   return bytes;
 }
 
-/** Splits a connection's bytes into frames. Payloads share the memory of what arrived, unless they arrived in parts. */
+/** Splits a connection's bytes into frames. Payloads alias the received chunk, unless they span several chunks. */
 export class FrameSplitter {
   readonly #onFrame: OnFrame;
   readonly #header = Buffer.alloc(FRAME_HEADER_BYTES);
   #headerFilled = 0;
-  /** The payload that is arriving in parts. null: the next byte belongs to a header. */
+  /** The payload that spans several chunks, or null if the next byte belongs to a header. */
   #payload: Uint8Array | null = null;
   #filled = 0;
 
@@ -123,7 +123,7 @@ export class FrameSplitter {
   }
 
   /**
-   * Takes one frame of the chunk, or as much of it as there is, and returns where the next one begins. Throws an
+   * Consumes one frame of the chunk, or as much of it as there is, and returns where the next one begins. Throws an
    * `Http2Error` if the frame is too large, and whatever `onFrame` throws.
    */
   take(chunk: Buffer, at: number): number {

@@ -1,14 +1,14 @@
-/** Headers as HPACK encodes them (RFC 7541). */
+/** HPACK header compression (RFC 7541). */
 import type { IncomingHttpHeaders } from 'node:http';
 import { ErrorCode, Http2Error } from './frames.ts';
 import { decodeHuffman } from './huffman.ts';
 
-/** Fields that begin with a colon and belong to a request (RFC 9113 §8.3.1). */
+/** The pseudo-header fields of a request (RFC 9113 §8.3.1). */
 const PSEUDO_FIELDS = new Set([':method', ':scheme', ':path', ':authority']);
-/** Fields of HTTP/1.1 that concern one connection (RFC 9113 §8.2.2). */
+/** Connection-specific header fields, which HTTP/2 forbids (RFC 9113 §8.2.2). */
 const CONNECTION_FIELDS = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade']);
 
-/** Appendix A, with `_` for a space. A field's index is its place, from 1. */
+/** The static table of Appendix A, with `_` for a space. Indexes start at 1. */
 const STATIC_TABLE = `
   :authority :method=GET :method=POST :path=/ :path=/index.html :scheme=http :scheme=https :status=200 :status=204
   :status=206 :status=304 :status=400 :status=404 :status=500 accept-charset accept-encoding=gzip,_deflate
@@ -24,9 +24,9 @@ const STATIC_TABLE = `
     return fieldOf(name, value);
   });
 
-/** Size of the dynamic table that a client may use without asking. */
+/** Default size of the dynamic table. */
 const TABLE_BYTES = 4_096;
-/** What each field counts in addition to its bytes (§4.1). */
+/** Overhead per table entry (§4.1). */
 const FIELD_BYTES = 32;
 const INTEGER_MAX = 2 ** 28;
 
@@ -36,7 +36,7 @@ interface Field {
   readonly type: 'pseudo' | 'regular' | 'malformed';
 }
 
-/** Size of one request's headers, with `FIELD_BYTES` for each. Clients that know this limit refuse a larger one themselves. */
+/** SETTINGS_MAX_HEADER_LIST_SIZE, which counts `FIELD_BYTES` for each field. */
 export const HEADERS_BYTES = 64 * 1024;
 
 /** Decodes all headers of one connection, in their order, because each block may refer to earlier ones. */
@@ -49,8 +49,8 @@ export class HeaderDecoder {
   #at = 0;
 
   /**
-   * Returns an `ErrorCode` instead if the headers are too large, or break a rule of HTTP. Throws an `Http2Error` if later
-   * ones could not be read either.
+   * Returns an `ErrorCode` for a stream error: the headers are too large or malformed. Throws an `Http2Error` if the
+   * compression state is broken.
    */
   decode(block: Uint8Array): IncomingHttpHeaders | number {
     this.#block = block;
@@ -63,7 +63,7 @@ export class HeaderDecoder {
       const field = this.#next(bytes > 0);
       if (field === null) continue;
       bytes += sizeOf(field);
-      // A few bytes can name a large field many times. The rest is read only for the table.
+      // A few bytes can refer to a large field many times. Beyond the limit, decode only to keep the table in sync.
       if (bytes > HEADERS_BYTES) continue;
       const { name, value, type } = field;
       const earlier = headers[name];
@@ -75,7 +75,7 @@ export class HeaderDecoder {
     return isMalformed ? ErrorCode.protocol : headers;
   }
 
-  /** Returns null for an instruction that concerns only the table, and precedes all fields. */
+  /** Returns null for a dynamic table size update, which must precede all fields. */
   #next(isAfterField: boolean): Field | null {
     const first = this.#block[this.#at] as number;
     if (first >= 0x80) return this.#fieldAt(this.#integer(7));
@@ -98,7 +98,7 @@ export class HeaderDecoder {
     if (index === 0) return fieldOf(this.#string(), this.#string());
     const { name, type } = this.#fieldAt(index);
     const value = this.#string();
-    // The name was checked when it first came.
+    // The name was validated when it entered the table.
     return type === 'malformed' || name === 'te' || hasBreak(value) ? fieldOf(name, value) : { name, value, type };
   }
 
@@ -121,11 +121,11 @@ export class HeaderDecoder {
     if (dropped > 0) this.#fields = this.#fields.slice(dropped);
   }
 
-  /** §5.1: an integer that begins in the last bits of a byte. */
+  /** Decodes an integer with an N-bit prefix (§5.1). */
   #integer(prefixBits: number): number {
-    const most = 2 ** prefixBits - 1;
-    let value = this.#byte() & most;
-    if (value < most) return value;
+    const prefixMax = 2 ** prefixBits - 1;
+    let value = this.#byte() & prefixMax;
+    if (value < prefixMax) return value;
     for (let scale = 1; ; scale *= 128) {
       const byte = this.#byte();
       value += (byte & 0x7f) * scale;
@@ -162,7 +162,10 @@ function typeOf(name: string, value: string): Field['type'] {
   return isAllowed && isFieldName(name) ? 'regular' : 'malformed';
 }
 
-/** Accepts visible characters but capital letters and colons. A pattern would take longer than the rest of a short field. */
+/**
+ * Accepts visible characters except capital letters and colons. A regular expression would be slower than decoding a
+ * short field.
+ */
 function isFieldName(name: string): boolean {
   for (let at = 0; at < name.length; at++) {
     const code = name.charCodeAt(at);

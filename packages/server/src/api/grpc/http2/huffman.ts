@@ -2,7 +2,7 @@
 import { ErrorCode, Http2Error } from './frames.ts';
 
 const MAX_BITS = 30;
-/** The length of each byte's code, as a digit in base 36. Codes of equal length count up, so the lengths define them. */
+/** The length of each byte's code, as a digit in base 36. The code is canonical, so the lengths define it. */
 const LENGTHS =
   'dnsssssssoussussssssssusssssssss6aacd68baa8b8666555666666678f6ca' +
   'd67777777777777777777777878djde6f56565666577666567655677777fbeds' +
@@ -26,7 +26,10 @@ for (let bits = 1; bits <= MAX_BITS; bits++) {
   COUNTS[bits] = SYMBOLS.length - (FIRST_SYMBOLS[bits] as number);
 }
 
-/** For each byte that can come next: the symbol whose code it begins with, and in the upper bits the code's length. 0: it is longer. */
+/**
+ * Lookup table for the next 8 bits: the symbol in the low byte and its code length in the high byte, or 0 for a longer
+ * code.
+ */
 const SHORT_CODES = new Uint16Array(256);
 for (let bits = 1; bits <= 8; bits++) {
   for (let i = 0; i < (COUNTS[bits] as number); i++) {
@@ -43,7 +46,7 @@ export function decodeHuffman(bytes: Uint8Array): string {
   const text = Buffer.allocUnsafe(Math.floor(end / SHORTEST_BITS));
   let length = 0;
   for (let at = 0; at < end; ) {
-    // The last byte is filled with ones, which begin the code that marks the end.
+    // The last byte is padded with ones, a prefix of the EOS code.
     const next = (at >> 3) + 1;
     const two = ((bytes[next - 1] as number) << 8) | (next < bytes.length ? (bytes[next] as number) : 0xff);
     const short = SHORT_CODES[(two >> (8 - (at & 7))) & 0xff] as number;
@@ -76,5 +79,5 @@ function longCodeAt(bytes: Uint8Array, start: number): number {
 }
 
 function invalid(): Http2Error {
-  return new Http2Error(ErrorCode.compression, 'a header is no valid Huffman code');
+  return new Http2Error(ErrorCode.compression, 'a header has invalid Huffman code');
 }

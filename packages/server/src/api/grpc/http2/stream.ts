@@ -2,16 +2,16 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { performance } from 'node:perf_hooks';
 import type { ServerConnection } from './connection.ts';
 import { ErrorCode, Http2Error, MAX_FRAME_BYTES, MAX_WINDOW_BYTES } from './frames.ts';
-import { TURN_MS } from './turns.ts';
+import { TIME_SLICE_MS } from './time-slice.ts';
 
-/** Bytes of one request that a client may send before they are read. */
+/** A stream's flow-control window for receiving. */
 export const STREAM_WINDOW_BYTES = 1024 * 1024;
 
 export interface StreamReader {
   onData(bytes: Uint8Array): void;
   /** The request is complete. */
   onEnd(): void;
-  /** The client has taken everything that was written. Called after `write` returned false. */
+  /** Called when the send buffer has drained, after `write` returned false. */
   onDrain(): void;
   /** Nothing more can be read or written. Called once. */
   onClose(): void;
@@ -19,8 +19,8 @@ export interface StreamReader {
 
 const NOTHING: Uint8Array = new Uint8Array(0);
 
-/** Bytes that wait for their reader. They are copied, because a client may send each in a frame of its own. */
-class KeptBytes {
+/** Buffers received bytes for the reader. They are copied, because a client may send each byte in its own frame. */
+class ReceiveBuffer {
   #bytes = NOTHING;
   #start = 0;
   #end = 0;
@@ -39,7 +39,7 @@ class KeptBytes {
     this.#end += more.length;
   }
 
-  /** Returns at most so many bytes, which nobody overwrites later. */
+  /** Removes and returns up to `maxBytes`. The result is never overwritten later. */
   shift(maxBytes: number): Uint8Array {
     const first = this.#bytes.subarray(this.#start, Math.min(this.#end, this.#start + maxBytes));
     this.#start += first.length;
@@ -52,7 +52,7 @@ class KeptBytes {
   }
 }
 
-/** One request and its answer. */
+/** One request and its response. */
 export class ServerStream {
   readonly id: number;
   readonly headers: IncomingHttpHeaders;
@@ -60,22 +60,22 @@ export class ServerStream {
   hasResponded = false;
   isClosed = false;
   #reader: StreamReader | null = null;
-  readonly #kept = new KeptBytes();
+  readonly #buffered = new ReceiveBuffer();
   #isPaused = false;
   #isDelivering = false;
   /** Whether the whole request has arrived. */
   isComplete = false;
-  /** Bytes of the request that have not arrived. null: the client has not said how long it is. */
+  /** Remaining bytes according to `content-length`, or null without that header. */
   #bytesLeft: number | null;
   /** Whether the reader knows that the request is complete. */
   #isRead = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
-  /** Bytes that were read, but of which the client does not know yet. */
-  #unconfirmed = 0;
-  /** Bytes that the client allows to send, beyond what it allows on every stream. */
+  /** Consumed bytes that no WINDOW_UPDATE has returned to the client yet. */
+  #consumedBytes = 0;
+  /** The send window, relative to the client's initial window size. */
   #window = 0;
   #unsent: Uint8Array[] = [];
-  /** The last headers, which end the answer. null: it continues. */
+  /** The trailers, or null until the response has been ended. */
   #trailers: Uint8Array | null = null;
   #owesDrain = false;
 
@@ -96,7 +96,7 @@ export class ServerStream {
     this.#deliver();
   }
 
-  /** Keeps what arrives from now on, which is limited by the window. */
+  /** Buffers what arrives from now on, which the window limits. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -111,12 +111,12 @@ export class ServerStream {
     this.#receiveWindow -= frameBytes;
     if (this.#receiveWindow < 0) throw new Http2Error(ErrorCode.flowControl, 'a request exceeds its window');
     if (this.#bytesLeft !== null) this.#bytesLeft -= payload.length;
-    if (this.#reader === null || this.#isPaused || this.#kept.length > 0) {
-      this.#kept.push(payload);
-      // Padding is read at once.
-      this.#confirm(frameBytes - payload.length);
+    if (this.#reader === null || this.#isPaused || this.#buffered.length > 0) {
+      this.#buffered.push(payload);
+      // Padding counts as consumed immediately.
+      this.#replenishWindow(frameBytes - payload.length);
     } else {
-      this.#confirm(frameBytes);
+      this.#replenishWindow(frameBytes);
       if (payload.length > 0) this.#reader.onData(payload);
     }
     if (isLast) this.onEnd();
@@ -129,39 +129,39 @@ export class ServerStream {
     else this.#deliver();
   }
 
-  /** Delivers what was kept. That can be thousands of messages, so others have their turn meanwhile. */
+  /** Delivers the buffered bytes. They can hold thousands of messages, so it yields when its time budget is used up. */
   #deliver(): void {
     // The reader may call `resume` while it handles earlier data.
     if (this.#reader === null || this.#isDelivering) return;
     this.#isDelivering = true;
-    const endMs = this.#kept.length > 0 ? performance.now() + TURN_MS : 0;
-    while (this.#kept.length > 0 && !this.#isPaused && !this.isClosed) {
+    const endMs = this.#buffered.length > 0 ? performance.now() + TIME_SLICE_MS : 0;
+    while (this.#buffered.length > 0 && !this.#isPaused && !this.isClosed) {
       if (performance.now() > endMs) {
         setImmediate(() => this.#deliver());
         break;
       }
-      const part = this.#kept.shift(MAX_FRAME_BYTES);
-      this.#confirm(part.length);
+      const part = this.#buffered.shift(MAX_FRAME_BYTES);
+      this.#replenishWindow(part.length);
       this.#reader.onData(part);
     }
     this.#isDelivering = false;
-    if (!this.isComplete || this.#kept.length > 0 || this.#isRead || this.#isPaused || this.isClosed) return;
+    if (!this.isComplete || this.#buffered.length > 0 || this.#isRead || this.#isPaused || this.isClosed) return;
     this.#isRead = true;
     this.#reader.onEnd();
   }
 
-  /** Allows the client to send more, in steps of half a window. */
-  #confirm(bytes: number): void {
+  /** Replenishes the client's window, in steps of half its size. */
+  #replenishWindow(bytes: number): void {
     this.#receiveWindow += bytes;
-    this.#unconfirmed += bytes;
-    if (this.isComplete || this.#unconfirmed < STREAM_WINDOW_BYTES / 2) return;
-    this.connection.grant(this.id, this.#unconfirmed);
-    this.#unconfirmed = 0;
+    this.#consumedBytes += bytes;
+    if (this.isComplete || this.#consumedBytes < STREAM_WINDOW_BYTES / 2) return;
+    this.connection.sendWindowUpdate(this.id, this.#consumedBytes);
+    this.#consumedBytes = 0;
   }
 
   // ── the answer ───────────────────────────────────────────────────────────────────────────────────────
 
-  /** `headers`: see `encodeHeaders`. */
+  /** `headers` is the result of `encodeHeaders`. */
   respond(headers: Uint8Array): void {
     if (this.isClosed) return;
     this.hasResponded = true;
@@ -177,8 +177,8 @@ export class ServerStream {
   }
 
   /**
-   * Ends the answer, once the client has allowed to send all of it. Without `respond`, the trailers are its only headers.
-   * After plain HTTP there are none.
+   * Ends the response once flow control has let all of it through. Without `respond`, the trailers are its only
+   * headers. Plain HTTP has no trailers.
    */
   end(trailers = NOTHING): void {
     if (this.isClosed) return;
@@ -186,21 +186,21 @@ export class ServerStream {
     if (this.#send()) this.#finish(trailers);
   }
 
-  /** Ends the call without a complete answer. */
+  /** Aborts the stream with RST_STREAM. */
   reset(code: number): void {
     if (this.isClosed) return;
     this.connection.reset(this.id, code);
     this.close();
   }
 
-  /** Called when the client allows more to be sent on this stream. */
-  allow(bytes: number): void {
+  /** Handles a WINDOW_UPDATE for this stream. */
+  onWindowUpdate(bytes: number): void {
     this.#window += bytes;
     if (this.#window + this.connection.streamWindow > MAX_WINDOW_BYTES) this.reset(ErrorCode.flowControl);
     else this.continue();
   }
 
-  /** Called when the client allows more to be sent, or has read what was sent. */
+  /** Resumes sending after a window has grown or the socket has drained. */
   continue(): void {
     if (!this.#send()) return;
     if (this.#trailers !== null) return this.#finish(this.#trailers);
@@ -215,7 +215,7 @@ export class ServerStream {
     while (this.#unsent.length > 0) {
       const first = this.#unsent[0] as Uint8Array;
       const window = this.#window + connection.streamWindow;
-      const bytes = Math.min(first.length, window, connection.room);
+      const bytes = Math.min(first.length, window, connection.sendableBytes);
       if (bytes <= 0) {
         connection.wait(this, window > 0);
         return false;
@@ -240,7 +240,7 @@ export class ServerStream {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    this.#kept.clear();
+    this.#buffered.clear();
     this.#unsent = [];
     this.connection.forget(this);
     this.#reader?.onClose();

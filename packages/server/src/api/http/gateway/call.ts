@@ -5,9 +5,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../../metrics/tracing.ts';
 import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from '../../grpc/final-status.ts';
-import type { LongAnswer } from '../../grpc/long-answer.ts';
+import type { LongResponse } from '../../grpc/long-response.ts';
 import type { CallMeter, GrpcMethod } from '../../grpc/server.ts';
-import { drained, send } from '../bodies.ts';
+import { send, waitForDrain } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { jsonObjects } from './json-objects.ts';
 import type { JsonMessages } from './messages.ts';
@@ -15,7 +15,7 @@ import type { JsonMessages } from './messages.ts';
 /** See `http1-server.ts` for why this is not an import. */
 const { STATUS_CODES } = process.getBuiltinModule('node:http');
 
-/** JSON may take this many times the size of a gRPC message: base64 adds a third, and field names add a little. */
+/** JSON may be this many times the size of a gRPC message: base64 adds a third, and field names add a little. */
 const JSON_SHARE = 2;
 /** HTTP statuses by gRPC code, as in grpc-gateway. */
 const HTTP_STATUS = [200, 408, 500, 400, 504, 404, 409, 403, 429, 412, 409, 400, 501, 500, 503, 500, 401];
@@ -78,7 +78,7 @@ export class JsonCall {
   }
 
   async #runUnary(handle: Extract<GrpcMethod, { type: 'unary' }>['handle']): Promise<void> {
-    const message = this.#received(await this.#only());
+    const message = this.#encodeRequest(await this.#readSingleRequest());
     const { signal } = this.#abort;
     const { headers } = this.#request;
     const answer = await withCallerContext(headers, () =>
@@ -91,8 +91,11 @@ export class JsonCall {
     send(this.#response, 200, 'application/json', this.#messages.response(answer));
   }
 
-  /** Converts a long answer in pieces. If it fails in the middle, the connection breaks, because nothing else is left. */
-  async #sendPieces(answer: LongAnswer): Promise<void> {
+  /**
+   * Converts a long response in chunks. After a failure in the middle, the only way to signal it is to break the
+   * connection.
+   */
+  async #sendPieces(answer: LongResponse): Promise<void> {
     this.#onEnded = () => answer.close();
     if (this.#ended) return answer.close();
     const response = this.#response;
@@ -102,7 +105,7 @@ export class JsonCall {
       for (let piece = await nextOf(answer); piece !== null; piece = await nextOf(answer)) {
         if (this.#ended) break;
         this.#begin();
-        if (!response.write(text.next(piece))) await drained(response);
+        if (!response.write(text.next(piece))) await waitForDrain(response);
         // Converting a piece takes several milliseconds.
         await nextTurn();
       }
@@ -116,7 +119,7 @@ export class JsonCall {
   }
 
   /** An empty body is a request with default values. */
-  async #only(): Promise<string> {
+  async #readSingleRequest(): Promise<string> {
     for await (const json of jsonObjects(this.#request, JSON_SHARE * this.#maxMessageBytes)) return json;
     return '{}';
   }
@@ -143,9 +146,9 @@ export class JsonCall {
     });
     for await (const json of jsonObjects(this.#request, JSON_SHARE * this.#maxMessageBytes)) {
       if (this.#ended) return;
-      handler.onMessage(this.#received(json));
-      // Stop reading requests while the client does not read its answers.
-      if (response.writableNeedDrain) await drained(response);
+      handler.onMessage(this.#encodeRequest(json));
+      // Backpressure: stop reading requests while the client does not read its responses.
+      if (response.writableNeedDrain) await waitForDrain(response);
       else await nextTurn();
     }
     if (this.#ended) return;
@@ -153,7 +156,7 @@ export class JsonCall {
     else handler.onEnd();
   }
 
-  #received(json: string): Uint8Array {
+  #encodeRequest(json: string): Uint8Array {
     const message = this.#messages.request(json);
     if (message.length > this.#maxMessageBytes) {
       const text = `grpc: received message larger than max (${message.length} vs. ${this.#maxMessageBytes})`;
@@ -178,7 +181,7 @@ export class JsonCall {
   /** Ends the call with an error. Later ends of the same call are ignored. */
   #fail(error: unknown): void {
     if (this.#ended) return;
-    // The client disconnected before its request was complete, so nobody can be answered.
+    // The client disconnected before its request was complete, so no response can be sent.
     if (error === this.#request.errored) return this.#settle(GrpcCode.cancelled);
     const known = finalStatus(this.#path, error);
     const { code, message } = known ?? new GrpcError(GrpcCode.internal, 'internal error');
@@ -215,8 +218,8 @@ export class JsonCall {
   }
 }
 
-/** Resolves with the next part that is a message itself. */
-async function nextOf(answer: LongAnswer): Promise<Uint8Array | null> {
+/** Resolves with the next chunk that is a valid message on its own. */
+async function nextOf(answer: LongResponse): Promise<Uint8Array | null> {
   const first = await answer.next();
   if (answer.hasWholeFields || first === null) return first;
   const parts = [first];

@@ -31,7 +31,7 @@ export async function serveGateway(
   if (name === undefined) return send(response, 404, 'text/plain', 'Not Found\n');
   if (request.method !== 'POST') return send(response, 405, 'text/plain', 'Method Not Allowed\n');
   const method = methods.get(name);
-  if (method === undefined) return refuse(response, 501, GrpcCode.unimplemented, `unknown method ${name}`);
+  if (method === undefined) return sendError(response, 501, GrpcCode.unimplemented, `unknown method ${name}`);
   await new JsonCall(request, response, {
     path: name,
     messages: messagesOf(name),
@@ -41,6 +41,6 @@ export async function serveGateway(
   }).run(method);
 }
 
-function refuse(response: HttpResponse, status: number, code: number, message: string): void {
+function sendError(response: HttpResponse, status: number, code: number, message: string): void {
   send(response, status, 'application/json', JSON.stringify({ error: message, message, code }));
 }

@@ -1,11 +1,11 @@
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { unicode } from '../../../base/unicode.ts';
+import { decodeStrictUtf8 } from '../../../base/unicode.ts';
 import type { HttpRequest } from '../exchange.ts';
 import { malformed } from './json-request.ts';
 
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = [0x22, 0x5c, 0x7b, 0x7d];
 const SPACES = [0x20, 0x09, 0x0a, 0x0d];
-/** Each begins a value, or precedes the next one. */
+/** Bytes that start a value or precede the next one: `{`, `[` and `,`. */
 const BEGINNINGS = [OPEN, 0x5b, 0x2c];
 /**
  * Maximum number of values in one object. Millions of tiny values would keep the member busy for seconds; useful
@@ -30,7 +30,7 @@ export class JsonSplitter {
     this.#maxBytes = maxBytes;
   }
 
-  /** Throws a GrpcError at the first value that is no object or is too large. */
+  /** Throws a GrpcError at the first value that is not an object or is too large. */
   *push(chunk: Uint8Array): Generator<string, void, void> {
     let start = 0;
     for (let at = 0; at < chunk.length; at++) {
@@ -57,7 +57,7 @@ export class JsonSplitter {
       this.#isEscaped = byte === BACKSLASH && !this.#isEscaped;
       return false;
     }
-    if (this.#depth === 0 && byte !== OPEN) throw malformed('a request is a JSON object');
+    if (this.#depth === 0 && byte !== OPEN) throw malformed('a request must be a JSON object');
     if (byte === QUOTE) this.#inString = true;
     if (BEGINNINGS.includes(byte) && ++this.#values > MAX_VALUES) throw tooLarge(`${MAX_VALUES} values`);
     if (byte === OPEN) this.#depth++;
@@ -74,16 +74,19 @@ export class JsonSplitter {
   }
 
   #take(): string {
-    const json = unicode(Buffer.concat(this.#kept));
+    const json = decodeStrictUtf8(Buffer.concat(this.#kept));
     this.#kept = [];
     this.#keptBytes = 0;
     this.#values = 0;
-    if (json === null) throw malformed('a request is JSON in UTF-8, and this one is not valid UTF-8');
+    if (json === null) throw malformed('the request is not valid UTF-8');
     return json;
   }
 }
 
-/** Leaves the connection open when its reader stops, because an answer follows. */
+/**
+ * Yields the JSON objects of a request. It leaves the connection open when the reader stops, because a response
+ * follows.
+ */
 export async function* jsonObjects(request: HttpRequest, maxBytes: number): AsyncGenerator<string, void, void> {
   const splitter = new JsonSplitter(maxBytes);
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>) {
@@ -93,5 +96,5 @@ export async function* jsonObjects(request: HttpRequest, maxBytes: number): Asyn
 }
 
 function tooLarge(limit: string): GrpcError {
-  return new GrpcError(GrpcCode.resourceExhausted, `a request has at most ${limit} of JSON`);
+  return new GrpcError(GrpcCode.resourceExhausted, `a request may have at most ${limit} of JSON`);
 }

@@ -4,7 +4,7 @@
  */
 import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@bufbuild/protobuf';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
-import { isUnicode } from '../../../base/unicode.ts';
+import { isWellFormed } from '../../../base/unicode.ts';
 
 /** A JSON string, and the colon that follows it if it is a name. */
 const STRING = /"([^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/gs;
@@ -45,22 +45,22 @@ export function malformed(text: string): GrpcError {
 
 /** Prefixes each name with a serial number and a colon, because `JSON.parse` keeps only the last of equal names. */
 function parse(json: string): unknown {
-  let isWellFormed = true;
+  let isValid = true;
   let serial = 0;
   try {
     const numbered = json.replace(STRING, (all, rest: string, colon?: string) =>
       colon === undefined ? all : `"${serial++}:${rest}:`,
     );
     const value = parseWithSource(numbered, (_, each, { source }) => {
-      // An escape such as \ud800 alone is not a character. It would become a different one.
-      if (typeof each === 'string') isWellFormed &&= isUnicode(each);
+      // A lone surrogate such as \ud800 would be replaced in UTF-8, which changes the string.
+      if (typeof each === 'string') isValid &&= isWellFormed(each);
       return typeof each === 'number' ? new NumberLiteral(source) : each;
     });
-    if (isWellFormed) return value;
+    if (isValid) return value;
   } catch {
     throw malformed('the request is not valid JSON');
   }
-  throw malformed('a text in the request is not valid Unicode');
+  throw malformed('a string in the request is not valid Unicode');
 }
 
 /**
@@ -124,7 +124,7 @@ function paddingLength(base64: string): number {
 
 /** The message never quotes the value, which may be a password. */
 function wrongType(field: DescField): GrpcError {
-  return malformed(`${nameOf(field)} has a value of another type`);
+  return malformed(`${nameOf(field)} has a value of the wrong type`);
 }
 
 function nameOf({ parent, name }: DescField): string {

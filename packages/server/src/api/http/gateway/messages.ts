@@ -23,7 +23,7 @@ export interface JsonPieces {
   end(): string;
 }
 
-/** `path`: of a method, such as `/etcdserverpb.KV/Range`. */
+/** `path` names a method, such as `/etcdserverpb.KV/Range`. */
 export function messagesOf(path: string): JsonMessages {
   const [, service = '', name = ''] = path.split('/');
   const method = registry.getService(service)?.methods.find((each) => each.name === name);
@@ -85,9 +85,7 @@ class ObjectText implements JsonPieces {
 function whereOf(cause: unknown): string {
   const [, field] =
     /^cannot decode (?:field|message) ([\w.]+) from JSON/.exec(cause instanceof Error ? cause.message : '') ?? [];
-  return field === undefined
-    ? 'the request does not have the form of its type'
-    : `${field} has a value of another type`;
+  return field === undefined ? 'the request does not match its message type' : `${field} has a value of the wrong type`;
 }
 
 /** Escapes characters as Go does, so that the text is harmless inside HTML. */

@@ -26,7 +26,7 @@ function encodeJson(value: unknown): Uint8Array {
   try {
     return utf8(JSON.stringify(value));
   } catch (error) {
-    if (error instanceof RangeError) return joined(allOf(new JsonEncoding(value)));
+    if (error instanceof RangeError) return concatBytes(encodeAll(new JsonEncoding(value)));
     throw error;
   }
 }
@@ -61,13 +61,13 @@ export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCo
     encoding: (state) => encodingOf(new Uint8Array(given.encode(state))),
     decoding: () => {
       const pieces: Uint8Array[] = [];
-      return { write: (bytes) => pieces.push(bytes.slice()), end: () => given.decode(joined(pieces)) };
+      return { write: (bytes) => pieces.push(bytes.slice()), end: () => given.decode(concatBytes(pieces)) };
     },
   };
 }
 
 /** Buffers the bytes outside V8's heap and decodes them only at the end. Each chunk is released once it is decoded. */
-export function collected<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
+export function bufferThenDecode<State>(newDecoding: () => StateDecoding<State>): StateDecoding<State> {
   let pieces: Uint8Array[] = [];
   return {
     write: (bytes) => pieces.push(bytes.slice()),
@@ -87,13 +87,13 @@ export function encodingOf(bytes: Uint8Array): StateEncoding {
 }
 
 /** Runs an encoding to completion. */
-export function allOf(encoding: StateEncoding): Uint8Array[] {
+export function encodeAll(encoding: StateEncoding): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   for (let piece = encoding.next(); piece !== null; piece = encoding.next()) pieces.push(piece);
   return pieces;
 }
 
-export function joined(pieces: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(pieces: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
   for (const piece of pieces) {
@@ -104,7 +104,7 @@ export function joined(pieces: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Wraps a user's codec so that it decodes copies, because it may keep or change the bytes. */
-export function ownBytes<Value>(codec: ValueCodec<Value> | undefined): ValueCodec<Value> | undefined {
+export function withCopiedInput<Value>(codec: ValueCodec<Value> | undefined): ValueCodec<Value> | undefined {
   if (codec === undefined) return undefined;
   return { encode: (value) => codec.encode(value), decode: (bytes) => codec.decode(new Uint8Array(bytes)) };
 }

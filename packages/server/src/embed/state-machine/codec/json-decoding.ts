@@ -48,7 +48,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
 
   write(bytes: Uint8Array): void {
     for (let from = 0; from < bytes.length; from += this.#partBytes) {
-      this.#rest = joined(this.#rest, bytes.subarray(from, from + this.#partBytes));
+      this.#rest = concatBytes(this.#rest, bytes.subarray(from, from + this.#partBytes));
       while (this.#last.pieces === null ? this.#readElements() : this.#readString(this.#last.pieces)) {
         // Continue in the value that was opened or closed.
       }
@@ -189,7 +189,7 @@ function endOfPiece(bytes: Uint8Array): number {
   return end;
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+function concatBytes(first: Uint8Array, second: Uint8Array): Uint8Array {
   if (first.length === 0) return second;
   const bytes = new Uint8Array(first.length + second.length);
   bytes.set(first);

@@ -1,11 +1,12 @@
 import { text } from '@polder/core';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { allOf, joined } from './codec.ts';
+import { concatBytes, encodeAll } from './codec.ts';
 import { JsonDecoding } from './json-decoding.ts';
 import { JsonEncoding } from './json-encoding.ts';
 
-const encode = (value: unknown, partLength?: number): Uint8Array => joined(allOf(new JsonEncoding(value, partLength)));
+const encode = (value: unknown, partLength?: number): Uint8Array =>
+  concatBytes(encodeAll(new JsonEncoding(value, partLength)));
 
 function decode(bytes: Uint8Array, partBytes: number, pieceBytes: number): unknown {
   const decoding = new JsonDecoding(partBytes);
@@ -62,7 +63,7 @@ describe('JSON in parts', () => {
     while (!encoding.isCopied) encoding.next();
     for (const job of state.jobs) job.tags.push('late');
     state.jobs.length = 3;
-    expect(text(joined(allOf(encoding)))).toBe(before);
+    expect(text(concatBytes(encodeAll(encoding)))).toBe(before);
   });
 
   it('keeps no copies while memory is scarce', () => {
@@ -70,8 +71,8 @@ describe('JSON in parts', () => {
     const encoding = new JsonEncoding(state, 10, () => true);
     const pieces: Uint8Array[] = [];
     while (!encoding.isCopied) pieces.push(encoding.next() as Uint8Array);
-    expect(joined(pieces).length).toBeGreaterThan(10_000);
-    expect(text(joined([...pieces, ...allOf(encoding)]))).toBe(JSON.stringify(state));
+    expect(concatBytes(pieces).length).toBeGreaterThan(10_000);
+    expect(text(concatBytes([...pieces, ...encodeAll(encoding)]))).toBe(JSON.stringify(state));
   });
 
   it('refuses an object that contains itself', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { joined } from '../codec/codec.ts';
-import { ArrivingCopy, CopySource } from './disk-copy.ts';
+import { concatBytes } from '../codec/codec.ts';
+import { CopyReceiver, CopySource } from './disk-copy.ts';
 
 const PIECES = [Uint8Array.of(1, 1, 1), Uint8Array.of(2, 2, 2), Uint8Array.of(3, 3, 3)];
 const malformed = (text: string) =>
@@ -10,11 +10,11 @@ function encode(pieces: Iterable<Uint8Array>, readBytes = 1_000): Uint8Array {
   const source = new CopySource(1, pieces);
   const chunks: Uint8Array[] = [];
   for (let chunk = source.read(readBytes); chunk.length > 0; chunk = source.read(readBytes)) chunks.push(chunk);
-  return joined(chunks);
+  return concatBytes(chunks);
 }
 
 async function decode(bytes: Uint8Array): Promise<Uint8Array[]> {
-  const copy = new ArrivingCopy();
+  const copy = new CopyReceiver();
   copy.write(bytes);
   copy.end();
   const pieces: Uint8Array[] = [];
@@ -62,25 +62,25 @@ describe('the sender of a copy', () => {
 describe('the receiver of a copy', () => {
   test('rejects the start of one copy followed by the end of another', () => {
     const other = encode(PIECES.toReversed());
-    const mixed = joined([encode(PIECES).subarray(0, 7), other.subarray(7)]);
-    expect(() => new ArrivingCopy().write(mixed)).toThrow(malformed('different copies'));
+    const mixed = concatBytes([encode(PIECES).subarray(0, 7), other.subarray(7)]);
+    expect(() => new CopyReceiver().write(mixed)).toThrow(malformed('different copies'));
   });
 
   test('rejects bytes after the digest', () => {
     const bytes = encode(PIECES);
-    expect(() => new ArrivingCopy().write(joined([bytes, Uint8Array.of(0)]))).toThrow(malformed('more than one'));
-    const copy = new ArrivingCopy();
+    expect(() => new CopyReceiver().write(concatBytes([bytes, Uint8Array.of(0)]))).toThrow(malformed('more than one'));
+    const copy = new CopyReceiver();
     copy.write(bytes);
     expect(() => copy.write(Uint8Array.of(0))).toThrow(malformed('more than one'));
   });
 
   test('fails the state machine that waits for a dropped copy, instead of ending its pieces', async () => {
-    const copy = new ArrivingCopy();
+    const copy = new CopyReceiver();
     copy.write(encode(PIECES).subarray(0, 7));
     const pieces = copy[Symbol.asyncIterator]();
     expect((await pieces.next()).value).toEqual(PIECES[0]);
     const waiting = pieces.next();
-    await copy.taken();
+    await copy.whenDrained();
     copy.drop();
     await expect(waiting).rejects.toEqual(malformed('no end'));
   });

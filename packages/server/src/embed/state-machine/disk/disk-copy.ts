@@ -8,8 +8,8 @@
  */
 import { createHash, type Hash } from 'node:crypto';
 import { assert, isCorruptStore, PolderError, type SnapshotSource } from '@polder/core';
-import { joined } from '../codec/codec.ts';
-import { failed } from '../execution.ts';
+import { concatBytes } from '../codec/codec.ts';
+import { stateMachineError } from '../execution.ts';
 
 const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
@@ -45,7 +45,7 @@ export class CopySource implements SnapshotSource {
       parts.push(new Uint8Array(part));
       left -= part.length;
     }
-    return joined(parts);
+    return concatBytes(parts);
   }
 
   /** Throws `SnapshotFailed`. */
@@ -57,7 +57,7 @@ export class CopySource implements SnapshotSource {
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
       const what = `the state machine failed to copy its state after entry ${this.index}`;
-      throw failed('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
+      throw stateMachineError('SnapshotFailed', what, cause, 'Nothing is lost. Fix the state machine and restart.');
     }
     const length = new Uint8Array(LENGTH_BYTES);
     new DataView(length.buffer).setUint32(0, piece?.length ?? 0, true);
@@ -86,7 +86,7 @@ export class CopySource implements SnapshotSource {
 }
 
 /** Passes the pieces of a copy to the state machine that restores it. */
-export class ArrivingCopy implements AsyncIterable<Uint8Array> {
+export class CopyReceiver implements AsyncIterable<Uint8Array> {
   readonly #hash: Hash = createHash('sha256');
   /** The bytes of the next piece that have arrived so far. */
   #parts: Uint8Array[] = [];
@@ -135,7 +135,7 @@ export class ArrivingCopy implements AsyncIterable<Uint8Array> {
     this.#hash.update(bytes);
     this.#pieces.push(bytes);
     this.#waitingBytes += bytes.length;
-    this.#tell();
+    this.#notify();
   }
 
   #finish(digest: Uint8Array): void {
@@ -145,7 +145,7 @@ export class ArrivingCopy implements AsyncIterable<Uint8Array> {
   }
 
   #take(length: number): Uint8Array {
-    const all = joined(this.#parts);
+    const all = concatBytes(this.#parts);
     const rest = all.subarray(length);
     this.#parts = rest.length === 0 ? [] : [rest];
     this.#partsBytes = rest.length;
@@ -156,22 +156,22 @@ export class ArrivingCopy implements AsyncIterable<Uint8Array> {
   end(): void {
     assert(this.#isWhole, 'a copy ends when it is whole');
     this.#isEnded = true;
-    this.#tell();
+    this.#notify();
   }
 
   /** Makes the state machine's iteration throw, because the rest will not arrive. */
   drop(): void {
     this.#isDropped = true;
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     this.#changed.resolve();
     this.#changed = Promise.withResolvers<void>();
   }
 
   /** Resolves once the state machine has asked for the piece after the last one. */
-  async taken(): Promise<void> {
+  async whenDrained(): Promise<void> {
     while (this.#waitingBytes > 0 && !this.#isDropped) await this.#changed.promise;
   }
 
@@ -182,7 +182,7 @@ export class ArrivingCopy implements AsyncIterable<Uint8Array> {
       if (piece !== undefined) {
         yield piece;
         this.#waitingBytes -= piece.length;
-        this.#tell();
+        this.#notify();
       } else if (this.#isEnded) return;
       else await this.#changed.promise;
     }

@@ -21,10 +21,10 @@ import {
 import { asError } from '../../../base/errors.ts';
 import { syncDirectory } from '../../../storage/disk/sync-directory.ts';
 import { DAMAGED_STORE, isStoreName } from '../../../storage/store-name.ts';
-import { type Applied, Execution, type ExecutionOptions, failed } from '../execution.ts';
-import { type Answered, answerOf, type Query } from '../replicated-machine.ts';
+import { type Applied, Execution, type ExecutionOptions, stateMachineError } from '../execution.ts';
+import { type Query, type QueryResult, runQuery } from '../replicated-machine.ts';
 import type { DiskStateMachine, ValueCodec } from '../state-machine.ts';
-import { ArrivingCopy, CopySource } from './disk-copy.ts';
+import { CopyReceiver, CopySource } from './disk-copy.ts';
 
 const NOTHING_LOST = 'Nothing is lost. Fix the cause and restart.';
 
@@ -69,11 +69,11 @@ interface OpenState<Command, Result, View> {
 interface Staging<Command, Result, View> {
   readonly name: string;
   readonly machine: DiskStateMachine<Command, Result, View>;
-  readonly copy: ArrivingCopy;
+  readonly copy: CopyReceiver;
   readonly restored: Promise<void>;
 }
 
-export class DiskMachine<Command, Result, View> implements DiskBackedStateMachine<Applied, Query<View>, Answered> {
+export class DiskMachine<Command, Result, View> implements DiskBackedStateMachine<Applied, Query<View>, QueryResult> {
   readonly #options: DiskMachineOptions<Command, Result, View>;
   #opened: OpenState<Command, Result, View> | null = null;
   #staging: Staging<Command, Result, View> | null = null;
@@ -134,7 +134,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   open(token: number, store: string): void {
     this.#store = store;
-    this.#do(token, async () => {
+    this.#runOperation(token, async () => {
       await mkdir(this.#pathOf(store), { recursive: true });
       const state = await this.#load(store, this.#options.create());
       return () => {
@@ -168,7 +168,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
       return { name, machine, execution, committed: { index: execution.appliedIndex, term } };
     } catch (cause) {
       if (cause instanceof PolderError) throw cause;
-      throw failed('RestoreFailed', 'the state machine failed to open its state', cause, NOTHING_LOST);
+      throw stateMachineError('RestoreFailed', 'the state machine failed to open its state', cause, NOTHING_LOST);
     }
   }
 
@@ -189,7 +189,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.#loading = null;
     this.durable = { index: 0, term: 0 };
     this.overlayBytes = 0;
-    this.#do(token, async () => {
+    this.#runOperation(token, async () => {
       await rm(this.#pathOf(DAMAGED_STORE), { recursive: true, force: true });
       if (existsSync(this.#pathOf(this.#store))) await rename(this.#pathOf(this.#store), this.#pathOf(DAMAGED_STORE));
       await syncDirectory(this.#options.directory);
@@ -224,7 +224,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     } catch (cause) {
       if (isCorruptStore(cause)) throw cause;
       const what = `the state machine failed to commit its state after entry ${execution.appliedIndex}`;
-      throw failed('CommitFailed', what, cause, NOTHING_LOST);
+      throw stateMachineError('CommitFailed', what, cause, NOTHING_LOST);
     }
     this.#state.committed = { index: execution.appliedIndex, term: this.#lastTerm };
     this.overlayBytes = 0;
@@ -233,7 +233,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   checkpoint(token: number): void {
     this.commit();
     const { machine, committed } = this.#state;
-    this.#do(token, async () => {
+    this.#runOperation(token, async () => {
       await machine.sync?.();
       return () => {
         this.durable = committed;
@@ -248,7 +248,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   /** Runs an asynchronous operation and delivers its result to the driver under `token`. */
-  #do(token: number, work: () => Promise<() => void>): void {
+  #runOperation(token: number, work: () => Promise<() => void>): void {
     const finish = async (): Promise<DiskResult> => {
       try {
         this.#onDone = await work();
@@ -264,12 +264,12 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   // ── a copy from the leader ────────────────────────────────────────────────────────────────────────────────
 
   stage(token: number, store: string): void {
-    this.#do(token, async () => {
+    this.#runOperation(token, async () => {
       await this.#dropped;
       const path = this.#pathOf(store);
       await rm(path, { recursive: true, force: true });
       await mkdir(path);
-      const [machine, copy] = [this.#options.create(), new ArrivingCopy()];
+      const [machine, copy] = [this.#options.create(), new CopyReceiver()];
       const restored = machine.restore(path, copy);
       // A failure is reported by the operation that waits for the restored state.
       restored.catch(() => copy.drop());
@@ -294,9 +294,9 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   flushStage(token: number): void {
     const { copy, restored } = this.#arriving;
-    this.#do(token, async () => {
+    this.#runOperation(token, async () => {
       // List `restored` first: after it fails both promises are settled, and the race must report the failure.
-      await Promise.race([restored, copy.taken()]);
+      await Promise.race([restored, copy.whenDrained()]);
       return () => undefined;
     });
   }
@@ -304,7 +304,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   finishStage(token: number): void {
     const { name, machine, copy, restored } = this.#arriving;
     copy.end();
-    this.#do(token, async () => {
+    this.#runOperation(token, async () => {
       await restored;
       const state = await this.#load(name, machine);
       assert(name.startsWith(`store-${state.committed.index}-`), 'a copy holds the state that its name says');
@@ -362,8 +362,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     return applied;
   }
 
-  query(query: Query<View>): Answered {
-    return answerOf(() => this.#state.machine.view(), query);
+  query(query: Query<View>): QueryResult {
+    return runQuery(() => this.#state.machine.view(), query);
   }
 
   /** The user's state machine. A copy from the leader replaces it by another one. */

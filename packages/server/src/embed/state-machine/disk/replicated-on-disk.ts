@@ -2,15 +2,21 @@
 
 import { PolderError, protocolOf } from '@polder/core';
 import { Host } from '../../../host/host.ts';
-import type { Place } from '../../../host/hosted.ts';
+import type { StorageLocation } from '../../../host/hosted.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../../host/options.ts';
 import { machineKind } from '../../../storage/disk/state-kind.ts';
-import { jsonCodec, ownBytes } from '../codec/codec.ts';
+import { jsonCodec, withCopiedInput } from '../codec/codec.ts';
 import { encodeCommand } from '../commands.ts';
 import type { Applied } from '../execution.ts';
 import { checkedFactory } from '../machine-factory.ts';
-import { type MachineOptions, REFUSED, REPLICATED_OPTIONS, Replicated, withSnapshots } from '../replicated.ts';
-import type { Answered, Query } from '../replicated-machine.ts';
+import {
+  type MachineOptions,
+  REPLICATED_OPTIONS,
+  Replicated,
+  UNSUPPORTED_OPTIONS,
+  withSnapshots,
+} from '../replicated.ts';
+import type { Query, QueryResult } from '../replicated-machine.ts';
 import type { CodecsOption, DiskStateMachine, NotAsync } from '../state-machine.ts';
 import { DiskMachine } from './disk-machine.ts';
 
@@ -28,7 +34,7 @@ export type OnDiskOptions<Command, Result, View> = EmbeddedOptions &
 const { compareStatesMs: _, verifyDeterminism: __, ...OPTIONS } = REPLICATED_OPTIONS;
 
 export interface HostedOnDisk<Command, Result, View> {
-  readonly host: Host<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>;
+  readonly host: Host<Applied, Query<View>, QueryResult, DiskMachine<Command, Result, View>>;
   readonly member: Replicated<Command, Result, View>;
   /** Makes the driver recheck the machine's `damage` and `mayApply`. */
   readonly wake: () => void;
@@ -40,24 +46,24 @@ export async function hostOnDisk<Command, Result, View>(
   environment: MemberEnvironment = {},
   { isSelfChecking = false } = {},
 ): Promise<HostedOnDisk<Command, Result, View>> {
-  const resolved = resolveOptions(options, { ...OPTIONS, ...REFUSED }, 'stateMachine', 'dataDirectory');
+  const resolved = resolveOptions(options, { ...OPTIONS, ...UNSUPPORTED_OPTIONS }, 'stateMachine', 'dataDirectory');
   if (protocolOf(options.consensus).signs) {
     const message = 'A state on disk needs consensus "raft" or "paxos". The member was not started.';
     throw new PolderError('InvalidOptions', message);
   }
   const { codecs = {}, version, skipEntries: skips = [] } = options;
   const create = checkedFactory(options.stateMachine, 'open', 'apply', 'commit');
-  const commands = ownBytes(codecs.command) ?? jsonCodec<Command>();
-  const results = ownBytes(codecs.result) ?? jsonCodec<Result>();
+  const commands = withCopiedInput(codecs.command) ?? jsonCodec<Command>();
+  const results = withCopiedInput(codecs.result) ?? jsonCodec<Result>();
   let wake = (): void => undefined;
-  const hosted = (place: Place) => {
-    if (place === null) throw new Error('a member with a data directory has a storage location');
-    const { directory, deliver } = place;
-    wake = place.onDamage;
+  const hosted = (location: StorageLocation) => {
+    if (location === null) throw new Error('a member with a data directory has a storage location');
+    const { directory, deliver } = location;
+    wake = location.onDamage;
     const machine = new DiskMachine({ create, commands, results, version, skips, directory, deliver, isSelfChecking });
     return { machine, durable: machine, revision: () => machine.appliedIndex(), close: () => machine.close() };
   };
-  const host = await Host.start<Applied, Query<View>, Answered, DiskMachine<Command, Result, View>>(
+  const host = await Host.start<Applied, Query<View>, QueryResult, DiskMachine<Command, Result, View>>(
     { ...resolved, state: machineKind(options.stateName), skips },
     hosted,
     withSnapshots(options, environment),

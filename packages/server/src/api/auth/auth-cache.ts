@@ -1,0 +1,78 @@
+/**
+ * Caches the newest users and roles that a member has seen in a file beside its log. After a restart, an in-memory
+ * state is empty, and one on disk may be a second old. This file lets the member authorize clients meanwhile.
+ */
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ByteWriter, PolderError } from '@polder/core';
+import { KnownUsers } from '@polder/core/kv';
+import { FILE_MODE } from '../../storage/disk/file-system.ts';
+import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
+import type { KvMachine } from '../../store/member-store.ts';
+
+type Auth = KvMachine['auth'];
+
+const FILE = 'access';
+const TEMP_FILE = 'access.new';
+
+export class AuthCache {
+  /** The data directory, or null if the member keeps everything in memory. */
+  readonly #directory: string | null;
+  /** Whether the file contains `#cached`. A repair relies on `#cached` even if writing it has failed. */
+  #isStored = true;
+  /** The newest users, or null if there are none. `users` is null if the file is unreadable. */
+  #cached: { readonly users: KnownUsers | null } | null;
+
+  constructor(directory: string | null) {
+    this.#directory = directory;
+    this.#cached = directory === null ? null : read(join(directory, FILE));
+  }
+
+  /**
+   * Returns the cached users if they are newer than this state, otherwise null. `unreadable` means that this is
+   * unknown.
+   */
+  newerThan({ enabled, revision }: Auth): KnownUsers | 'unreadable' | null {
+    if (this.#cached === null) return null;
+    const { users } = this.#cached;
+    if (users === null) return 'unreadable';
+    const { auth } = users;
+    const isNewer = revision < auth.revision || (revision === auth.revision && auth.enabled && !enabled);
+    return isNewer ? users : null;
+  }
+
+  /** Whether these users are already cached, or need not be. */
+  has({ enabled, revision }: Auth): boolean {
+    if (this.#cached === null) return !enabled || this.#directory === null;
+    const noted = this.#cached.users?.auth;
+    return noted?.revision === revision && noted.enabled === enabled;
+  }
+
+  /**
+   * Stores the users. The file is durable when this returns, before anybody learns of the change. Clusters that never
+   * enabled authentication have no file. Throws the file system's error.
+   */
+  keep(auth: Auth): void {
+    if (this.#directory === null || (this.has(auth) && this.#isStored)) return;
+    const writer = new ByteWriter();
+    auth.save(writer);
+    const bytes = writer.finish();
+    this.#cached = { users: new KnownUsers(bytes) };
+    this.#isStored = false;
+    const draft = join(this.#directory, TEMP_FILE);
+    writeFileSync(draft, bytes, { mode: FILE_MODE, flush: true });
+    renameSync(draft, join(this.#directory, FILE));
+    syncDirectorySync(this.#directory);
+    this.#isStored = true;
+  }
+}
+
+function read(path: string): { readonly users: KnownUsers | null } | null {
+  try {
+    return { users: new KnownUsers(readFileSync(path)) };
+  } catch (error) {
+    if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;
+    if (error instanceof PolderError) return { users: null };
+    throw error;
+  }
+}

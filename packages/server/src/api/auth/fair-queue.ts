@@ -1,0 +1,78 @@
+/**
+ * A fair queue: it runs jobs one at a time, round-robin among their owners. An owner with many jobs delays mainly
+ * itself.
+ */
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+
+/** Enough jobs for about a minute of password checks. */
+const MAX_WAITING = 1_000;
+
+interface Waiting {
+  readonly work: () => Promise<void>;
+  readonly reject: (error: GrpcError) => void;
+}
+
+export class FairQueue {
+  readonly #maxWaiting: number;
+  /** Jobs by owner. The first owner is next. No queue is empty. */
+  readonly #queues = new Map<string, Waiting[]>();
+  #waiting = 0;
+  #isBusy = false;
+  #isFull = false;
+  /** Called with a log message when the maximum is reached. */
+  onFull: (message: string) => void = () => undefined;
+
+  constructor(maxWaiting = MAX_WAITING) {
+    this.#maxWaiting = maxWaiting;
+  }
+
+  get waiting(): number {
+    return this.#waiting;
+  }
+
+  /**
+   * Runs `work` for the owner `who`. Throws a GrpcError `resourceExhausted` if the queue is full and this owner has the
+   * most jobs.
+   */
+  run<Result>(who: string, work: () => Promise<Result>): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      const queue = this.#queues.get(who) ?? [];
+      this.#queues.set(who, queue);
+      queue.push({ work: () => work().then(resolve, reject), reject: reject });
+      this.#waiting++;
+      if (this.#waiting > this.#maxWaiting) this.#dropOne();
+      if (!this.#isBusy) void this.#drain();
+    });
+  }
+
+  async #drain(): Promise<void> {
+    this.#isBusy = true;
+    for (const [who, queue] of this.#queues) {
+      const next = queue.shift();
+      // Reinsert the owner at the end, where this loop reaches it again.
+      this.#queues.delete(who);
+      if (queue.length > 0) this.#queues.set(who, queue);
+      this.#waiting--;
+      if (this.#waiting < this.#maxWaiting / 2) this.#isFull = false;
+      await next?.work();
+    }
+    this.#isBusy = false;
+  }
+
+  /**
+   * Drops the last job of the longest queue, so that a flood drops its own jobs. Among equally long queues the newest
+   * loses.
+   */
+  #dropOne(): void {
+    const [who, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));
+    if (!this.#isFull) {
+      this.onFull(
+        `${this.#maxWaiting} password checks wait, which is the maximum; some are rejected. Most of them come from ${who === '' ? 'administrators' : `"${who}"`}`,
+      );
+    }
+    this.#isFull = true;
+    queue.pop()?.reject(new GrpcError(GrpcCode.resourceExhausted, 'etcdserver: too many requests'));
+    if (queue.length === 0) this.#queues.delete(who);
+    this.#waiting--;
+  }
+}

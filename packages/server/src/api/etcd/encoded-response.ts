@@ -1,0 +1,152 @@
+/** Encodes large responses in steps, and yields to the event loop between them. */
+import type { DeleteRangeResponse, KeyValue, ResponseOp, TxnResponse } from '@polder/core/kv';
+import { runInSteps } from '../../store/long-reads.ts';
+import type { LongResponse } from '../grpc/long-response.ts';
+import {
+  type HeaderFields,
+  headerBytes,
+  numberBytes,
+  pairsBytes,
+  prefixBytes,
+  rangeEndBytes,
+} from './response-bytes.ts';
+
+/** Number of items that one step encodes. A smaller response is encoded synchronously. */
+const STEP_ITEMS = 1_000;
+
+/** Encodes parts of a message. Each `yield` ends a step. */
+type Encoding = Generator<undefined, Uint8Array[], undefined>;
+
+export class EncodedResponse implements LongResponse {
+  readonly length: number;
+  readonly hasWholeFields: boolean;
+  #pieces: Uint8Array[];
+
+  private constructor(pieces: Uint8Array[], hasWholeFields: boolean) {
+    this.length = lengthOf(pieces);
+    this.hasWholeFields = hasWholeFields;
+    this.#pieces = pieces;
+  }
+
+  static async #of(encoding: Encoding, hasWholeFields: boolean, signal: AbortSignal): Promise<EncodedResponse> {
+    const pieces = await runInSteps(
+      () => {
+        const { done, value } = encoding.next();
+        return done === true ? value : null;
+      },
+      { signal },
+    );
+    return new EncodedResponse(pieces, hasWholeFields);
+  }
+
+  /** Encodes a message that ends with a list. `encode` returns the bytes of some of its items. */
+  static ofList<Item>(
+    start: Uint8Array,
+    items: readonly Item[],
+    encode: (items: readonly Item[]) => Uint8Array,
+    signal: AbortSignal,
+  ): Promise<EncodedResponse> {
+    return EncodedResponse.#of(listParts(start, items, encode), true, signal);
+  }
+
+  static ofDeletion(
+    response: DeleteRangeResponse,
+    header: HeaderFields,
+    signal: AbortSignal,
+  ): Promise<EncodedResponse> {
+    return EncodedResponse.#of(deletionParts(response, header), true, signal);
+  }
+
+  static ofTxn(response: TxnResponse, header: HeaderFields, signal: AbortSignal): Promise<EncodedResponse> {
+    return EncodedResponse.#of(txnParts(response, header), false, signal);
+  }
+
+  get heldBytes(): number {
+    return this.length;
+  }
+
+  async next(): Promise<Uint8Array | null> {
+    return this.#pieces.shift() ?? null;
+  }
+
+  close(): void {
+    this.#pieces = [];
+  }
+}
+
+/** Whether a list has so many items that it should be encoded in steps. */
+export function isLong(items: readonly unknown[]): boolean {
+  return items.length > STEP_ITEMS;
+}
+
+/** Whether a transaction's response has so many pairs that it should be encoded in steps. */
+export function hasManyPairs(response: ResponseOp): boolean {
+  return pairsIn(response) > STEP_ITEMS;
+}
+
+function pairsIn(response: ResponseOp): number {
+  switch (response.type) {
+    case 'put':
+      return 1;
+    case 'range':
+      return 1 + response.kvs.length;
+    case 'deleteRange':
+      return 1 + response.prevKvs.length;
+    case 'txn':
+      return response.responses.reduce((sum, each) => sum + pairsIn(each), 1);
+  }
+}
+
+function lengthOf(pieces: readonly Uint8Array[]): number {
+  return pieces.reduce((sum, { length }) => sum + length, 0);
+}
+
+function* listParts<Item>(
+  start: Uint8Array,
+  items: readonly Item[],
+  encode: (items: readonly Item[]) => Uint8Array,
+): Encoding {
+  const parts = [start];
+  for (let at = 0; at < items.length; at += STEP_ITEMS) {
+    parts.push(encode(items.slice(at, at + STEP_ITEMS)));
+    yield;
+  }
+  return parts;
+}
+
+function* txnParts({ succeeded, responses }: TxnResponse, header: HeaderFields): Encoding {
+  const parts = [headerBytes(header), numberBytes(2, succeeded ? 1 : 0)];
+  for (const response of responses) {
+    // The field `responses` contains a message whose only field is the response.
+    const { field, content } = yield* operationParts(response);
+    const inner = [prefixBytes(field, lengthOf(content)), ...content];
+    parts.push(prefixBytes(3, lengthOf(inner)));
+    for (const part of inner) parts.push(part);
+  }
+  return parts;
+}
+
+function* deletionParts({ deleted, prevKvs }: DeleteRangeResponse, header: HeaderFields): Encoding {
+  const parts = yield* listParts(numberBytes(2, deleted), prevKvs, (pairs) => pairsBytes(3, pairs));
+  return [headerBytes(header), ...parts];
+}
+
+/** Inside a transaction, a header has only the revision, as in etcd. */
+function* operationParts(
+  response: ResponseOp,
+): Generator<undefined, { field: number; content: Uint8Array[] }, undefined> {
+  const header = { clusterId: 0n, memberId: 0n, revision: response.header.revision, term: 0 };
+  const start = headerBytes(header);
+  switch (response.type) {
+    case 'range': {
+      const content = yield* listParts(start, response.kvs, (pairs: readonly KeyValue[]) => pairsBytes(2, pairs));
+      return { field: 1, content: [...content, rangeEndBytes(response)] };
+    }
+    case 'put':
+      return { field: 2, content: [start, pairsBytes(2, response.prevKv === null ? [] : [response.prevKv])] };
+    case 'deleteRange':
+      return { field: 3, content: yield* deletionParts(response, header) };
+    case 'txn':
+      return { field: 4, content: yield* txnParts(response, header) };
+  }
+}

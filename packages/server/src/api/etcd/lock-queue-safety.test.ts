@@ -1,0 +1,62 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
+import { utf8 } from '@polder/core';
+import { beforeEach, expect, it } from 'vitest';
+import type { LeaseOperations } from '../../store/store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
+import { LockQueue, type Waiter } from './lock-queue.ts';
+
+const [A, B, C] = [1n, 2n, 3n];
+const NAME = utf8('lock');
+const NEVER_ABORTED = new AbortController().signal;
+const leases: LeaseOperations = {
+  grantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id, ttlSeconds }),
+  keepAlive: async () => 0,
+  remainingSeconds: async () => 0,
+};
+
+let store: MemoryStore;
+let queue: LockQueue;
+
+beforeEach(async () => {
+  store = new MemoryStore();
+  queue = new LockQueue(store, leases);
+  for (const id of [A, B, C]) await store.propose({ type: 'leaseGrant', id, ttlSeconds: 60 });
+});
+
+const acquire = (lease: bigint, signal = NEVER_ABORTED): Promise<Waiter | null> =>
+  queue.acquire(NAME, lease, utf8(''), signal);
+
+/** The store has no timers or I/O, so a few event-loop ticks finish all pending work. */
+async function settle(): Promise<void> {
+  for (let tick = 0; tick < 20; tick++) await nextTick();
+}
+
+it('a waiter whose lease has ended does not acquire the lock', async () => {
+  await acquire(A);
+  const waiter = acquire(B);
+  await settle();
+  for (const id of [B, A]) await store.propose({ type: 'leaseRevoke', id });
+  expect(await waiter).toBeNull();
+});
+
+it('a waiter keeps waiting for the holder when its predecessor leaves', async () => {
+  await acquire(A);
+  const cancellation = new AbortController();
+  const predecessor = acquire(B, cancellation.signal);
+  await settle();
+  const waiter = acquire(C);
+  await settle();
+  cancellation.abort();
+  await expect(predecessor).rejects.toThrow();
+  expect(await Promise.race([waiter, settle().then(() => 'waiting')])).toBe('waiting');
+  await store.propose({ type: 'leaseRevoke', id: A });
+  expect(await waiter).toMatchObject({ lease: C });
+});
+
+it('a delayed resignation does not depose a later campaign with the same lease', async () => {
+  const first = (await acquire(A)) as Waiter;
+  await queue.leave(first, NEVER_ABORTED);
+  const second = await acquire(A);
+  await queue.leave(first, NEVER_ABORTED);
+  expect((await queue.first(NAME, NEVER_ABORTED)).kv?.createRevision).toBe(second?.createRevision);
+});

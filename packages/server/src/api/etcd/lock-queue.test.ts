@@ -1,0 +1,34 @@
+import { utf8 } from '@polder/core';
+import type { KvRequest } from '@polder/core/kv';
+import { expect, it } from 'vitest';
+import type { ProposeOptions } from '../../host/host.ts';
+import type { LeaseOperations, StoreResponse } from '../../store/store.ts';
+import { MemoryStore } from '../../testing/memory-store.ts';
+import { LockQueue } from './lock-queue.ts';
+
+const LEASE = 7n;
+const leases: LeaseOperations = {
+  grantRequest: (id, ttlSeconds) => ({ type: 'leaseGrant', id, ttlSeconds }),
+  keepAlive: async () => 0,
+  remainingSeconds: async () => 0,
+};
+const impatient = new AbortController();
+
+/** Executes a proposal even if its client has gone, like a real member. */
+class SlowStore extends MemoryStore {
+  override async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
+    const answer = await super.propose(request);
+    if (request.type !== 'leaseGrant') impatient.abort();
+    signal?.throwIfAborted();
+    return answer;
+  }
+}
+
+it('a client that gives up while it joins the queue does not stay in it', async () => {
+  const store = new SlowStore();
+  await store.propose({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
+  const turn = new LockQueue(store, leases).acquire(utf8('door'), LEASE, utf8(''), impatient.signal);
+  await expect(turn).rejects.toThrow();
+  const { result } = await store.read({ type: 'range', key: utf8('door/7') }, { serializable: true });
+  expect(result).toMatchObject({ response: { count: 0 } });
+});

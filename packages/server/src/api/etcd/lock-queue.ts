@@ -1,0 +1,185 @@
+/**
+ * The wait queue behind etcd's locks and elections (etcd: client/v3/concurrency): keys under a common prefix, each
+ * attached to its owner's lease. The owner of the oldest key holds the lock until the key is deleted.
+ */
+import { utf8 } from '@polder/core';
+import {
+  type Compare,
+  type KeyRange,
+  type KeyValue,
+  type LeaseId,
+  NO_LEASE,
+  type PutRequest,
+  type RangeRequest,
+  type RequestOp,
+  type TxnResponse,
+  upperBound,
+} from '@polder/core/kv';
+import type { LeaseOperations, Store } from '../../store/store.ts';
+import { CompactedError, WatchedEvents } from '../../store/watched-events.ts';
+import { storeError } from './errors.ts';
+import { executeRequest } from './execute-request.ts';
+
+export interface Waiter {
+  readonly name: Uint8Array;
+  readonly key: Uint8Array;
+  /** Creation revision of the key, which decides the position in the queue. */
+  readonly createRevision: number;
+  readonly lease: LeaseId;
+}
+
+/** A waiter, and the revision of its latest request. */
+interface QueuedWaiter extends Waiter {
+  readonly requestRevision: number;
+}
+
+/** TTL of the lease for clients that bring none. */
+const TTL_SECONDS = 60;
+const LEAVE_TIMEOUT_MS = 5_000;
+/** A signal for steps that must not be cancelled. */
+const NEVER_ABORTED = new AbortController().signal;
+
+export class LockQueue {
+  readonly #store: Store;
+  readonly #leases: LeaseOperations;
+
+  constructor(store: Store, leases: LeaseOperations) {
+    this.#store = store;
+    this.#leases = leases;
+  }
+
+  /**
+   * Joins the queue and waits until this client is first. Resolves with null if its lease ends before that. A client
+   * that gives up leaves the queue.
+   */
+  async acquire(name: Uint8Array, lease: LeaseId, value: Uint8Array, signal: AbortSignal): Promise<Waiter | null> {
+    const waiter = await this.#join(name, lease, value);
+    try {
+      await this.#wait(waiter, signal);
+      const { kvs } = await executeRequest(this.#store, { type: 'range', key: waiter.key }, 'range', signal);
+      return kvs[0]?.createRevision === waiter.createRevision ? waiter : null;
+    } catch (error) {
+      await this.#giveUp(waiter).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Changes the value of a waiter's key. Returns false if the key is gone. */
+  async setValue(
+    { key, createRevision, lease }: Omit<Waiter, 'name'>,
+    value: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const put: RequestOp = { type: 'put', key, value, lease };
+    return (await this.#if(createdAt(key, createRevision), put, signal)).succeeded;
+  }
+
+  async leave({ key, createRevision }: Pick<Waiter, 'key' | 'createRevision'>, signal: AbortSignal): Promise<void> {
+    await this.#if(createdAt(key, createRevision), { type: 'deleteRange', key }, signal);
+  }
+
+  /** Returns the first waiter's key, or null if the queue is empty, and the revision at which this was read. */
+  async first(
+    name: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<{ readonly kv: KeyValue | null; readonly revision: number }> {
+    const request: RangeRequest = { ...rangeOf(name), sortTarget: 'create', sortOrder: 'ascend', limit: 1 };
+    const { kvs, header } = await executeRequest(this.#store, request, 'range', signal);
+    return { kv: kvs[0] ?? null, revision: header.revision };
+  }
+
+  /** Resolves once the queue has changed after that revision. */
+  async waitForChange(name: Uint8Array, revision: number, signal: AbortSignal): Promise<void> {
+    const { key, rangeEnd } = rangeOf(name);
+    await this.#waitForEvent({ from: key, to: rangeEnd }, revision, signal);
+  }
+
+  /**
+   * Creates the client's key, or keeps its position if it has one. This step ignores the client's signal: an orphaned
+   * key would block the queue until its lease ends.
+   */
+  async #join(name: Uint8Array, given: LeaseId, value: Uint8Array): Promise<QueuedWaiter> {
+    const lease = given === NO_LEASE ? await this.#grant() : given;
+    const key = concatBytes(rangeOf(name).key, utf8(BigInt.asUintN(64, lease).toString(16)));
+    const put: PutRequest = { type: 'put', key, value, lease, prevKv: true };
+    const { header, prevKv } = await executeRequest(this.#store, put, 'put', NEVER_ABORTED);
+    return {
+      name,
+      key,
+      lease,
+      createRevision: prevKv?.createRevision ?? header.revision,
+      requestRevision: header.revision,
+    };
+  }
+
+  /** Deletes the waiter's key, unless the same lease has requested the lock again since. */
+  async #giveUp({ key, requestRevision: askedAt }: QueuedWaiter): Promise<void> {
+    const isLast: Compare = { key, target: 'mod', result: 'equal', modRevision: askedAt };
+    await this.#if(isLast, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
+  }
+
+  async #grant(): Promise<LeaseId> {
+    const request = this.#leases.grantRequest(NO_LEASE, TTL_SECONDS);
+    return (await executeRequest(this.#store, request, 'leaseGrant', NEVER_ABORTED)).lease.id;
+  }
+
+  /** Each waiter watches only its predecessor, so one deletion wakes one client (no thundering herd). */
+  async #wait({ name, createRevision }: Waiter, signal: AbortSignal): Promise<void> {
+    const before = {
+      sortTarget: 'create',
+      sortOrder: 'descend',
+      limit: 1,
+      maxCreateRevision: createRevision - 1,
+    } as const;
+    for (;;) {
+      const { kvs, header } = await executeRequest(this.#store, { ...rangeOf(name), ...before }, 'range', signal);
+      const [last] = kvs;
+      if (last === undefined) return;
+      const keys = { from: last.key, to: upperBound(last.key, undefined) };
+      await this.#waitForEvent(keys, header.revision, signal, ['put']);
+    }
+  }
+
+  async #waitForEvent(
+    keys: KeyRange,
+    revision: number,
+    signal: AbortSignal,
+    without: readonly 'put'[] = [],
+  ): Promise<void> {
+    let events: WatchedEvents | undefined;
+    try {
+      events = new WatchedEvents(this.#store.watches, { keys, fromRevision: revision + 1, without }, signal);
+      await events.next();
+    } catch (error) {
+      // The queue may have changed, so the caller reads it again.
+      if (!(error instanceof CompactedError)) throw storeError(error, signal);
+    } finally {
+      await events?.return();
+    }
+  }
+
+  #if(compare: Compare, then: RequestOp, signal: AbortSignal): Promise<TxnResponse> {
+    return executeRequest(
+      this.#store,
+      { type: 'txn', compare: [compare], success: [then], failure: [] },
+      'txn',
+      signal,
+    );
+  }
+}
+
+function createdAt(key: Uint8Array, createRevision: number): Compare {
+  return { key, target: 'create', result: 'equal', createRevision };
+}
+
+function rangeOf(name: Uint8Array): { type: 'range'; key: Uint8Array; rangeEnd: Uint8Array } {
+  // The range of all keys that begin with the name and a slash.
+  return { type: 'range', key: concatBytes(name, utf8('/')), rangeEnd: concatBytes(name, utf8('0')) };
+}
+
+function concatBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(a.length + b.length);
+  bytes.set(a);
+  bytes.set(b, a.length);
+  return bytes;
+}

@@ -1,0 +1,170 @@
+import { once } from 'node:events';
+import { connect } from 'node:http2';
+import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
+import { GrpcClient } from '@polder/client/grpc/client';
+import { frameMessage } from '@polder/client/grpc/frame';
+import { text, utf8 } from '@polder/core';
+import type { RangeRequest, RequestOp } from '@polder/core/kv';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { MemoryStore } from '../../testing/memory-store.ts';
+import type { LongResponse } from '../grpc/long-response.ts';
+import { type ClientListener, startClientListener } from '../http/listener.ts';
+import { LongRangeResponse } from './long-range.ts';
+import { rangeResponseBytes } from './response-bytes.ts';
+
+/** More than a member reads, or encodes, in one go. */
+const KEYS = 5_000;
+const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
+const READ: RangeRequest = { type: 'range', ...ALL };
+const HEADER = { clusterId: 1n, memberId: 2n, revision: KEYS / 100 + 1, term: 3 };
+const NEVER = new AbortController().signal;
+
+let store: MemoryStore;
+let listener: ClientListener;
+let client: GrpcClient;
+/** Views of the store that have not been closed. */
+let open: number;
+let onOpen: () => void;
+
+beforeEach(async () => {
+  store = new MemoryStore();
+  for (let from = 0; from < KEYS; from += 100) {
+    const put = (at: number): RequestOp => ({ type: 'put', key: utf8(`k${from + at}`), value: utf8(`v${from + at}`) });
+    await store.propose({
+      type: 'txn',
+      compare: [],
+      success: Array.from({ length: 100 }, (_, at) => put(at)),
+      failure: [],
+    });
+  }
+  open = 0;
+  onOpen = () => undefined;
+  const { versions } = store.machine;
+  const view = versions.view.bind(versions);
+  vi.spyOn(versions, 'view').mockImplementation(() => {
+    const opened = view();
+    open++;
+    onOpen();
+    vi.spyOn(opened.current, 'close').mockImplementation(() => void open--);
+    return opened;
+  });
+  const onBug = (error: unknown): never => {
+    throw error;
+  };
+  listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, onBug });
+  client = await GrpcClient.connect('127.0.0.1', listener.port, 10_000);
+});
+
+afterEach(async () => {
+  await client.close();
+  await listener.close();
+});
+
+function call<Request extends object>(method: string, codec: rpc.MessageFns<Request>, fields: object, signal = NEVER) {
+  const message = codec.encode({ ...codec.decode(new Uint8Array(0)), ...fields }).finish();
+  return client.call(`/etcdserverpb.KV/${method}`, message, { timeoutMs: 30_000, signal });
+}
+
+async function pieces(answer: LongResponse): Promise<Uint8Array> {
+  const all: Uint8Array[] = [];
+  for (let piece = await answer.next(); piece !== null; piece = await answer.next()) all.push(piece);
+  answer.close();
+  return new Uint8Array(Buffer.concat(all));
+}
+
+function begin(request: RangeRequest) {
+  const range = store.machine.read(request);
+  if (range.type !== 'long') throw new Error('the range is long');
+  return range;
+}
+
+describe('a long range', () => {
+  test.each([
+    ['all of it is kept', Number.POSITIVE_INFINITY, {}],
+    ['nothing is kept, so it is read again', 0, {}],
+    ['a part of it is kept', 40_000, { keysOnly: true }],
+    ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
+  ] as const)('has the same bytes as a short one would, if %s', async (_, maxKeptBytes, more) => {
+    const request = { ...READ, ...more };
+    const answer = await LongRangeResponse.of(begin(request), HEADER, NEVER, maxKeptBytes);
+    await store.propose({ type: 'deleteRange', ...ALL });
+    const bytes = await pieces(answer);
+    expect(bytes).toHaveLength(answer.length);
+    expect(open).toBe(0);
+    const whole = store.machine.query({ ...request, revision: HEADER.revision });
+    if (whole.type !== 'ok' || whole.response.type !== 'range') throw new Error('a range is answered');
+    expect(Buffer.compare(bytes, rangeResponseBytes(whole.response, HEADER))).toBe(0);
+  });
+
+  test('lets other requests be answered first', async () => {
+    const order: string[] = [];
+    const read = call('Range', rpc.RangeRequest, ALL).then(() => order.push('range'));
+    const put = call('Put', rpc.PutRequest, { key: utf8('other') }).then(() => order.push('put'));
+    await Promise.all([read, put]);
+    expect(order).toEqual(['put', 'range']);
+  });
+
+  test('is closed when the client goes away, whether it was being read or sent', async () => {
+    const aborted = new AbortController();
+    const answer = LongRangeResponse.of(begin(READ), HEADER, aborted.signal);
+    aborted.abort();
+    await expect(answer).rejects.toThrow();
+    expect(open).toBe(0);
+    const leaving = new AbortController();
+    onOpen = () => leaving.abort();
+    await expect(call('Range', rpc.RangeRequest, ALL, leaving.signal)).rejects.toThrow();
+    await expect.poll(() => open).toBe(0);
+  });
+
+  test('stops being sent when its client goes away without reading it', async () => {
+    const close = vi.spyOn(LongRangeResponse.prototype, 'close');
+    const session = connect(`http://127.0.0.1:${listener.port}`);
+    const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc' };
+    const stream = session.request(headers);
+    const message = rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL }).finish();
+    stream.end(frameMessage(message));
+    await once(stream, 'response');
+    // The answer is larger than what HTTP/2 lets a server send unread.
+    expect(close).not.toHaveBeenCalled();
+    session.destroy();
+    await expect.poll(() => close.mock.calls.length).toBe(1);
+  });
+
+  test('has the same content as JSON', async () => {
+    const request = { key: 'AA==', range_end: 'AA==', limit: KEYS - 1 };
+    const answer = await fetch(`http://127.0.0.1:${listener.port}/v3/kv/range`, {
+      method: 'POST',
+      body: JSON.stringify(request),
+    });
+    const { header, kvs, more, count } = (await answer.json()) as {
+      header: object;
+      kvs: { key: string; value: string }[];
+      more: boolean;
+      count: string;
+    };
+    expect([header, more, count]).toEqual([expect.objectContaining({ raft_term: '7' }), true, `${KEYS}`]);
+    const names = kvs.map(({ value }) => Buffer.from(value, 'base64').toString());
+    const expected = rpc.RangeResponse.decode(
+      await call('Range', rpc.RangeRequest, { ...ALL, limit: BigInt(KEYS - 1) }),
+    );
+    expect(names).toEqual(expected.kvs.map(({ value }) => text(value)));
+  });
+});
+
+test('a large answer to a transaction or a deletion is complete', async () => {
+  const asked = { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL } } as const;
+  const deleting = { ...rpc.DeleteRangeRequest.decode(new Uint8Array(0)), ...ALL, prevKv: true };
+  const inner = { ...rpc.TxnRequest.decode(new Uint8Array(0)), success: [{ request: asked }] };
+  const success = [
+    { request: asked },
+    { request: { $case: 'requestTxn', value: inner } as const },
+    { request: { $case: 'requestDeleteRange', value: deleting } as const },
+  ];
+  const { responses } = rpc.TxnResponse.decode(await call('Txn', rpc.TxnRequest, { success }));
+  const [range, nested, deleted] = responses.map(({ response }) => response);
+  if (range?.$case !== 'responseRange' || deleted?.$case !== 'responseDeleteRange') throw new Error('another order');
+  expect(range.value.kvs).toHaveLength(KEYS);
+  expect(range.value.count).toBe(BigInt(KEYS));
+  expect(deleted.value.prevKvs).toEqual(range.value.kvs);
+  expect(nested).toMatchObject({ value: { responses: [{ response: range }] } });
+});

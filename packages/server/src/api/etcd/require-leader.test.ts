@@ -1,0 +1,87 @@
+import { beforeEach, expect, test, vi } from 'vitest';
+import type { DuplexClient, GrpcMethod } from '../grpc/server.ts';
+import { RequireLeaderGuard } from './require-leader.ts';
+import { WATCH_PATH } from './watch-service.ts';
+
+const EVERY_MS = 250;
+const NEEDED = { hasleader: 'true' };
+const NO_LEADER = { code: 14, message: 'etcdserver: no leader' };
+
+/** There is no leader in any test. */
+let status: {
+  leader: 0;
+  leaderChanges: number;
+  isCutOff: boolean;
+  isDiskStalled: boolean;
+  isDiskFull: boolean;
+  peersReachable: string[];
+};
+let leaders: RequireLeaderGuard;
+
+beforeEach(() => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  status = {
+    leader: 0,
+    leaderChanges: 1,
+    isCutOff: false,
+    isDiskStalled: false,
+    isDiskFull: false,
+    peersReachable: [],
+  };
+  leaders = new RequireLeaderGuard(() => status, EVERY_MS);
+  return () => vi.useRealTimers();
+});
+
+test('a call that requires a leader is served during an election, but not if the member is cut off or found no leader yet', () => {
+  const served = Uint8Array.of(1);
+  const [, method] = leaders.guard(['/a', { type: 'unary', handle: () => served }]);
+  if (method.type !== 'unary') throw new Error('it was unary');
+  const { signal } = new AbortController();
+  expect(method.handle(served, signal, null, NEEDED)).toBe(served);
+  status.isCutOff = true;
+  expect(() => method.handle(served, signal, null, NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+  status = { ...status, leaderChanges: 0, isCutOff: false };
+  expect(() => method.handle(served, signal, null, NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+  expect(method.handle(served, signal, null, {})).toBe(served);
+  expect(method.handle(served, signal, null)).toBe(served);
+});
+
+test.each(['isCutOff', 'isDiskStalled'] as const)(
+  'a stream that requires a leader may begin during an election, and ends when %s',
+  (fault) => {
+    const failures: unknown[] = [];
+    const closed: string[] = [];
+    const open = (name: string, metadata: DuplexClient['metadata']) => {
+      const handler = { onMessage: () => {}, onClose: () => closed.push(name) };
+      const [, method] = leaders.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [string, GrpcMethod]);
+      if (method.type !== 'duplex') throw new Error('it was duplex');
+      return method.open({ metadata, send: () => true, fail: (error) => failures.push(error), end: () => {} });
+    };
+    const stream = open('needs one', NEEDED);
+    open('waits', {});
+    vi.advanceTimersByTime(EVERY_MS);
+    expect(failures).toEqual([]);
+    status[fault] = true;
+    vi.advanceTimersByTime(EVERY_MS);
+    expect(failures).toMatchObject([NO_LEADER]);
+    expect(() => open('comes later', NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+    stream.onClose?.();
+    expect(closed).toEqual(['needs one']);
+    expect(vi.getTimerCount()).toBe(0);
+  },
+);
+
+test('a watch that requires no leader ends only when the disk stalls and a peer is reachable', () => {
+  const failures: unknown[] = [];
+  const [, method] = leaders.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
+  if (method.type !== 'duplex') throw new Error('it was duplex');
+  method.open({ metadata: {}, send: () => true, fail: (error) => failures.push(error), end: () => {} });
+  const observe = (change: Partial<typeof status>): unknown[] => {
+    status = { ...status, ...change };
+    vi.advanceTimersByTime(EVERY_MS);
+    return failures;
+  };
+  expect(observe({ isCutOff: true, peersReachable: ['b'] })).toEqual([]);
+  expect(observe({ isDiskStalled: true, peersReachable: [] })).toEqual([]);
+  expect(observe({ peersReachable: ['b'] })).toMatchObject([{ code: 14, message: expect.stringMatching(/stalled/) }]);
+});

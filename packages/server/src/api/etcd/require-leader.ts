@@ -1,0 +1,109 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { DISK_STALLED } from '../../host/not-serving.ts';
+import type { StoreStatus } from '../../store/store.ts';
+import type { DuplexClient, GrpcMethod } from '../grpc/server.ts';
+import { WATCH_PATH } from './watch-service.ts';
+
+/** Time between checks for a leader. */
+const EVERY_MS = 250;
+
+type Seen = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull' | 'peersReachable'>;
+
+/**
+ * Serves clients that prefer an error to waiting for a leader. They send the metadata `hasleader: true`, which etcd
+ * respects in every call.
+ *
+ * They get the error once this member is cut off from the majority or has had no leader for a while. They wait for a
+ * normal election, because the error costs them more: a Kubernetes API server then reads all its objects again.
+ *
+ * Watches of other clients end only if this member's disk stalls while a peer could serve them. Otherwise a lock's waiter would
+ * never learn that it holds the lock, and block all waiters behind it.
+ */
+export class RequireLeaderGuard {
+  readonly #status: () => Seen;
+  readonly #everyMs: number;
+  /** The open streams, and whether each requires a leader. */
+  readonly #clients = new Map<DuplexClient, boolean>();
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(status: () => Seen, everyMs = EVERY_MS) {
+    this.#status = status;
+    this.#everyMs = everyMs;
+  }
+
+  /**
+   * Wraps a method so that it rejects such clients while this member is cut off, and ends their streams when that
+   * happens or its disk stalls.
+   */
+  guard([path, method]: readonly [string, GrpcMethod]): [string, GrpcMethod] {
+    if (method.type === 'unary') {
+      // A call in flight continues, because failing it would leave its outcome unknown.
+      const handle: typeof method.handle = (message, signal, timeoutMs, metadata = {}) => {
+        this.#check(metadata);
+        return method.handle(message, signal, timeoutMs, metadata);
+      };
+      return [path, { type: 'unary', handle }];
+    }
+    const open: typeof method.open = (client) => {
+      const requiresLeader = this.#check(client.metadata);
+      if (!requiresLeader && path !== WATCH_PATH) return method.open(client);
+      // Other watches end at the next check, which paces clients that reconnect without backoff.
+      if (requiresLeader && this.#isStalled) throw noLeader();
+      const handler = method.open(client);
+      this.#add(client, requiresLeader);
+      const onClose = handler.onClose?.bind(handler);
+      handler.onClose = () => {
+        this.#remove(client);
+        onClose?.();
+      };
+      return handler;
+    };
+    return [path, { type: 'duplex', open }];
+  }
+
+  /** Returns whether the client requires a leader. Throws if it does and there is none. */
+  #check({ hasleader }: IncomingHttpHeaders): boolean {
+    if (hasleader !== 'true') return false;
+    if (!this.#isInCluster) throw noLeader();
+    return true;
+  }
+
+  /** A member that has seen no leader since its start may be isolated. Any other has one, or is electing the next. */
+  get #isInCluster(): boolean {
+    const { isCutOff, leaderChanges } = this.#status();
+    return !isCutOff && leaderChanges > 0;
+  }
+
+  /** A member whose disk hangs applies nothing, so its watches would stay silent. One that waits for space serves what it has. */
+  get #isStalled(): boolean {
+    const { isDiskStalled, isDiskFull } = this.#status();
+    return isDiskStalled && !isDiskFull;
+  }
+
+  #add(client: DuplexClient, requiresLeader: boolean): void {
+    this.#clients.set(client, requiresLeader);
+    this.#timer ??= setInterval(() => this.#poll(), this.#everyMs);
+  }
+
+  #remove(client: DuplexClient): void {
+    this.#clients.delete(client);
+    if (this.#clients.size > 0 || this.#timer === null) return;
+    clearInterval(this.#timer);
+    this.#timer = null;
+  }
+
+  #poll(): void {
+    if (this.#isInCluster && !this.#isStalled) return;
+    const endsWatches = this.#isStalled && this.#status().peersReachable.length > 0;
+    for (const [client, requiresLeader] of this.#clients) {
+      if (requiresLeader) client.fail(noLeader());
+      // etcd's Go client resumes a watch after UNAVAILABLE, unless the message is that of `noLeader`.
+      else if (endsWatches) client.fail(new GrpcError(GrpcCode.unavailable, DISK_STALLED));
+    }
+  }
+}
+
+function noLeader(): GrpcError {
+  return new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader');
+}

@@ -1,0 +1,20 @@
+/** A response that is too large to encode or buffer as a whole. It is sent in chunks. */
+export interface LongResponse {
+  /** Length of the message, which gRPC sends first. */
+  readonly length: number;
+  /** Whether each piece consists of whole fields, so that it is a message itself. */
+  readonly hasWholeFields: boolean;
+  /** Bytes that are buffered until the client reads them. */
+  readonly heldBytes: number;
+  /** Resolves with the next piece, or null at the end. */
+  next(): Promise<Uint8Array | null>;
+  /** Must be called, also after the last piece. Further calls have no effect. */
+  close(): void;
+}
+
+/** Returns gRPC's prefix of a message: a compressed flag, which is 0 here, and the length in big-endian. */
+export function prefixOf({ length }: LongResponse): Uint8Array {
+  const prefix = new Uint8Array(5);
+  new DataView(prefix.buffer).setUint32(1, length);
+  return prefix;
+}

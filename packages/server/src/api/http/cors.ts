@@ -1,0 +1,98 @@
+/** CORS and DNS rebinding protection: a web page must not use a store just because its visitor can reach it. */
+import { isIP } from 'node:net';
+import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
+import { PolderError } from '@polder/core';
+import { isEncrypted } from '../../transport/tls/node-tls.ts';
+import type { HttpRequest, HttpResponse } from './exchange.ts';
+
+/** Exceptions, which the operator configures. */
+export interface CorsRules {
+  /** Origins such as `https://console.example`; `*` allows all. */
+  readonly origins: ReadonlySet<string>;
+  /** Host names by which HTTP clients may call this member if it does not use TLS. Default: all. */
+  readonly hosts?: ReadonlySet<string> | undefined;
+}
+
+export const NO_CORS: CorsRules = { origins: new Set() };
+
+/** Returns the origin as browsers write it, without a default port, or null if the string is not an origin. */
+export function originOf(text: string): string | null {
+  if (text === '*') return text;
+  return /^https?:\/\/[^/?#@*\\]+$/i.test(text) && URL.canParse(text) ? new URL(text).origin : null;
+}
+
+/** Host names that nobody outside can point at this machine. */
+const PRIVATE_NAME = /^[^.]+$|\.(local|localhost|internal|svc|lan|test|home\.arpa)$/i;
+
+/**
+ * Rejects requests with a foreign `Origin`. Only browsers send this header, and pages cannot omit it when they change
+ * something or call another site.
+ */
+export function checkOrigin({ headers: { origin } }: HttpRequest, { origins }: CorsRules): GrpcError | null {
+  if (origin === undefined || origins.has(origin) || origins.has('*')) return null;
+  return new GrpcError(
+    GrpcCode.permissionDenied,
+    'Requests from web pages are not allowed. Do not send the header Origin.',
+  );
+}
+
+/** Sets the CORS headers, as etcd does. Returns true if the request was a preflight, to which it has then responded. */
+export function handleCors({ headers, method }: HttpRequest, response: HttpResponse, rules: CorsRules): boolean {
+  if (headers.origin === undefined) return false;
+  response.setHeader('access-control-allow-headers', 'accept, content-type, authorization');
+  response.setHeader('access-control-allow-methods', 'POST, GET, OPTIONS, PUT, DELETE');
+  response.setHeader('access-control-allow-origin', rules.origins.has('*') ? '*' : headers.origin);
+  response.setHeader('vary', 'origin');
+  if (method !== 'OPTIONS') return false;
+  response.setHeader('content-length', 0);
+  response.end();
+  return true;
+}
+
+/**
+ * Rejects host names that a web page could have pointed at this member (DNS rebinding). To the browser, such a page and
+ * the member have the same origin, so the page may read responses, and a GET has no `Origin`. With TLS the certificate
+ * prevents this. `known` lists the members' URLs.
+ */
+export function checkDnsRebinding({ headers, socket }: HttpRequest, known: readonly string[]): GrpcError | null {
+  if (isEncrypted(socket)) return null;
+  const host = hostOf(`http://${headers.host ?? ''}`);
+  if (host === '' || isIP(host) !== 0 || PRIVATE_NAME.test(host) || known.some((url) => hostOf(url) === host))
+    return null;
+  const text = `${host} could be a web page's name for this member. Use its IP address, a host name from the cluster's configuration, or TLS.`;
+  return new GrpcError(GrpcCode.permissionDenied, text);
+}
+
+/**
+ * Returns the rules with their hosts in the form that `isHostAllowed` compares: in lower case, and without spaces, scheme
+ * or port. Throws `InvalidOptions` for an entry that no request could match.
+ */
+export function normalizeHosts(rules: CorsRules): CorsRules {
+  if (rules.hosts === undefined) return rules;
+  const entries = [...rules.hosts].map((entry) => entry.trim());
+  // A trailing comma is harmless. Nothing but empty entries must not become the empty list, which allows every host.
+  const named = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
+  return { ...rules, hosts: new Set(named.map(normalizeHost)) };
+}
+
+function normalizeHost(entry: string): string {
+  if (entry === '*') return entry;
+  const authority = isIP(entry) === 6 ? `[${entry}]` : entry.replace(/^https?:\/\/|\/$/gi, '');
+  const host = /[*/\\?#@,\s]/.test(authority) ? '' : hostOf(`http://${authority}`);
+  if (host !== '') return host;
+  throw new PolderError(
+    'InvalidOptions',
+    `Invalid host ${JSON.stringify(entry)} in hostWhitelist (--host-whitelist). List each name, such as db1.example, or use "*" alone for all. The member was not started.`,
+  );
+}
+
+/** Returns whether the operator allows the host name of the request, as with etcd's `--host-whitelist`. */
+export function isHostAllowed({ headers, socket }: HttpRequest, { hosts }: CorsRules): boolean {
+  if (hosts === undefined || hosts.size === 0 || hosts.has('*') || isEncrypted(socket)) return true;
+  return hosts.has(hostOf(`http://${headers.host ?? ''}`));
+}
+
+/** Returns '' if there is no valid host. */
+function hostOf(url: string): string {
+  return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$|\.$/g, '') : '';
+}

@@ -1,0 +1,62 @@
+/** Accepts connections on a port that requires TLS. A client without TLS gets an explanation in its own protocol. */
+import type { Socket } from 'node:net';
+import { GrpcCode } from '@polder/client/grpc/status';
+import type { Certificates } from '../../transport/tls/certificates.ts';
+import { createTlsServer } from '../../transport/tls/server.ts';
+import { ServerConnection } from '../grpc/http2/connection.ts';
+import { encodeHeaders } from '../grpc/http2/hpack.ts';
+import type { ServerStream } from '../grpc/http2/stream.ts';
+import { isGrpc } from '../grpc/server.ts';
+import { type SniffedProtocol, sniff } from './sniff.ts';
+
+/** Serves a connection, with HTTP/2 or else HTTP/1.1. */
+export type Serve = (socket: Socket, isHttp2: boolean) => void;
+
+/** In order of preference: proxies and some libraries offer both, and send gRPC over the one that is chosen. */
+const PROTOCOLS = ['h2', 'http/1.1'];
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** How long a client without TLS may take to read the explanation. */
+const CLEAR_TIMEOUT_MS = 5_000;
+const SPEAKS_TLS = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
+
+export function tlsAcceptor(certificates: Certificates, serve: Serve): (socket: Socket) => void {
+  const server = createTlsServer(
+    { certificates, protocols: PROTOCOLS, handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS },
+    (socket) => serve(socket, socket.alpnProtocol === 'h2'),
+  );
+  return (socket) =>
+    sniff(socket, (protocol) => {
+      if (protocol === 'tls') server.emit('connection', socket);
+      else rejectPlaintext(socket, protocol);
+    });
+}
+
+/** gRPC clients do not retry after this status, so they show its message. */
+const GRPC_REFUSAL = encodeHeaders({
+  ':status': 200,
+  'content-type': 'application/grpc',
+  'grpc-status': GrpcCode.failedPrecondition,
+  'grpc-message': SPEAKS_TLS,
+});
+
+const HTTP_REFUSAL = encodeHeaders({ ':status': 400, 'content-type': 'text/plain' });
+
+function rejectStream(stream: ServerStream): void {
+  if (isGrpc(stream)) return stream.end(GRPC_REFUSAL);
+  stream.respond(HTTP_REFUSAL);
+  stream.write(Buffer.from(`${SPEAKS_TLS}\n`));
+  stream.end();
+}
+
+function rejectPlaintext(socket: Socket, protocol: Exclude<SniffedProtocol, 'tls'>): void {
+  const timer = setTimeout(() => socket.destroy(), CLEAR_TIMEOUT_MS);
+  socket.once('close', () => clearTimeout(timer));
+  if (protocol === 'http2') {
+    new ServerConnection(socket, { serve: rejectStream, maxStreams: 1 });
+    return;
+  }
+  const head = `HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-type: text/plain\r\n`;
+  socket.end(`${head}content-length: ${SPEAKS_TLS.length + 1}\r\n\r\n${SPEAKS_TLS}\n`);
+  // Drain the request. Otherwise closing would reset the connection, and the client might lose the response.
+  socket.resume();
+}

@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest';
+import { type MemberOptions, type ReplicatedOptions, startMember, startReplicated } from '../index.ts';
+import { deepClone } from './deep-clone.ts';
+
+async function refusal(options: object): Promise<unknown> {
+  return startMember(options as MemberOptions).then(
+    () => 'started',
+    (error: unknown) => error,
+  );
+}
+
+describe('starting a member', () => {
+  it('fails for an unknown option, and suggests the most similar one', async () => {
+    const tls = { certFile: 'a', keyFile: 'b', trustedCaFile: 'c' };
+    expect(await refusal({ peerTLS: tls })).toMatchObject({
+      code: 'InvalidOptions',
+      message: 'options has no field "peerTLS": perhaps peerTls is meant. The member was not started.',
+    });
+    const nested: readonly [object, string][] = [
+      [{ timing: { heartbeatMs: 5 } }, 'options.timing has no field "heartbeatMs": perhaps heartbeatUs is meant'],
+      [{ peerTls: { ...tls, caFile: 'x' } }, 'options.peerTls has no field "caFile"'],
+      [{ members: [{ name: 'a', id: 1, port: 5 }], name: 'a' }, 'options.members[0] has no field "port"'],
+      [{ quotaBytes: '2GB' }, 'options.quotaBytes must be a number of bytes, and is "2GB"'],
+      [{ peerTls: { certFile: 'a' } }, 'options.peerTls lacks keyFile'],
+    ];
+    for (const [options, message] of nested) {
+      expect(await refusal(options)).toMatchObject({
+        code: 'InvalidOptions',
+        message: expect.stringContaining(message),
+      });
+    }
+  });
+
+  it('fails in the same way for a state machine', async () => {
+    const stateMachine = () => ({ apply: () => 0, snapshot: () => 0, restore: () => {}, view: () => 0 });
+    const options = { stateMachine, verifyDeterminsm: true } as unknown as ReplicatedOptions<
+      string,
+      number,
+      number,
+      number
+    >;
+    await expect(startReplicated(options)).rejects.toMatchObject({ message: /perhaps verifyDeterminism is meant/ });
+    const none = {} as unknown as typeof options;
+    await expect(startReplicated(none)).rejects.toMatchObject({ message: /options lacks stateMachine/ });
+  });
+});
+
+describe('a copy', () => {
+  it('shares no mutable part with the original, even if objects contain themselves', () => {
+    const bytes = Buffer.from('abc');
+    const given = {
+      bytes,
+      list: [{ bytes }],
+      map: new Map([['key', { bytes }]]),
+      set: new Set([1]),
+      self: null as unknown,
+    };
+    given.self = given;
+    const copy = deepClone(given);
+    bytes.fill(0);
+    given.list.pop();
+    expect([copy.bytes, copy.list[0]?.bytes, copy.map.get('key')?.bytes].map(String)).toEqual(
+      Array(3).fill('97,98,99'),
+    );
+    expect(copy.self).toBe(copy);
+    expect(copy.set).toEqual(new Set([1]));
+    const state = { at: new Date(5), counts: Float64Array.of(1.5) };
+    const own = deepClone(state);
+    state.at.setTime(0);
+    state.counts.fill(0);
+    expect(own).toEqual({ at: new Date(5), counts: Float64Array.of(1.5) });
+  });
+
+  it('keeps values that cannot be copied', () => {
+    class Account {
+      readonly #balance = 5;
+
+      balance(): number {
+        return this.#balance;
+      }
+    }
+    expect(deepClone({ account: new Account() }).account.balance()).toBe(5);
+  });
+});

@@ -1,0 +1,63 @@
+/**
+ * Validates the arguments of public functions, because the compiler checks neither JavaScript callers nor spread
+ * objects. Unknown names and wrong types are rejected: ignoring them could silently disable TLS, a lease or a timeout.
+ */
+import { argumentChecks, type Kind, type KindsOf } from '@polder/core';
+import { OperationError } from './errors.ts';
+import { isWellFormed } from './unicode.ts';
+
+export type { Kind, KindsOf };
+export const {
+  ANYTHING,
+  COUNT,
+  FLAG,
+  FUNCTION,
+  INTEGER,
+  OBJECT,
+  fields,
+  kind,
+  listOf,
+  nearestOf,
+  objectWith,
+  oneOf,
+  orNull,
+} = argumentChecks;
+
+const WELL_FORMED = kind(isWellFormedString, 'a string without lone surrogates');
+export const TEXT: Kind = (value, name) => argumentChecks.STRING(value, name) ?? WELL_FORMED(value, name);
+export const BYTE_COUNT = kind((value) => Number.isSafeInteger(value) && Number(value) > 0, 'a number of bytes');
+export const PORT = kind((value) => Number.isInteger(value) && Number(value) >= 0 && Number(value) <= 65_535, 'a port');
+export const MILLISECONDS = kind(isNumber, 'a number of milliseconds, such as 1000');
+export const MICROSECONDS = kind((value) => isNumber(value) && Number(value) >= 0, 'a number of microseconds');
+export const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
+
+/** Options of every operation that waits. */
+export const WAITING = { signal: SIGNAL, timeoutMs: MILLISECONDS };
+
+export const PROPOSING = { ...WAITING, forward: FLAG };
+
+/**
+ * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as a correct
+ * example.
+ */
+export function checkArgument(of: Kind, value: unknown, name: string, usage?: string): void {
+  const wrong = of(value, name);
+  if (wrong === null) return;
+  const example = usage === undefined ? '' : ` Usage: ${usage}`;
+  throw new OperationError('InvalidRequest', 'notApplied', `${wrong}. Nothing was changed.${example}`);
+}
+
+/** Rejects strings with a lone surrogate. They have no UTF-8 encoding, so different names could collide. */
+function isWellFormedString(value: unknown): boolean {
+  return typeof value === 'string' && isWellFormed(value);
+}
+
+function isNumber(value: unknown): boolean {
+  return typeof value === 'number' && !Number.isNaN(value);
+}
+
+/** Duck-types the value, because a signal may come from another realm. */
+function isSignal(value: unknown): boolean {
+  const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
+  return typeof aborted === 'boolean' && typeof addEventListener === 'function';
+}

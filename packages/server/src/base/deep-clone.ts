@@ -1,0 +1,63 @@
+/**
+ * Clones the values that callers exchange with an in-process member. Otherwise a caller that mutates such a value would
+ * change this member's state, and it would diverge from the others.
+ */
+import { types } from 'node:util';
+
+/** Also recognizes arrays from another realm, such as a test runner's. */
+export const { isUint8Array } = types;
+
+/**
+ * Deeply copies typed arrays, dates, arrays, maps, sets and plain objects. Returns anything else unchanged: functions,
+ * and instances of classes, whose private fields cannot be copied.
+ */
+export function deepClone<Value>(value: Value): Value {
+  return copyOf(value, new Map()) as Value;
+}
+
+/** `copies` maps visited objects to their clones, which handles cycles. */
+function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  if (ArrayBuffer.isView(value)) return copyOfView(value);
+  if (value instanceof Date) return new Date(value);
+  const known = copies.get(value);
+  if (known !== undefined) return known;
+  if (Array.isArray(value)) {
+    const copy: unknown[] = [];
+    copies.set(value, copy);
+    for (const each of value) copy.push(copyOf(each, copies));
+    return copy;
+  }
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === Map.prototype) return copyOfMap(value as Map<unknown, unknown>, copies);
+  if (prototype === Set.prototype) return copyOfSet(value as Set<unknown>, copies);
+  if (prototype !== Object.prototype && prototype !== null) return value;
+  const copy = { ...value } as Record<string, unknown>;
+  copies.set(value, copy);
+  for (const name in copy) {
+    const field = copy[name];
+    if (typeof field === 'object' && field !== null) copy[name] = copyOf(field, copies);
+  }
+  return copy;
+}
+
+function copyOfView(view: ArrayBufferView): ArrayBufferView {
+  // The `slice` of a Buffer would share its memory.
+  if (isUint8Array(view)) return new Uint8Array(view);
+  if (view instanceof DataView) return view;
+  return (view as Float64Array).slice();
+}
+
+function copyOfMap(map: Map<unknown, unknown>, copies: Map<object, unknown>): Map<unknown, unknown> {
+  const copy = new Map<unknown, unknown>();
+  copies.set(map, copy);
+  for (const [key, each] of map) copy.set(copyOf(key, copies), copyOf(each, copies));
+  return copy;
+}
+
+function copyOfSet(set: Set<unknown>, copies: Map<object, unknown>): Set<unknown> {
+  const copy = new Set<unknown>();
+  copies.set(set, copy);
+  for (const each of set) copy.add(copyOf(each, copies));
+  return copy;
+}

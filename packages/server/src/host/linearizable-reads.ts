@@ -1,0 +1,81 @@
+/** Executes linearizable reads once a quorum has confirmed that the state machine is up to date. */
+import { performance } from 'node:perf_hooks';
+import { isCorruptStore } from '@polder/core/kv';
+import { asReadError, OperationError } from '../base/errors.ts';
+import type { CallObserver } from '../metrics/requests.ts';
+import { type CallOptions, PendingCalls, type WithPosition } from './calls.ts';
+import { repairingError } from './not-serving.ts';
+
+/**
+ * Time budget for reads per tick. One confirmation can release thousands of reads. Their responses are sent after the
+ * tick, so the budget also limits how many are in memory.
+ */
+const TICK_BUDGET_MS = 2;
+
+type Read = () => unknown;
+
+interface Position {
+  readonly term: number;
+  readonly appliedIndex: number;
+  readonly isRepairing?: boolean;
+}
+
+export class LinearizableReads {
+  readonly #calls: PendingCalls<WithPosition<unknown>>;
+  /** Reads that wait for their confirmation. */
+  readonly #waiting = new Map<number, Read>();
+  #confirmed: { readonly id: number; readonly read: Read }[] = [];
+
+  constructor(watch: CallObserver<WithPosition<unknown>>) {
+    this.#calls = new PendingCalls(watch, asReadError);
+  }
+
+  /** Resolves with the result of `read`, which is executed when the driver has confirmed the id. */
+  wait<Value>(id: number, read: () => Value, options: CallOptions): Promise<WithPosition<Value>> {
+    this.#waiting.set(id, read);
+    return this.#calls.wait(id, options) as Promise<WithPosition<Value>>;
+  }
+
+  confirm(id: number): void {
+    const read = this.#waiting.get(id);
+    this.#waiting.delete(id);
+    if (read !== undefined) this.#confirmed.push({ id, read });
+  }
+
+  fail(id: number, error: OperationError): void {
+    this.#waiting.delete(id);
+    this.#calls.fail(id, error);
+  }
+
+  failAll(error: () => OperationError): void {
+    this.#waiting.clear();
+    this.#confirmed = [];
+    this.#calls.failAll(error);
+  }
+
+  /** Executes confirmed reads for a limited time. Returns false if some are left. */
+  run(position: Position): boolean {
+    const reads = this.#confirmed;
+    if (reads.length === 0) return true;
+    const untilMs = performance.now() + TICK_BUDGET_MS;
+    let done = 0;
+    for (const { id, read } of reads) {
+      done++;
+      // Skip reads that were aborted or have timed out.
+      if (this.#calls.has(id)) this.#execute(id, read, position);
+      if (performance.now() >= untilMs) break;
+    }
+    this.#confirmed = reads.slice(done);
+    return this.#confirmed.length === 0;
+  }
+
+  #execute(id: number, read: Read, { term, appliedIndex: index, isRepairing = false }: Position): void {
+    if (isRepairing) return this.#calls.fail(id, repairingError());
+    try {
+      this.#calls.done(id, { term, index, value: read() });
+    } catch (error) {
+      if (!isCorruptStore(error)) throw error;
+      this.#calls.fail(id, new OperationError(error.code, 'notApplied', error.message, { cause: error }));
+    }
+  }
+}

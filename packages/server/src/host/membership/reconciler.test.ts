@@ -1,0 +1,112 @@
+import {
+  type ConfiguredMember,
+  type DriverStatus,
+  PolderError,
+  RESERVED_FOR_LEARNER,
+  RESERVED_FOR_VOTER,
+} from '@polder/core';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { encodeMemberContext } from '../../transport/member-context.ts';
+import { ClusterMembers } from './cluster-members.ts';
+import { MembershipReconciler } from './reconciler.ts';
+import type { MembershipRequest } from './request.ts';
+
+const LOOK_MS = 1_000;
+
+function member(id: number, directory: number, votes: boolean, clientPort = 0): ConfiguredMember {
+  const about = { name: directory < RESERVED_FOR_VOTER ? `m${id}` : '', clientHost: 'h', clientPort };
+  const context = encodeMemberContext({ ...about, peerHost: 'h', peerPort: id });
+  return { id, directory, context, votes, voted: false, leaves: false };
+}
+
+/** Member 1 of a cluster that the test changes directly. */
+function keeper() {
+  const clusterMembers = new ClusterMembers({
+    cluster: 'test',
+    schemes: { clients: 'http', peers: 'http' },
+    member: 1,
+    given: [{ id: 1, name: 'm1', peerHost: 'h', peerPort: 1, clientHost: 'h', clientPort: 0 }],
+    onPeers: () => undefined,
+  });
+  const asked: MembershipRequest[] = [];
+  let role: DriverStatus['role'] = 'follower';
+  let leader = 1;
+  const upkeep = new MembershipReconciler({
+    member: 1,
+    clusterMembers,
+    transport: { ask: () => Promise.reject(new PolderError('NotReachable', 'nobody')) },
+    logger: { debug: () => {}, info: () => {}, warn: () => {} },
+    status: () => ({ leader, role }) as DriverStatus,
+    perform: async (request) => asked.push(request),
+    claim: async () => undefined,
+  });
+  const next = async (now: DriverStatus['role'], ...others: readonly ConfiguredMember[]): Promise<void> => {
+    role = now;
+    clusterMembers.observe({ members: [member(1, 5, true), ...others], joint: false, nextMember: 9 });
+    await vi.advanceTimersByTimeAsync(LOOK_MS);
+  };
+  const follow = async (now: number, ...members: readonly ConfiguredMember[]): Promise<void> => {
+    leader = now;
+    clusterMembers.observe({ members, joint: false, nextMember: 9 });
+    await vi.advanceTimersByTimeAsync(10 * LOOK_MS);
+  };
+  return { upkeep, clusterMembers, asked, next, follow };
+}
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+it('a new leader promotes a member whose place was reserved for a voter, and no other learner', async () => {
+  const { upkeep, asked, next } = keeper();
+  await next(
+    'follower',
+    member(2, RESERVED_FOR_VOTER, false),
+    member(3, RESERVED_FOR_LEARNER, false),
+    member(4, 7, false),
+  );
+  const learners = [member(2, 8, false), member(3, 9, false), member(4, 7, false)];
+  await next('follower', ...learners);
+  expect(asked).toEqual([]);
+  await next('leader', ...learners);
+  expect(asked).toEqual([{ type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }]);
+  // If somebody removes its vote later, it is not promoted again.
+  await next('leader', member(2, 8, true));
+  await next('leader', member(2, 8, false));
+  expect(asked).toHaveLength(1);
+  upkeep.end();
+});
+
+it('tells each leader a few times at which port it serves clients, until the configuration has it', async () => {
+  const { upkeep, clusterMembers, asked, follow } = keeper();
+  const [alone, other] = [member(1, 5, true), member(2, 6, true)];
+  await follow(2, alone, other);
+  expect(asked, 'it does not listen yet').toEqual([]);
+  clusterMembers.servesClientsOn(77);
+  expect(clusterMembers.storeMembers.map(({ clientUrls }) => clientUrls)).toEqual([['http://h:77'], []]);
+  await follow(1, alone);
+  expect(asked, 'nobody else could show it').toEqual([]);
+  const request = { type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 77 } };
+  // The first leader ignores the address, as earlier versions may do.
+  await follow(2, alone, other);
+  expect(asked.splice(0)).toEqual([request, request, request]);
+  await follow(3, alone, other);
+  expect(asked.splice(0)).toEqual([request, request, request]);
+  await follow(3, member(1, 5, true, 77), other);
+  await follow(2, member(1, 5, true, 77), other);
+  expect(asked).toEqual([]);
+  upkeep.end();
+});
+
+it('tells the others its new address once nobody answers at the old one', async () => {
+  const { upkeep, asked, follow } = keeper();
+  const moved = {
+    ...member(1, 5, true),
+    context: encodeMemberContext({ name: 'm1', peerHost: 'old', peerPort: 9, clientHost: 'h', clientPort: 0 }),
+  };
+  await follow(2, moved, member(2, 6, true));
+  expect(asked[0]).toEqual({ type: 'readdress', member: 1, host: 'h', port: 1, client: { host: 'h', port: 0 } });
+  asked.length = 0;
+  await follow(2, member(1, 5, true), member(2, 6, true));
+  expect(asked).toEqual([]);
+  upkeep.end();
+});

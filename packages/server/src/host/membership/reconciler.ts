@@ -1,0 +1,169 @@
+/**
+ * Changes that the cluster makes to its members by itself:
+ *
+ * - When a process starts at the address of a reserved slot, the leader assigns it the slot. Once it has caught up, it
+ * becomes a voter.
+ * - When a member's client address differs from the one in the configuration, the member updates it. It also updates the address for the other
+ * members, if nobody answers at the old one.
+ */
+import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
+import type { Hello } from '../../transport/handshake.ts';
+import type { TransportLogger } from '../../transport/logger.ts';
+import type { PeerTransport } from '../../transport/peer-transport.ts';
+import type { ClusterMember, ClusterMembers } from './cluster-members.ts';
+import type { MembershipRequest } from './request.ts';
+
+const CHECK_EVERY_MS = 1_000;
+const ASK_TIMEOUT_MS = 2_000;
+const STEP_TIMEOUT_MS = 30_000;
+const MOVE_EVERY_MS = 5_000;
+/**
+ * Maximum requests to one leader to update this member's client address. A leader of an earlier release accepts them,
+ * but keeps the old address if it does not find the member at its old peer address.
+ */
+const MAX_ANNOUNCEMENTS = 3;
+
+export interface MembershipReconcilerOptions {
+  readonly member: number;
+  readonly clusterMembers: ClusterMembers;
+  readonly transport: Pick<PeerTransport, 'ask'>;
+  readonly logger: TransportLogger;
+  readonly status: () => DriverStatus;
+  readonly perform: (request: MembershipRequest, signal: AbortSignal) => Promise<number>;
+  /** Assigns a reserved slot to the process at its address. Throws the errors of a membership change. */
+  readonly claim: (slot: ClusterMember, found: Hello, signal: AbortSignal) => Promise<void>;
+}
+
+export class MembershipReconciler {
+  readonly #options: MembershipReconcilerOptions;
+  readonly #timer: NodeJS.Timeout;
+  readonly #ended = new AbortController();
+  #isChecking = false;
+  #moveAfterMs = 0;
+  /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
+  #askedLeader = 0;
+  #announcementsLeft = 0;
+  /**
+   * Members whose slot was reserved for a voter. Every member tracks them, because the leader may fail before they
+   * catch up.
+   */
+  readonly #voters = new Set<number>();
+  /** The last message that was logged for each reserved slot. */
+  readonly #logged = new Map<number, string>();
+
+  constructor(options: MembershipReconcilerOptions) {
+    this.#options = options;
+    this.#timer = setInterval(() => void this.#check(), CHECK_EVERY_MS);
+    this.#timer.unref();
+  }
+
+  end(): void {
+    clearInterval(this.#timer);
+    this.#ended.abort();
+  }
+
+  async #check(): Promise<void> {
+    const { status, clusterMembers } = this.#options;
+    for (const { id, directory } of clusterMembers.members) if (directory === RESERVED_FOR_VOTER) this.#voters.add(id);
+    const { leader, role } = status();
+    if (leader === 0 || this.#isChecking) return;
+    this.#isChecking = true;
+    try {
+      await this.#announce(leader);
+      await this.#move();
+      if (role !== 'leader') return;
+      await Promise.all(clusterMembers.members.filter(isUnclaimed).map((slot) => this.#fillSlot(slot)));
+      for (const id of this.#voters) await this.#promote(id);
+    } finally {
+      this.#isChecking = false;
+    }
+  }
+
+  /** Updates this member's client address in the configuration, as etcd's members do when they start. */
+  async #announce(leader: number): Promise<void> {
+    const { member, clusterMembers, perform, logger } = this.#options;
+    const [known, client] = [clusterMembers.byId(member), clusterMembers.unannounced()];
+    if (client === null) {
+      if (this.#askedLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
+      this.#askedLeader = 0;
+      return;
+    }
+    // A single member has no peer that would advertise the address.
+    if (known === undefined || clusterMembers.members.length === 1) return;
+    if (this.#askedLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
+    this.#askedLeader = leader;
+    if (this.#announcementsLeft === 0) return;
+    this.#announcementsLeft--;
+    const request = { type: 'readdress', member, host: known.peerHost, port: known.peerPort, client } as const;
+    try {
+      await perform(request, this.#stepSignal());
+    } catch (error) {
+      logger.warn({}, `cannot update this member's client address in the configuration: ${reasonOf(error)}`);
+    }
+  }
+
+  /**
+   * Updates this member's address after it has moved. The configured one may differ from its own for a good reason, for example because
+   * others reach it through a gateway. So it is replaced only if this member is not found there.
+   */
+  async #move(): Promise<void> {
+    const { member, clusterMembers, transport, perform, logger } = this.#options;
+    const moved = clusterMembers.unannouncedPeer();
+    const known = clusterMembers.byId(member);
+    if (moved === null || known === undefined || performance.now() < this.#moveAfterMs) return;
+    this.#moveAfterMs = performance.now() + MOVE_EVERY_MS;
+    const { own, listed } = moved;
+    // Peers could not reach a loopback address.
+    if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
+    const found = listed === null ? null : await transport.ask(listed, ASK_TIMEOUT_MS).catch(() => null);
+    if (found?.member === member) return;
+    const client = { host: known.clientHost || own.host, port: known.clientPort };
+    try {
+      await perform({ type: 'readdress', member, ...own, client }, this.#stepSignal());
+      logger.info({}, `the other members now know this one by ${own.host}:${own.port}`);
+    } catch (error) {
+      logger.warn({}, `cannot update this member's address in the configuration: ${reasonOf(error)}`);
+    }
+  }
+
+  async #fillSlot(slot: ClusterMember): Promise<void> {
+    const { transport, claim, logger } = this.#options;
+    const { id, peerHost: host, peerPort: port } = slot;
+    try {
+      const found = await transport.ask({ host, port }, ASK_TIMEOUT_MS);
+      await claim(slot, found, this.#stepSignal());
+      logger.info({ peer: id }, `${found.about.name} has started and claimed the slot reserved for member ${id}`);
+    } catch (error) {
+      const why = reasonOf(error);
+      // This is expected while the process for the slot has not started.
+      const isAway = error instanceof PolderError && error.code === 'NotReachable';
+      if (!isAway && this.#logged.get(id) !== why)
+        logger.warn({ peer: id }, `the slot reserved for member ${id} is still unclaimed: ${why}`);
+      this.#logged.set(id, why);
+    }
+  }
+
+  /** Promotes a learner. If it has not caught up, the next check retries. */
+  async #promote(id: number): Promise<void> {
+    const { clusterMembers, perform, logger } = this.#options;
+    const member = clusterMembers.byId(id);
+    if (member === undefined || member.votes) this.#voters.delete(id);
+    else if (!isUnclaimed(member)) {
+      const changes = [{ type: 'promote', member: id }] as const;
+      const done = await perform({ type: 'change', changes, waits: false }, this.#stepSignal()).catch(() => null);
+      if (done !== null) logger.info({ peer: id }, `${member.name} has caught up and is now a voter`);
+    }
+  }
+
+  #stepSignal(): AbortSignal {
+    return AbortSignal.any([this.#ended.signal, AbortSignal.timeout(STEP_TIMEOUT_MS)]);
+  }
+}
+
+function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || host.startsWith('127.');
+}
+
+function reasonOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,159 @@
+/**
+ * Finds out whether this member is cut off from the majority. The protocol waits for a leader until a request's time is
+ * up, but clients should not: another member may serve them.
+ *
+ *              hears no majority for an election time-out, or no leader for three
+ *   in contact ──────────────────────────────────────────────────────────────────► cut off
+ *        ▲                                                                            │
+ *        └──────────────────────── hears a majority, or a leader ─────────────────────┘
+ *
+ * During an election the members hear each other, so requests wait for the new leader.
+ */
+import { performance } from 'node:perf_hooks';
+import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
+
+const ELECTION_TIMEOUT_US = 1_000_000;
+const PROPOSAL_TIMEOUT_US = 5_000_000;
+/** An election begins after one to two time-outs without a leader. */
+const TIMEOUTS_WITHOUT_LEADER = 3;
+const POLLS_PER_TIMEOUT = 8;
+
+export interface QuorumMonitorOptions {
+  readonly member: number;
+  readonly timing: Partial<RaftTiming>;
+  readonly status: () => DriverStatus;
+  /** Sends a liveness probe to a peer. */
+  readonly probe: (peer: number) => void;
+  /** `silent` lists the voters that this member does not hear from. `why` is a message for the log. */
+  readonly onCutOff: (silent: readonly number[], why: string) => void;
+  readonly nowMs?: () => number;
+}
+
+export class QuorumMonitor {
+  readonly #options: QuorumMonitorOptions;
+  readonly #nowMs: () => number;
+  readonly #silenceMs: number;
+  readonly #gracePeriodMs: number;
+  readonly #heardMs = new Map<number, number>();
+  /** Silence is measured from this time. It is in the future during the grace period after startup. */
+  #sinceMs: number;
+  #startedMs: number;
+  #configurationIndex = 0;
+  #isLed = false;
+  /** When this member last knew a leader. */
+  #ledMs = Number.NEGATIVE_INFINITY;
+  #polledMs: number;
+  #isCutOff = false;
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(options: QuorumMonitorOptions) {
+    const { electionTimeoutUs = ELECTION_TIMEOUT_US, proposalTimeoutUs = PROPOSAL_TIMEOUT_US } = options.timing;
+    this.#options = options;
+    this.#nowMs = options.nowMs ?? (() => performance.now());
+    this.#silenceMs = electionTimeoutUs / 1_000;
+    this.#gracePeriodMs = proposalTimeoutUs / 1_000;
+    this.#polledMs = this.#nowMs();
+    this.#startedMs = this.#polledMs;
+    this.#sinceMs = this.#startedMs + this.#gracePeriodMs;
+  }
+
+  get isCutOff(): boolean {
+    if (this.#isCutOff) this.#evaluate();
+    return this.#isCutOff;
+  }
+
+  /**
+   * Whether no leader was found for as long as an election takes. Unlike `isCutOff`, this has no grace period after
+   * startup.
+   */
+  get isAlone(): boolean {
+    if (this.#options.status().leader !== 0) return false;
+    const nowMs = this.#nowMs();
+    const leaderlessMs = nowMs - Math.max(this.#ledMs, this.#startedMs);
+    // The only voter elects itself, however late its process gets to run.
+    if (this.#voters.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
+      if (leaderlessMs <= this.#gracePeriodMs) return false;
+    }
+    // While a majority answers, an election may still succeed.
+    const elections = this.#isAnsweredBy(nowMs - this.#silenceMs) ? 2 : 1;
+    return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
+  }
+
+  /** Called when the log is loaded, which may take long. If `hasPeers`, it polls until `stop` is called. */
+  start(hasPeers: boolean): void {
+    this.#polledMs = this.#nowMs();
+    this.#startedMs = this.#polledMs;
+    this.#sinceMs = this.#startedMs + this.#gracePeriodMs;
+    if (!hasPeers) return;
+    this.#timer = setInterval(() => this.poll(), this.#silenceMs / POLLS_PER_TIMEOUT).unref();
+  }
+
+  stop(): void {
+    if (this.#timer !== null) clearInterval(this.#timer);
+  }
+
+  /** Called for each frame from a peer. */
+  onFrameFrom(peer: number): void {
+    this.#heardMs.set(peer, this.#nowMs());
+  }
+
+  /** Must be called several times per election timeout. */
+  poll(): void {
+    const nowMs = this.#nowMs();
+    // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
+    const wasBusy = nowMs - this.#polledMs > (2 * this.#silenceMs) / POLLS_PER_TIMEOUT;
+    if (wasBusy && !this.#isCutOff) this.#sinceMs = Math.max(this.#sinceMs, nowMs);
+    this.#polledMs = nowMs;
+    this.#evaluate();
+    // Followers hear only from their leader unless they probe the others.
+    if (this.#hearsMajority(nowMs - this.#silenceMs / 2)) return;
+    for (const peer of new Set(this.#voters.flat())) {
+      if (peer !== this.#options.member) this.#options.probe(peer);
+    }
+  }
+
+  #evaluate(): void {
+    const nowMs = this.#nowMs();
+    const { leader, configurationIndex } = this.#options.status();
+    // The quorum may now include members that this one has not probed yet.
+    if (configurationIndex !== this.#configurationIndex) this.#sinceMs = Math.max(this.#sinceMs, nowMs);
+    this.#configurationIndex = configurationIndex;
+    // A majority has just elected this leader, or still follows it.
+    if (leader !== 0 && !this.#isLed) this.#sinceMs = nowMs;
+    this.#isLed = leader !== 0;
+    if (this.#isLed) this.#ledMs = nowMs;
+    const leaderlessMs = nowMs - Math.max(this.#ledMs, this.#sinceMs);
+    const wasCutOff = this.#isCutOff;
+    this.#isCutOff =
+      !this.#hearsMajority(nowMs - this.#silenceMs) || leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
+    if (this.#isCutOff && !wasCutOff) {
+      const voters = [...new Set(this.#voters.flat())];
+      const silent = voters.filter((id) => !this.#hears(id, nowMs - this.#silenceMs));
+      this.#options.onCutOff(silent, whyCutOff(voters.length, silent.length));
+    }
+  }
+
+  get #voters(): readonly (readonly number[])[] {
+    return votingSets(this.#options.status().configuration);
+  }
+
+  #hearsMajority(sinceMs: number): boolean {
+    return this.#sinceMs >= sinceMs || this.#isAnsweredBy(sinceMs);
+  }
+
+  #isAnsweredBy(sinceMs: number): boolean {
+    const isHeard = (id: number): boolean => this.#hears(id, sinceMs);
+    // A member that waits to be added knows no voters.
+    return this.#voters.every((voters) => voters.length === 0 || 2 * voters.filter(isHeard).length > voters.length);
+  }
+
+  #hears(id: number, sinceMs: number): boolean {
+    return id === this.#options.member || (this.#heardMs.get(id) ?? Number.NEGATIVE_INFINITY) >= sinceMs;
+  }
+}
+
+function whyCutOff(voters: number, silent: number): string {
+  if (voters === 0) return 'this member waits to be added to a cluster, and serves no clients until then';
+  const why = silent === 0 ? 'no leader was found, although all voters answer' : 'cut off from the majority';
+  return `${why}: clients are told to ask another member`;
+}

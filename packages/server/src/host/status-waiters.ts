@@ -1,0 +1,50 @@
+/** Lets callers wait until the member's status satisfies a condition. */
+import type { DriverStatus } from '@polder/core';
+import { abortError, stoppedInFlightError, timeoutError } from '../base/errors.ts';
+import { type CallOptions, timerMs } from './calls.ts';
+
+type Condition = (status: DriverStatus) => boolean;
+
+interface Watcher {
+  readonly isOver: Condition;
+  /** `isStopped` is true if the member stopped before the condition held. */
+  readonly settle: (isStopped: boolean) => void;
+}
+
+export class StatusWaiters {
+  readonly #watchers = new Set<Watcher>();
+
+  /** Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
+  async until(isOver: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
+    if (isOver(status)) return;
+    const waits = AbortSignal.any([
+      ...(signal === undefined ? [] : [signal]),
+      ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timerMs(timeoutMs))]),
+    ]);
+    await new Promise<void>((resolve, reject) => {
+      const onAbort = (): void => {
+        this.#watchers.delete(watcher);
+        reject(signal?.aborted === true ? abortError(signal, true) : timeoutError());
+      };
+      const watcher: Watcher = {
+        isOver,
+        settle: (isStopped) => {
+          this.#watchers.delete(watcher);
+          waits.removeEventListener('abort', onAbort);
+          if (isStopped) reject(stoppedInFlightError(null));
+          else resolve();
+        },
+      };
+      waits.addEventListener('abort', onAbort, { once: true });
+      this.#watchers.add(watcher);
+    });
+  }
+
+  observe(status: DriverStatus): void {
+    for (const watcher of this.#watchers) if (watcher.isOver(status)) watcher.settle(false);
+  }
+
+  stop(): void {
+    for (const watcher of this.#watchers) watcher.settle(true);
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Keeps the registers' membership in step with the cluster's. The cluster's log decides each change (core's
+ * consensus/epochs.ts). A member proposes a change once it is safe for the registers.
+ */
+import {
+  type DriverStatus,
+  encodeEpochChange,
+  type Membership,
+  mayAdvanceEpoch,
+  nextMembership,
+  type Rules,
+} from '@polder/core';
+import type { HostStatus } from '@polder/core/registers';
+
+const CHECK_EVERY_MS = 250;
+/** Delay before a proposal is retried in the same epoch, because it may have been lost. */
+const RETRY_MS = 2_000;
+const OTHERS_AFTER_MS = 5_000;
+/** Time that a live voter may need to be heard in a new epoch. */
+const SILENT_AFTER_MS = 3_000;
+/** Maximum time for which a membership change waits until the registers have caught up with the previous one. */
+const MAX_WAIT_MS = 60_000;
+/** From this version of the rules on, the cluster's state includes the members of the registers. */
+const RULES = 2;
+
+/** What the registers need of the cluster. */
+export interface FollowedCluster {
+  readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
+  status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
+  submit(command: Uint8Array): void;
+}
+
+/** This member's registers. */
+export interface LocalRegisters {
+  /** Returns null if the registers are not running. */
+  status(): HostStatus | null;
+  move(membership: Membership): void;
+  /** Starts the registers if they do not run yet. */
+  open(first: readonly number[]): void;
+  /** Closes the registers, if they run. */
+  leave(): void;
+}
+
+export class MembershipFollower {
+  readonly #cluster: FollowedCluster;
+  readonly #member: number;
+  readonly #registers: LocalRegisters;
+  readonly #timer: NodeJS.Timeout;
+  #configuration: DriverStatus['configuration'] | null = null;
+  #agreed: Membership | null = null;
+  #isDone = false;
+  #changedMs = Number.NEGATIVE_INFINITY;
+  #retryAtMs = 0;
+
+  constructor(cluster: FollowedCluster, member: number, follower: LocalRegisters) {
+    this.#cluster = cluster;
+    this.#member = member;
+    this.#registers = follower;
+    this.#timer = setInterval(() => this.check(), CHECK_EVERY_MS);
+    this.#timer.unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  check(): void {
+    const { configuration } = this.#cluster.status();
+    const agreed = this.#cluster.machine.registers;
+    if (configuration !== this.#configuration || agreed !== this.#agreed) {
+      this.#isDone = false;
+      this.#changedMs = performance.now();
+    }
+    if (agreed !== this.#agreed) this.#retryAtMs = 0;
+    this.#configuration = configuration;
+    this.#agreed = agreed;
+    if (this.#isDone) return;
+    if (configuration.members.length === 0) this.#registers.leave();
+    if (agreed?.members.includes(this.#member) === true) this.#registers.open(agreed.first);
+    const status = this.#registers.status();
+    if (status !== null) this.#isDone = this.#follow(status);
+  }
+
+  /** Returns whether the registers have the members of the configuration. */
+  #follow({ membership, voting }: HostStatus): boolean {
+    const [agreed, configuration] = [this.#agreed, this.#cluster.status().configuration];
+    if (agreed !== null && agreed.epoch > membership.epoch) {
+      if (agreed.members.includes(this.#member)) this.#registers.move(agreed);
+      return false;
+    }
+    const next = nextMembership(membership, configuration);
+    if (next === null) return !configuration.joint;
+    if (this.#shouldPropose() && mayAdvanceEpoch(membership, voting, next)) this.#propose(membership, voting);
+    return false;
+  }
+
+  /**
+   * Whether this member should propose now. The leader goes first, and the others follow later in case its registers
+   * have failed. Only the first proposal counts.
+   */
+  #shouldPropose(): boolean {
+    const nowMs = performance.now();
+    const isTime = this.#cluster.status().role === 'leader' || nowMs >= this.#changedMs + OTHERS_AFTER_MS;
+    return isTime && this.#cluster.machine.rules.agreed >= RULES && nowMs >= this.#retryAtMs;
+  }
+
+  #propose({ epoch, first }: Membership, voting: readonly number[]): void {
+    this.#retryAtMs = performance.now() + RETRY_MS;
+    this.#cluster.submit(encodeEpochChange({ epoch, first, voting }));
+  }
+
+  /**
+   * Returns why the cluster must not shrink to these members yet, or null. If members were removed faster than the
+   * registers can follow, writes that a quorum had acknowledged could be lost with them.
+   */
+  whyRemovalMustWait(members: readonly number[]): string | null {
+    this.check();
+    const status = this.#registers.status();
+    const isOver = performance.now() >= this.#changedMs + MAX_WAIT_MS;
+    if (isOver || status === null || status.phase !== 'running' || this.#cluster.machine.rules.agreed < RULES)
+      return null;
+    const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
+    if (isSafe && !this.#awaitsVoters(status, members)) return null;
+    return 'Nobody was removed yet, because the registers are still moving to the current members. Try again in a moment.';
+  }
+
+  /**
+   * Whether the removal must wait until the registers have all voters of the cluster. They gain one per epoch, so quick
+   * replacements could leave them so few that one dead member costs them their quorum. A member that stays silent may be
+   * removed meanwhile, because it may be what keeps them from gaining voters.
+   */
+  #awaitsVoters({ membership, voting }: HostStatus, staying: readonly number[]): boolean {
+    const next = nextMembership(membership, this.#cluster.status().configuration);
+    if (next === null || next.voters.every((id) => membership.voters.includes(id))) return false;
+    return voting.some((id) => !staying.includes(id)) || performance.now() < this.#changedMs + SILENT_AFTER_MS;
+  }
+}

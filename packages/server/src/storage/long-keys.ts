@@ -1,0 +1,68 @@
+/**
+ * Splits keys that are too long for LMDB into pieces. All pieces but the last are links. A link is stored among the
+ * keys of its level, and all keys that continue after it form another level, in a second table. A level's name is the
+ * hash of the links that lead to it:
+ *
+ * - table `keys`: …, "short", ⟨piece 1 of long keys⟩ → number of keys that begin with it, "shorter", …
+ * - table `long keys`: ⟨hash(piece 1)⟩ + "rest", ⟨hash(piece 1)⟩ + ⟨piece 2⟩ → …, ⟨hash(piece 1, piece 2)⟩ + "end", …
+ *
+ * A last piece is shorter than a link, so they cannot be confused, and keys stay in byte order.
+ */
+import { createHash } from 'node:crypto';
+
+/** Size of a link. With a level's hash of 32 bytes it stays below LMDB's limit of 1,978 bytes. */
+export const LINK_BYTES = 1_900;
+/** The level of keys without links. */
+export const TOP = new Uint8Array(0);
+
+/** Position of a key: its level, its last piece, and the links that lead there, outermost first. */
+export interface KeyLocation {
+  readonly level: Uint8Array;
+  readonly piece: Uint8Array;
+  readonly links: readonly { readonly level: Uint8Array; readonly piece: Uint8Array }[];
+}
+
+export function locateKey(key: Uint8Array): KeyLocation {
+  if (key.length < LINK_BYTES) return { level: TOP, piece: key, links: [] };
+  const links: { level: Uint8Array; piece: Uint8Array }[] = [];
+  let level: Uint8Array = TOP;
+  let rest = key;
+  while (rest.length >= LINK_BYTES) {
+    const piece = rest.subarray(0, LINK_BYTES);
+    links.push({ level, piece });
+    level = levelBehind(level, piece);
+    rest = rest.subarray(LINK_BYTES);
+  }
+  return { level, piece: rest, links };
+}
+
+export function levelBehind(level: Uint8Array, link: Uint8Array): Uint8Array {
+  return new Uint8Array(createHash('sha256').update(level).update(link).digest());
+}
+
+/** Adds the level to a piece, as the table of long keys stores it. */
+export function inLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
+  if (level.length === 0) return piece;
+  const bytes = new Uint8Array(level.length + piece.length);
+  bytes.set(level);
+  bytes.set(piece, level.length);
+  return bytes;
+}
+
+/** Converts a bound to the level after `link`: it is `below` or `above` all keys there, or among them. */
+export function boundBehind(bound: Uint8Array, link: Uint8Array): Uint8Array | 'below' | 'above' {
+  const length = Math.min(bound.length, LINK_BYTES);
+  for (let at = 0; at < length; at++) {
+    if (bound[at] !== link[at]) return (bound[at] as number) < (link[at] as number) ? 'below' : 'above';
+  }
+  return bound.length < LINK_BYTES ? 'below' : bound.subarray(LINK_BYTES);
+}
+
+/** Returns the first position after this level. A level is a hash, which never consists of ones only. */
+export function afterLevel(level: Uint8Array): Uint8Array {
+  const next = level.slice();
+  let at = next.length - 1;
+  while (next[at] === 0xff) next[at--] = 0;
+  next[at] = (next[at] as number) + 1;
+  return next;
+}

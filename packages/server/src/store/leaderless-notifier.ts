@@ -1,0 +1,35 @@
+import { performance } from 'node:perf_hooks';
+
+/** An election may take this long, so shorter leaderless periods are not reported. */
+const ELECTION_MS = 3_000;
+
+/** Notifies the reader of a watch when no events can arrive because the member knows no leader. */
+export class LeaderlessNotifier {
+  readonly #hasLeader: () => boolean;
+  readonly #onWaiting: (isWaiting: boolean) => void;
+  readonly #afterMs: number;
+  /** When the leader was lost, or null while there is one. */
+  #aloneSinceMs: number | null = null;
+  #isReported = false;
+
+  constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, afterMs = ELECTION_MS) {
+    this.#afterMs = afterMs;
+    this.#hasLeader = hasLeader;
+    this.#onWaiting = onWaiting;
+  }
+
+  /** Calls `wake` when it is time for the next check. The caller clears the timer. */
+  schedule(wake: () => void): NodeJS.Timeout {
+    return setTimeout(wake, this.#afterMs / 3).unref();
+  }
+
+  /** Checks for a leader, and calls the listener if that has changed. Throws the listener's errors. */
+  check(): void {
+    const nowMs = performance.now();
+    this.#aloneSinceMs = this.#hasLeader() ? null : (this.#aloneSinceMs ?? nowMs);
+    const isWaiting = this.#aloneSinceMs !== null && (this.#isReported || nowMs >= this.#aloneSinceMs + this.#afterMs);
+    if (isWaiting === this.#isReported) return;
+    this.#isReported = isWaiting;
+    this.#onWaiting(isWaiting);
+  }
+}

@@ -1,0 +1,38 @@
+/** A FIFO queue that holds each entry at most once. */
+export class UniqueQueue<Entry> {
+  readonly #entries = new Set<Entry>();
+  /**
+   * One long-lived iterator, because a new one would have to skip all deleted slots of the set to find its first entry.
+   */
+  #order = this.#entries.values();
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  has(entry: Entry): boolean {
+    return this.#entries.has(entry);
+  }
+
+  /** Adds the entry at the end, unless it is already queued. */
+  add(entry: Entry): void {
+    this.#entries.add(entry);
+  }
+
+  delete(entry: Entry): void {
+    this.#entries.delete(entry);
+  }
+
+  /** Removes and returns the first entry, or undefined if the queue is empty. */
+  take(): Entry | undefined {
+    let first = this.#order.next();
+    if (first.done === true) {
+      // An iterator that has reached the end does not see later entries.
+      this.#order = this.#entries.values();
+      first = this.#order.next();
+    }
+    if (first.done === true) return undefined;
+    this.#entries.delete(first.value);
+    return first.value;
+  }
+}

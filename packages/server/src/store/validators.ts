@@ -1,0 +1,125 @@
+/** Runtime validators for the arguments of the store's methods. */
+import type { Compare, RequestOp } from '@polder/core/kv';
+import {
+  ANYTHING,
+  COUNT,
+  FLAG,
+  FUNCTION,
+  fields,
+  INTEGER,
+  type Kind,
+  type KindsOf,
+  kind,
+  listOf,
+  oneOf,
+  PROPOSING,
+  TEXT,
+  WAITING,
+} from '../base/arguments.ts';
+import { isUint8Array } from '../base/deep-clone.ts';
+import type { CallOptions } from '../host/calls.ts';
+import type { RangeInput, Span, TxnInput } from './kv-requests.ts';
+import type { GrantOptions, PutOptions, ReadOptions, WatchInput, WriteOptions } from './store-client.ts';
+
+const TEXT_OR_BYTES = kind((value) => typeof value === 'string' || isUint8Array(value), 'a string or a Uint8Array');
+export const BYTES: Kind = (value, name) => (typeof value === 'string' ? TEXT : TEXT_OR_BYTES)(value, name);
+const LEASE = kind(
+  (value) => typeof value === 'bigint' || typeof (value as { id?: unknown } | null)?.id === 'bigint',
+  'a lease, or the id of one',
+);
+
+const PREFIX = fields<Extract<Span, { prefix: unknown }>>({ prefix: BYTES }, 'prefix');
+const FROM = fields<Extract<Span, { from: unknown }>>({ from: BYTES, to: BYTES }, 'from');
+export const SPAN: Kind = (value, name) =>
+  typeof value === 'object' && value !== null && 'prefix' in value ? PREFIX(value, name) : FROM(value, name);
+export const KEY_OR_SPAN: Kind = (value, name) =>
+  typeof value === 'object' && !isUint8Array(value) ? SPAN(value, name) : BYTES(value, name);
+
+const RANGE: KindsOf<RangeInput> = {
+  limit: COUNT,
+  revision: INTEGER,
+  order: oneOf('none', 'ascend', 'descend'),
+  sortBy: oneOf('key', 'version', 'create', 'mod', 'value'),
+  keysOnly: FLAG,
+  countOnly: FLAG,
+};
+const WRITING = { ...PROPOSING, previous: FLAG };
+
+export const GET_OPTIONS = fields<ReadOptions & Pick<RangeInput, 'revision'>>({
+  ...WAITING,
+  local: FLAG,
+  revision: INTEGER,
+});
+export const READ_OPTIONS = fields<ReadOptions>({ ...WAITING, local: FLAG });
+export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAITING, local: FLAG, ...RANGE });
+export const WRITE_OPTIONS = fields<WriteOptions>(WRITING);
+export const PUT_OPTIONS = fields<PutOptions>({ ...WRITING, lease: LEASE });
+export const KEEP_ALIVE = fields<CallOptions & Pick<PutOptions, 'lease'>>({ ...WAITING, lease: LEASE }, 'lease');
+export const WATCH_OPTIONS = fields<WatchInput>({
+  signal: WAITING.signal,
+  fromRevision: INTEGER,
+  previous: FLAG,
+  onWaiting: FUNCTION,
+});
+export const GRANT = fields<GrantOptions>(
+  { ttlSeconds: kind((value) => Number.isFinite(value) && Number(value) >= 0, 'a number of seconds') },
+  'ttlSeconds',
+);
+
+type Operation<Type extends RequestOp['type']> = KindsOf<Extract<RequestOp, { type: Type }>>;
+
+const BRANCH = listOf((value, name) => operation(value, name));
+const COMPARISONS = listOf((value, name) => comparison(value, name));
+const TXN: KindsOf<TxnInput> = { compare: COMPARISONS, success: BRANCH, failure: BRANCH };
+export const TRANSACTION = fields<TxnInput>(TXN);
+
+const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
+  range: fields<Operation<'range'>>(
+    {
+      type: ANYTHING,
+      key: BYTES,
+      rangeEnd: BYTES,
+      limit: INTEGER,
+      revision: INTEGER,
+      sortOrder: ANYTHING,
+      sortTarget: ANYTHING,
+      serializable: FLAG,
+      keysOnly: FLAG,
+      countOnly: FLAG,
+      minModRevision: INTEGER,
+      maxModRevision: INTEGER,
+      minCreateRevision: INTEGER,
+      maxCreateRevision: INTEGER,
+    },
+    'key',
+  ),
+  put: fields<Operation<'put'>>(
+    { type: ANYTHING, key: BYTES, value: BYTES, lease: LEASE, prevKv: FLAG, ignoreValue: FLAG, ignoreLease: FLAG },
+    'key',
+  ),
+  deleteRange: fields<Operation<'deleteRange'>>({ type: ANYTHING, key: BYTES, rangeEnd: BYTES, prevKv: FLAG }, 'key'),
+  txn: fields<Operation<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
+};
+
+const COMPARED: { readonly [Target in Compare['target']]: readonly [string, Kind] } = {
+  version: ['version', INTEGER],
+  create: ['createRevision', INTEGER],
+  mod: ['modRevision', INTEGER],
+  lease: ['lease', LEASE],
+  value: ['value', BYTES],
+};
+
+function operation(value: unknown, name: string): string | null {
+  const { type } = (value ?? {}) as { type?: unknown };
+  const found = Object.entries(OPERATIONS).find(([each]) => each === type);
+  return found === undefined ? oneOf(...Object.keys(OPERATIONS))(type, `${name}.type`) : found[1](value, name);
+}
+
+function comparison(value: unknown, name: string): string | null {
+  const { target } = (value ?? {}) as { target?: unknown };
+  const found = Object.entries(COMPARED).find(([each]) => each === target);
+  if (found === undefined) return oneOf(...Object.keys(COMPARED))(target, `${name}.target`);
+  const [, [field, of]] = found;
+  const common = { target: ANYTHING, key: BYTES, rangeEnd: BYTES, result: ANYTHING };
+  return fields<Record<string, unknown>>({ ...common, [field]: of }, 'key', 'result', field)(value, name);
+}

@@ -1,0 +1,47 @@
+/**
+ * Keep-alive frames, which members exchange every second. A paused process or a machine without power does not close
+ * its connections, and TCP may take many minutes to notice.
+ */
+import { wrapFrame } from '@polder/core';
+import { CHANNELS } from '../base/channels.ts';
+import type { Connection } from './connection.ts';
+
+/** Earlier releases send no keep-alives, and ignore frames on unknown channels. */
+export const KEEP_ALIVE_FRAME = wrapFrame(CHANNELS.keepAlive, new Uint8Array(0));
+export const KEEP_ALIVE_MS = 1_000;
+/** Number of missed keep-alives after which a peer counts as dead. etcd also waits 5 s. */
+const DEAD_AFTER_MISSES = 5;
+/** A peer that has missed fewer keep-alives is certainly alive. */
+const SUSPECT_AFTER_MISSES = 2;
+
+/**
+ * A failure detector for one peer. It counts checks rather than time, because this process may have been paused itself.
+ */
+export class FailureDetector {
+  #connection: Connection | null = null;
+  #bytesRead = 0;
+  #silent = 0;
+
+  /** Called when the peer has sent a keep-alive on this connection. From then on, keep-alives are expected. */
+  onKeepAlive(connection: Connection): void {
+    if (this.#connection !== connection) this.#bytesRead = 0;
+    this.#connection = connection;
+  }
+
+  /** Whether the peer was heard on this connection a moment ago. */
+  isHeard(connection: Connection | null): boolean {
+    return connection?.isOpen === true && connection === this.#connection && this.#silent < SUSPECT_AFTER_MISSES;
+  }
+
+  /** Returns whether the peer has been silent for too long. It must be called every second. */
+  isTimedOut(connection: Connection | null): boolean {
+    if (connection === null || connection !== this.#connection) {
+      this.#silent = 0;
+      return false;
+    }
+    // Compare received bytes, because a large frame takes long on a slow connection.
+    this.#silent = connection.bytesRead === this.#bytesRead ? this.#silent + 1 : 0;
+    this.#bytesRead = connection.bytesRead;
+    return this.#silent >= DEAD_AFTER_MISSES;
+  }
+}
