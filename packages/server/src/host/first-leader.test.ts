@@ -4,7 +4,7 @@ import { LocalNetwork } from './local-network.ts';
 
 const HOUR_US = 3_600_000_000;
 
-test('a new cluster holds its first election without waiting for the election time-out', async () => {
+test('a new cluster holds its first election without waiting for the election timeout', async () => {
   const network = new LocalNetwork();
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}` }));
   const start = ({ name }: { name: string }) =>

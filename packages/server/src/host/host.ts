@@ -79,10 +79,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly admission: Admission;
   /** Whether, and when, this member's own state may be read. */
   readonly catchUp: CatchUp;
-  /**
-   * Resolves when the member has released everything: with null if it was closed, otherwise with the reason why it
-   * stopped.
-   */
+  /** Resolves when the member has released everything: with null if it was closed, otherwise with why it stopped. */
   readonly stopped: Promise<Error | null>;
   readonly #disk: FileDisk | MemoryDisk;
   readonly #transport: MemberTransport;
@@ -460,7 +457,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return signal?.aborted === true ? abortError(signal, false) : null;
   }
 
-  // ── answers of the driver ─────────────────────────────────────────────────────────────────────────────────
+  // ── driver callbacks ──────────────────────────────────────────────────────────────────────────────────────
 
   onProposed(id: number, outcome: ProposalOutcome<Result>): void {
     if (outcome.type === 'rejected') return this.#proposals.fail(id, this.#rejected(outcome.reason));
@@ -547,10 +544,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     else queueMicrotask(() => void close());
   }
 
-  /**
-   * Drains clients, transfers leadership, fails pending requests with `Unknown`, and releases all resources. It is
-   * idempotent.
-   */
+  /** Drains clients, transfers leadership, fails pending requests with `Unknown`, releases resources. Idempotent. */
   close({ handOver: handsOver = true }: CloseOptions = {}): Promise<void> {
     this.#ending ??= this.#close(handsOver);
     return this.#ending;

@@ -52,7 +52,7 @@ function pass(ms: number): void {
 
 beforeEach(() => start(3));
 
-it('a member that hears nobody is cut off after an election time-out', () => {
+it('a member that hears nobody is cut off after an election timeout', () => {
   [sends, answers] = [[], []];
   pass(1_000);
   expect(contact.isCutOff).toBe(false);
@@ -66,7 +66,7 @@ it('a member whose leader died waits for the next one, as long as a majority ans
   expect(contact.isCutOff).toBe(false);
 });
 
-it('a member that the others can hear but that finds no leader gives up after three election time-outs', () => {
+it('a member that the others can hear but that finds no leader gives up after three election timeouts', () => {
   [sends, leader] = [[], 0];
   pass(3_000 + LOOK_MS);
   expect(contact.isCutOff).toBe(true);
@@ -99,7 +99,7 @@ it('a member is in contact again as soon as it has a leader', () => {
   expect([contact.isCutOff, cutOffs]).toEqual([false, 1]);
 });
 
-it('after a change of voters, members that nobody asked before have an election time-out to answer', () => {
+it('after a change of voters, members that nobody asked before have an election timeout to answer', () => {
   voters = [1, 3];
   answers = [];
   pass(LOOK_MS + 1_000);

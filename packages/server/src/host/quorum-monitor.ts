@@ -2,7 +2,7 @@
  * Finds out whether this member is cut off from the majority. The protocol waits for a leader until a request's time is
  * up, but clients should not: another member may serve them.
  *
- *              hears no majority for an election time-out, or no leader for three
+ *              hears no majority for an election timeout, or no leader for three
  *   in contact ──────────────────────────────────────────────────────────────────► cut off
  *        ▲                                                                            │
  *        └──────────────────────── hears a majority, or a leader ─────────────────────┘
@@ -14,7 +14,7 @@ import { type DriverStatus, type RaftTiming, votingSets } from '@polder/core';
 
 const ELECTION_TIMEOUT_US = 1_000_000;
 const PROPOSAL_TIMEOUT_US = 5_000_000;
-/** An election begins after one to two time-outs without a leader. */
+/** An election begins after one to two timeouts without a leader. */
 const TIMEOUTS_WITHOUT_LEADER = 3;
 const POLLS_PER_TIMEOUT = 8;
 

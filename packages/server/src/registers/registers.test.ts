@@ -55,7 +55,7 @@ describe('registers', () => {
     expect(await one.get('at/weak')).toBeNull();
   });
 
-  it('refuse strong requests without a majority, serve weaker ones, and agree again when the links are restored', async () => {
+  it('reject strong requests without a majority, serve weaker ones, and agree again when the links are restored', async () => {
     const [one, two, three] = await startRegistersCluster('tcp');
     await one.registers.write('x', 'old', { level: 'strong' });
     await setLinks(one, 'block');
@@ -198,7 +198,7 @@ describe('registers', () => {
     await expect(malformed).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
-  it('leave the outcome unknown if a repeated write is refused', async () => {
+  it('leave the outcome unknown if a repeated write is rejected', async () => {
     const [one] = await startRegistersCluster('memory');
     const tag = '1.0@2.7.1';
     const repeat = (signal?: AbortSignal) =>

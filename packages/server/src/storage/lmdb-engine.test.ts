@@ -195,7 +195,7 @@ describe('a store in LMDB', () => {
     expect(await entries(subject)).toBe(0);
   });
 
-  it('refuses other files, stores of another owner, and unknown tables (T7)', async () => {
+  it('rejects other files, stores of another owner, and unknown tables (T7)', async () => {
     await writeFile(join(directory, 'text'), 'x'.repeat(10_000));
     await expect(Subject.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
     const mine = await Subject.open();

@@ -88,7 +88,7 @@ describe('the key-value machine over LMDB', () => {
     await again.storage.close();
   });
 
-  it('gives the file a table for large values only with the first one, because older programs refuse it (T9)', async () => {
+  it('gives the file a table for large values only with the first one, because older programs reject it (T9)', async () => {
     const memory = new KvStateMachine();
     let subject = await Subject.open();
     const apply = (command: Uint8Array): void => {

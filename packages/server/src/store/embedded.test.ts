@@ -94,7 +94,7 @@ describe('a member that is alone', () => {
     expect(await member.delete({ from: 'a' })).toMatchObject({ deleted: 2 });
   });
 
-  it('refuses a request that members could not read from the log, which would stop all of them', async () => {
+  it('rejects a request that members could not read from the log, which would stop all of them', async () => {
     const member = await started({});
     const requests = [
       { success: [{ type: 'range', key: 'key', sortOrder: 'descending' }] },
@@ -125,7 +125,7 @@ describe('members of one process', () => {
     expect(text((await followers[1].get('key'))?.value ?? new Uint8Array(0))).toBe('value');
   });
 
-  it('refuse writes on a follower if forwarding is off, and name the leader', async () => {
+  it('reject writes on a follower if forwarding is off, and name the leader', async () => {
     const { leader, followers } = await startCluster();
     const error = await followers[0].put('key', 'value', { forward: false }).catch((failure: unknown) => failure);
     expect(error).toBeInstanceOf(NotLeaderError);
@@ -234,7 +234,7 @@ describe('a session', () => {
     expect((await two.get('count'))?.version).toBe(2);
   });
 
-  it('is refused everywhere after it was closed', async () => {
+  it('is rejected everywhere after it was closed', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');
@@ -264,7 +264,7 @@ describe('a session', () => {
     expect(await leader.get('key')).toBeNull();
   });
 
-  it('refuses the slower one of two holders', async () => {
+  it('rejects the slower one of two holders', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('key', '1');

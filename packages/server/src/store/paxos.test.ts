@@ -30,7 +30,7 @@ it('three members keep a store under any leader (PI10)', () =>
     expect(await valueAt(leader)).toBe('another');
   }));
 
-it('a data directory remembers which protocol wrote it, and refuses the other (R26)', async () => {
+it('a data directory remembers which protocol wrote it, and rejects the other (R26)', async () => {
   const dataDirectory = temporaryDirectory();
   const first = await startMember({ ...PAXOS, dataDirectory });
   await first.put('key', 'value');

@@ -14,7 +14,7 @@ afterAll(() => member.close());
 /** The function without its types. */
 type Loose = Record<string, (...given: unknown[]) => Promise<unknown>>;
 
-it('wrong types are refused, and the member continues (K17)', async () => {
+it('wrong types are rejected, and the member continues (K17)', async () => {
   await member.put('a', 'b');
   const loose = member as unknown as Loose;
   const all = { from: '' };

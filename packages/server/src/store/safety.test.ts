@@ -18,7 +18,7 @@ async function started(): Promise<Member> {
 }
 
 describe('an argument', () => {
-  it('with an unknown name is refused by that name, and nothing is changed', async () => {
+  it('with an unknown name is rejected by that name, and nothing is changed', async () => {
     const member = await started();
     const { registers } = member;
     const session = await member.session();
@@ -127,7 +127,7 @@ describe('a lease', () => {
 });
 
 describe('the previous holder of a session', () => {
-  it('is refused, and never gets the result of another holder’s command', async () => {
+  it('is rejected, and never gets the result of another holder’s command', async () => {
     const member = await started();
     const first = await member.session();
     await first.put('key', '1');

@@ -110,7 +110,7 @@ describe('a watch', () => {
     expect(told).toEqual([true, false]);
   });
 
-  it('refuses invalid keys', async () => {
+  it('rejects invalid keys', async () => {
     const member = await started();
     expect(() => member.watch('')).toThrow(expect.objectContaining({ code: 'EmptyKey' }));
   });

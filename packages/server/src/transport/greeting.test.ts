@@ -47,7 +47,7 @@ const addressOf = (id: number, { transport }: { transport: PeerTransport }) => (
   port: transport.port,
 });
 
-it('a member is judged by the greeting after its hello, and learns why it is refused', async () => {
+it('a member is judged by the greeting after its hello, and learns why it is rejected', async () => {
   const [one, two] = [await started(1, 'yes'), await started(2, 'no')];
   two.transport.setPeers([addressOf(1, one)]);
   await until(() => two.transport.counters.refusedByPeer > 0);

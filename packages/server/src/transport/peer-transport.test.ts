@@ -126,7 +126,7 @@ test('a member connects at once to one that has connected to it, however long it
   await one.until(() => one.transport.reachable().includes(2));
 });
 
-test('a member of another cluster is refused by name on both sides', async () => {
+test('a member of another cluster is rejected by name on both sides', async () => {
   const { one, two } = await pair({}, { cluster: 'other' });
   await one.until(() => one.transport.counters.WrongCluster > 0 && one.transport.counters.refusedByPeer > 0);
   expect(one.warnings.join('\n')).toContain('belongs to cluster "other", and this one to "test"');
@@ -134,7 +134,7 @@ test('a member of another cluster is refused by name on both sides', async () =>
   expect(two.received).toEqual([]);
 });
 
-test('a member that answers at the wrong address is refused', async () => {
+test('a member that answers at the wrong address is rejected', async () => {
   const one = new Probe(1, [2]);
   const three = new Probe(3, [1]);
   await one.transport.listen();
@@ -159,7 +159,7 @@ test('a process with another directory never replaces the known one, and learns 
   expect(one.transport.reachable()).toEqual([2]);
 });
 
-test('a member with an emptied directory is accepted if the old process is gone, so that the replica can refuse it (R26)', async () => {
+test('a member with an emptied directory is accepted if the old process is gone, so that the replica can reject it (R26)', async () => {
   const { one, two } = await joined({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
   await one.until(() => one.transport.reachable().length === 0);
@@ -172,7 +172,7 @@ test('a member with an emptied directory is accepted if the old process is gone,
   expect(one.received[0]).toMatchObject({ from: 2, directory: 999 });
 });
 
-test('another protocol version is refused with a message', async () => {
+test('another protocol version is rejected with a message', async () => {
   const one = new Probe(1, [2]);
   await one.transport.listen();
   const bytes = encodeHello(
@@ -314,7 +314,7 @@ test('the member says when its port refuses further connections', async () => {
   expect(one.warnings).toEqual([expect.stringContaining('too many are open')]);
 });
 
-test('a silent member is disconnected, unless it never sent signs of life', async () => {
+test('a silent member is disconnected, unless it never sent keep-alives', async () => {
   const one = new Probe(1, [], { keepAliveMs: 5 });
   await one.transport.listen();
   const { port } = one.transport;

@@ -52,7 +52,7 @@ describe('one member with authentication', () => {
     expect(await member.get('secret')).toMatchObject({ value: utf8('hidden') });
   });
 
-  test('refuses wrong passwords and invalid tokens, without saying more', async () => {
+  test('rejects wrong passwords and invalid tokens, without saying more', async () => {
     const failed = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
     for (const name of ['ann', 'nix']) await expect(nobody.login(name, 'wrong')).rejects.toMatchObject(failed);
     const forged = await Client.of(member, 'KzyvqzSwzVLjRfhX.12');
@@ -60,7 +60,7 @@ describe('one member with authentication', () => {
     await forged.close();
   });
 
-  test('writes no refused request to the log', async () => {
+  test('writes no rejected request to the log', async () => {
     const before = member.status().appliedIndex;
     await expect(ann.put('secret')).rejects.toMatchObject(DENIED);
     await expect(nobody.put('a')).rejects.toMatchObject(NAMELESS);

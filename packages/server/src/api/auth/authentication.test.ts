@@ -84,14 +84,14 @@ describe('a member with users', () => {
     await expect(root.get('a')).rejects.toMatchObject({ code: 16 });
   });
 
-  test('refuses permissions for an empty key, which would mean all keys', async () => {
+  test('rejects permissions for an empty key, which would mean all keys', async () => {
     const perm = { permType: 0, key: utf8(''), rangeEnd: utf8('\0') };
     await expect(
       root.call('Auth/RoleGrantPermission', rpc.AuthRoleGrantPermissionRequest, { name: 'some', perm }),
     ).rejects.toMatchObject({ code: 3, message: 'etcdserver: invalid auth management' });
   });
 
-  test('refuses invalid Unicode, because different passwords could become equal', async () => {
+  test('rejects invalid Unicode, because different passwords could become equal', async () => {
     const [latin, half] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
     const field = (number: number, value: Uint8Array): Uint8Array =>
       Buffer.concat([Buffer.from([number * 8 + 2, value.length]), value]);
@@ -142,7 +142,7 @@ describe('a member without users', () => {
     await member.close();
   });
 
-  test('refuses all requests from web pages', async () => {
+  test('rejects all requests from web pages', async () => {
     const origin = { origin: 'http://page.example' };
     for (const path of ['/v3/kv/range', '/polder/registers/write', '/polder/members', '/polder/links', '/polder/nix']) {
       expect((await nobody.http(path, {}, origin))[0], path).toBe(403);

@@ -15,7 +15,7 @@ test('an owner with many jobs delays mainly itself, because others get the next 
   expect(done).toEqual(['flood 0', 'flood 1', 'ann', 'bob', 'flood 2', 'flood 3', 'flood 4']);
 });
 
-test('if too many jobs wait, only those of the longest queue are refused', async () => {
+test('if too many jobs wait, only those of the longest queue are rejected', async () => {
   const [turns, done]: [FairQueue, string[]] = [new FairQueue(3), []];
   const messages: string[] = [];
   turns.onFull = (message) => messages.push(message);

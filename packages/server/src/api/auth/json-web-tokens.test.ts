@@ -117,7 +117,7 @@ test('a token is valid only in its period, and only with the claims of etcd', ()
   expect(exp - now).toBeGreaterThanOrEqual(7_200);
 });
 
-test('a setting that cannot work is refused, and the error names the reason', () => {
+test('a setting that cannot work is rejected, and the error names the reason', () => {
   expect([readAuthToken(), readAuthToken('simple')]).toEqual([null, null]);
   for (const [setting, reason] of [
     ['', 'must be "simple"'],

@@ -13,7 +13,7 @@ describe('a password', () => {
     expect(await passwords.matches(hashes[0] ?? null, 'Secret', ALWAYS)).toBe(false);
   });
 
-  test('is refused if it is too long', async () => {
+  test('is rejected if it is too long', async () => {
     await expect(new Passwords().hash('x'.repeat(1_025), ALWAYS)).rejects.toThrow('at most 1024 bytes');
   });
 

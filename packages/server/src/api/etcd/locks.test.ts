@@ -106,7 +106,7 @@ describe('etcd’s Lock service', () => {
     await unlock(await again);
   });
 
-  it('creates a lease for clients without one, and refuses unknown leases', async () => {
+  it('creates a lease for clients without one, and rejects unknown leases', async () => {
     const key = await lock('window', 0n);
     expect((await member.get(key))?.lease).not.toBe(0n);
     await unlock(key);

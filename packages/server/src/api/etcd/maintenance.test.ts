@@ -52,7 +52,7 @@ describe('hashes', () => {
     expect(one.snapshotsOpen).toBe(0);
   });
 
-  it('are equal at the revision to which members were compacted, and refused before it and for the future', async () => {
+  it('are equal at the revision to which members were compacted, and rejected before it and for the future', async () => {
     const compact: KvRequest = { type: 'compact', revision: 3 };
     const store = await storeAfter(put('a', '1'), put('a', '2'), compact);
     const ahead = await storeAfter(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));
@@ -84,7 +84,7 @@ describe('hashes', () => {
   });
 });
 
-it('a downgrade is refused as by etcd 3.5', async () => {
+it('a downgrade is rejected as by etcd 3.5', async () => {
   const refusal = (action: 0 | 1 | 2, version: string) =>
     call(new MemoryStore(), 'Downgrade', DowngradeRequest.encode({ action, version }).finish());
   const invalid = { code: 3, message: 'etcdserver: invalid downgrade target version' };

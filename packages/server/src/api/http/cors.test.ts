@@ -32,7 +32,7 @@ test('an allowed page may ask, send requests and read the answers', async () => 
   }
 });
 
-test('text that is no origin is refused at the start', async () => {
+test('text that is no origin is rejected at the start', async () => {
   for (const wrong of ['', 'a.example', 'https://a.example/', 'https://a.example/x', 'ftp://a.example', 'https://*']) {
     await expect(startMember({ cors: [wrong] }), wrong).rejects.toThrow('an origin like https://console.example');
   }

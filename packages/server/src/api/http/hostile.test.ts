@@ -72,7 +72,7 @@ describe('a request', () => {
     await stillServes();
   });
 
-  test('over 2 MiB is refused by its size before it is read', async () => {
+  test('over 2 MiB is rejected by its size before it is read', async () => {
     const message = putOf(bytes('k'), new Uint8Array(3 * 1024 * 1024));
     const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
     expect(await refusal(PUT, message)).toEqual([8, text]);
@@ -158,7 +158,7 @@ describe('a compressed request', () => {
     expect(await sent('snappy', putOf(bytes('k'), bytes('v')))).toEqual(['12', 'gzip']);
   });
 
-  test('is refused if it is damaged, or too large once it is unpacked', async () => {
+  test('is rejected if it is damaged, or too large once it is unpacked', async () => {
     expect((await sent('gzip', bytes('no gzip')))[0]).toBe('13');
     expect((await sent('gzip', gzipSync(new Uint8Array(MAX_MESSAGE_BYTES + 1))))[0]).toBe('8');
     await stillServes();
@@ -179,7 +179,7 @@ describe('a frame', () => {
     }
   });
 
-  test('is refused if it has an invalid flag, unexpected compression or an early end', () => {
+  test('is rejected if it has an invalid flag, unexpected compression or an early end', () => {
     const code = (act: () => unknown): number => {
       try {
         act();

@@ -75,7 +75,7 @@ test('probes list their checks, and leave out those that are excluded, as etcd d
   expect((await answer('/health?exclude=NOSPACE&serializable=true'))[0]).toBe(200);
 });
 
-test('a member that refuses writes is ready but unhealthy, unless the client excludes that alarm', async () => {
+test('a member that rejects writes is ready but unhealthy, unless the client excludes that alarm', async () => {
   store.whyNoSpace = 'the quota is reached';
   const health = await fetch(url('/health'));
   expect(health.status).toBe(503);
@@ -164,7 +164,7 @@ test('link rules are applied completely or not at all', async () => {
   expect(applied.length).toBe(1);
 });
 
-test('link rules are refused if fault injection is off', async () => {
+test('link rules are rejected if fault injection is off', async () => {
   const sound = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
   const response = await fetch(`http://127.0.0.1:${sound.port}/polder/links`, { method: 'POST', body: '[]' });
   expect(response.status).toBe(403);

@@ -131,7 +131,7 @@ describe('a stream', () => {
     expect(await metric('etcd_debugging_mvcc_watch_stream_total')).toBe(0);
   });
 
-  test('is refused if its client requires a leader and there is none', async () => {
+  test('is rejected if its client requires a leader and there is none', async () => {
     store.failure = 'NoLeader';
     expect(await client.open({ hasleader: 'true' }).hear()).toBe('code 14: etcdserver: no leader');
     const stream = client.open();

@@ -3,7 +3,7 @@ import { HeapBudget, usableBytes } from './heap-budget.ts';
 
 const heapOf = (used_heap_size: number) => ({ used_heap_size, heap_size_limit: 4_345e6 });
 
-it('commands are refused while the state fills the memory of the process', () => {
+it('commands are rejected while the state fills the memory of the process', () => {
   let heap = heapOf(100e6);
   const room = new HeapBudget(() => heap);
   heap = heapOf(3_600e6);

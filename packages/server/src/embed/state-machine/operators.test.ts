@@ -70,7 +70,7 @@ it('a member logs to the logger of its program', async () => {
   expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toContain('stopped');
 });
 
-it('commands for which there is no room are refused, or wait for it', async () => {
+it('commands for which there is no room are rejected, or wait for it', async () => {
   const member = await startLengths();
   const propose = (options = {}) =>
     Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));

@@ -150,7 +150,7 @@ describe('a replicated state machine', () => {
       expect(after.term).toBeGreaterThan(before.term);
     }));
 
-  it('refuses commands on a follower if forwarding is off', () =>
+  it('rejects commands on a follower if forwarding is off', () =>
     withElections(0, startBanks, async ({ leader, followers }) => {
       const proposal = followers[0].propose({ account: 'x', amount: 1 }, { forward: false });
       const error = await proposal.catch((failure: unknown) => failure);
@@ -257,7 +257,7 @@ describe('a replicated state machine', () => {
     });
   });
 
-  it('treats a time-out that is too long for a timer as none', async () => {
+  it('treats a timeout that is too long for a timer as none', async () => {
     const bank = await start();
     const timeoutMs = Number.POSITIVE_INFINITY;
     expect(await bank.propose({ account: 'x', amount: 1 }, { timeoutMs })).toBe(1);
@@ -275,7 +275,7 @@ describe('a replicated state machine', () => {
     expect(await bank.propose({ account: 'x', amount: 1 })).toBe(1);
   });
 
-  it('refuses commands that are too large', async () => {
+  it('rejects commands that are too large', async () => {
     const bank = await start();
     const account = 'x'.repeat(1024 * 1024);
     await expect(bank.propose({ account, amount: 1 })).rejects.toMatchObject({ code: 'CommandTooLarge' });
@@ -303,7 +303,7 @@ describe('a session of a replicated state machine', () => {
     },
   );
 
-  it('refuses late commands after its end, and is never revived', async () => {
+  it('rejects late commands after its end, and is never revived', async () => {
     const { leader, followers } = await startBanks();
     const session = await leader.session();
     const { token } = session;

@@ -61,7 +61,7 @@ function startCounters(optionsOf: (name: string) => Options = () => ({})): Promi
 }
 
 describe('a command', () => {
-  it('is refused before it enters the log if JSON would change it', async () => {
+  it('is rejected before it enters the log if JSON would change it', async () => {
     const counter = await start();
     const circle: { self?: unknown } = {};
     circle.self = circle;
@@ -80,7 +80,7 @@ describe('a command', () => {
     expect(await counter.propose({ add: 1 })).toBe(1);
   });
 
-  it('is refused if its codec cannot decode it', async () => {
+  it('is rejected if its codec cannot decode it', async () => {
     const command = {
       encode: ({ add }: Change) => Uint8Array.of(add),
       decode: ([add = 0]: Uint8Array) => {
@@ -118,7 +118,7 @@ describe('a command', () => {
     await ticker.close();
   });
 
-  it('does not stop the members if the user’s check refuses it', async () => {
+  it('does not stop the members if the user’s check rejects it', async () => {
     const check = ({ add }: Change): void => {
       if (add < 0) throw new RangeError('only more');
     };
@@ -178,7 +178,7 @@ describe('a session at the end of its block', () => {
 });
 
 describe('the previous holder of a session', () => {
-  it('is refused, and never gets the result of another holder’s command', async () => {
+  it('is rejected, and never gets the result of another holder’s command', async () => {
     const { network, leader, followers } = await startCounters();
     const first = await leader.session();
     await first.propose({ add: 1 });

@@ -94,7 +94,7 @@ describe('the admission of a peer', () => {
     ]);
   });
 
-  it('refuses an earlier version, which answers nothing, and checks again later', () => {
+  it('rejects an earlier version, which answers nothing, and checks again later', () => {
     admission.refusal(hello(), null);
     for (let turn = 0; turn < 45; turn++, nowMs += 250) expect(passes()).toEqual([false, false]);
     expect(warnings[0]).toContain('Run the same version of Polder on every member');
@@ -103,7 +103,7 @@ describe('the admission of a peer', () => {
     expect(admission.refusal(hello(), null)).toBeNull();
   });
 
-  it('refuses a member with another kind of state when it connects', () => {
+  it('rejects a member with another kind of state when it connects', () => {
     const machine = greetingOf('machine', 0);
     expect(admission.refusal(hello(), machine)).toMatchObject({ code: 'WrongCluster' });
     expect(passes()).toEqual([false, false]);
@@ -123,7 +123,7 @@ describe('the admission of a peer', () => {
     await expect(links.ask({ host: 'm2', port: 1 }, 1)).rejects.toMatchObject({ code: 'VersionMismatch' });
   });
 
-  it('refuses a member of another cluster with the same name, also if it learns of that only later', () => {
+  it('rejects a member of another cluster with the same name, also if it learns of that only later', () => {
     cluster = 7;
     expect(admission.refusal(hello(), greetingOf('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
     expect(admission.refusal(hello(), greetingOf('store', 1, 7))).toBeNull();
@@ -136,7 +136,7 @@ describe('the admission of a peer', () => {
     expect(warnings).toEqual([expect.stringContaining('There are two clusters with this name')]);
   });
 
-  it('refuses a second process with the same number as long as the first one runs', () => {
+  it('rejects a second process with the same number as long as the first one runs', () => {
     const [first, second] = [greetingOf('store', 1), greetingOf('store', 1)];
     expect(admission.refusal(hello(), first)).toBeNull();
     heard = [2];

@@ -287,7 +287,7 @@ describe('a cluster that grows and shrinks', () => {
 });
 
 describe('a change of the membership', () => {
-  it('is refused with advice if the process does not run, has its own cluster, or a used number or name', async () => {
+  it('is rejected with advice if the process does not run, has its own cluster, or a used number or name', async () => {
     const { member: one } = await founded();
     const nobody = await addresses(2);
     const absent = { type: 'add', host: '127.0.0.1', port: nobody.peerPort } as const;
@@ -334,7 +334,7 @@ describe('a change of the membership', () => {
     expect(await get(two.member, 'first')).toBe('1');
   });
 
-  it('is refused with etcd’s message if it would leave no majority of connected voters', async () => {
+  it('is rejected with etcd’s message if it would leave no majority of connected voters', async () => {
     const { member: one } = await founded();
     const [two, three] = [await joined(2), await joined(3)];
     for (const { self } of [two, three]) await add(one, self, false);

@@ -31,7 +31,7 @@ describe('a request to change the membership', () => {
     ['no host', { type: 'readdress', member: 1, port: 1 }],
     ['a host as long as a page', { type: 'add', host: 'h'.repeat(256), port: 1 }],
     ['a transfer to nobody', { type: 'transfer', to: -1 }],
-  ])('with %s is refused as a whole', (_, request) => {
+  ])('with %s is rejected as a whole', (_, request) => {
     expect(() => parse(request)).toThrow(expect.objectContaining({ code: 'InvalidRequest' }));
   });
 

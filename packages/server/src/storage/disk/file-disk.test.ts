@@ -105,7 +105,7 @@ test('reading a missing file fails', async () => {
   expect(existsSync(join(disk.directory, 'none'))).toBe(false);
 });
 
-test('names outside of the directory, of its lock or of its identity are refused', async () => {
+test('names outside of the directory, of its lock or of its identity are rejected', async () => {
   const disk = await opened();
   disk.onComplete(() => {});
   for (const file of ['../x', '/etc/passwd', '', '.', 'a/b', 'lock', 'identity.json']) {
@@ -324,7 +324,7 @@ test('the directory records which number its member has in the cluster, for good
   expect((await opened(path)).identity.number).toBe(3);
 });
 
-test('the directory of another member or cluster is refused and not changed', async () => {
+test('the directory of another member or cluster is rejected and not changed', async () => {
   const path = join(root, 'data');
   await opened(path);
   await disks.pop()?.close();
@@ -336,7 +336,7 @@ test('the directory of another member or cluster is refused and not changed', as
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
 });
 
-test('a read-only directory is refused with advice', async () => {
+test('a read-only directory is rejected with advice', async () => {
   const path = join(root, 'data');
   await opened(path);
   await disks.pop()?.close();
@@ -356,7 +356,7 @@ test('a read-only directory is refused with advice', async () => {
   }
 });
 
-test('a directory of an earlier format is refused with the way to move its data', async () => {
+test('a directory of an earlier format is rejected with the way to move its data', async () => {
   const path = join(root, 'data');
   await (await FileDisk.open(path, OWNER)).close();
   const identity = join(path, 'identity.json');
@@ -375,7 +375,7 @@ test('a directory of an earlier format is refused with the way to move its data'
   });
 });
 
-test('a file at the directory’s path is refused', async () => {
+test('a file at the directory’s path is rejected', async () => {
   writeFileSync(join(root, 'file'), '');
   await expect(FileDisk.open(join(root, 'file'), OWNER)).rejects.toMatchObject({ code: 'NotADirectory' });
   await expect(FileDisk.open(join(root, 'file', 'below'), OWNER)).rejects.toMatchObject({ code: 'NotADirectory' });
@@ -420,7 +420,7 @@ test.runIf(process.platform === 'linux')('of many candidates for a socket lock a
   expect(readdirSync(root)).toEqual([]);
 });
 
-test('a second process is refused while the first one holds the directory, and accepted when that has died', async () => {
+test('a second process is rejected while the first one holds the directory, and accepted when that has died', async () => {
   const path = join(root, 'data');
   const { child, line } = await holder(path);
   expect(line).toMatch(/^held \d+/);

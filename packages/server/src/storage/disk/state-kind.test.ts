@@ -76,7 +76,7 @@ describe('a data directory', () => {
   });
 });
 
-it('a member with a state machine instead of a store is refused by the others, which continue', async () => {
+it('a member with a state machine instead of a store is rejected by the others, which continue', async () => {
   const network = new LocalNetwork();
   const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
   const timing = { electionTimeoutUs: 100_000, heartbeatUs: 10_000 };

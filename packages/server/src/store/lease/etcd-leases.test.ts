@@ -77,7 +77,7 @@ describe('etcd’s Lease service', () => {
     await revoke(lease.ID);
   });
 
-  it('refuses with etcd’s codes and messages', async () => {
+  it('rejects with etcd’s codes and messages', async () => {
     await grant(100n, ID);
     await expect(grant(100n, ID)).rejects.toMatchObject({ code: 9, message: 'etcdserver: lease already exists' });
     await expect(grant(9_000_000_001n)).rejects.toMatchObject({ code: 11, message: 'etcdserver: too large lease TTL' });

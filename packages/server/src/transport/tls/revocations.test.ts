@@ -67,12 +67,12 @@ test('a file can have the lists of several CAs, and each counts only for its own
   expect([good, bad, alien].map((each) => refusal(open(both), each))).toEqual([null, 'CERT_REVOKED', 'CERT_REVOKED']);
 });
 
-test('a certificate of a CA that is not in the trusted file is refused, because it may be revoked', async () => {
+test('a certificate of a CA that is not in the trusted file is rejected, because it may be revoked', async () => {
   await authority.revoke(crlFile, []);
   expect(refusal(open(), await stranger.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });
 
-test('an unusable list is refused at the start. While running, the previous list stays in use', async () => {
+test('an unusable list is rejected at the start. While running, the previous list stays in use', async () => {
   await authority.revoke(crlFile, [bad]);
   const whole = readFileSync(crlFile);
   const running = open();

@@ -183,7 +183,7 @@ test('node:http2 gets every header back that it sends, also those that it names 
   session.destroy();
 });
 
-test('refuses calls beyond the maximum, which may be tried again', async () => {
+test('rejects calls beyond the maximum, which may be tried again', async () => {
   serve = () => undefined;
   const client = hello();
   for (let i = 0; i <= MAX_STREAMS; i++) client.send(headers(2 * i + 1));

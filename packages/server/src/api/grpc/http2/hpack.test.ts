@@ -73,11 +73,11 @@ test.each([
   ['a string that is longer than the block', '00 05 61'],
   ['a block that ends in the middle of a number', 'ff'],
   ['a table that is larger than allowed', '3f e2 1f'],
-])('refuses %s', (_, block) => {
+])('rejects %s', (_, block) => {
   expect(() => new HeaderDecoder().decode(hex(block))).toThrow('malformed');
 });
 
-test('refuses Huffman code with a wrong end, and the symbol that marks the end', () => {
+test('rejects Huffman code with a wrong end, and the symbol that marks the end', () => {
   expect(decodeHuffman(hex('1f'))).toBe('a');
   for (const code of ['18', 'ff', 'ff ff ff ff']) expect(() => decodeHuffman(hex(code))).toThrow('Huffman');
 });

@@ -111,7 +111,7 @@ describe('a client that', () => {
     socket.destroy();
   });
 
-  test('is a web page is refused, because any visitor’s browser could reach the store', async () => {
+  test('is a web page is rejected, because any visitor’s browser could reach the store', async () => {
     const response = await post(
       '/v3/kv/put',
       { key: 'Zg==' },

@@ -29,7 +29,7 @@ describe('a stream of JSON objects', () => {
     );
   });
 
-  it('is refused if a part is no object, incomplete or too large', () => {
+  it('is rejected if a part is no object, incomplete or too large', () => {
     for (const text of ['[]', 'null', '"a"', '}', '{} x', '{', '{"a":"}', '{"a":{}']) {
       expect(refusal(text)).toMatchObject({ code: 3 });
     }

@@ -75,7 +75,7 @@ describe('JSON in parts', () => {
     expect(text(concatBytes([...pieces, ...encodeAll(encoding)]))).toBe(JSON.stringify(state));
   });
 
-  it('refuses an object that contains itself', () => {
+  it('rejects an object that contains itself', () => {
     const ring: unknown[] = [];
     ring.push({ ring });
     expect(() => encode(ring)).toThrow(/circular/);

@@ -132,7 +132,7 @@ it('begins a new cluster with a backup', async () => {
   expect(b.readLocal((words) => words)).toEqual(['one', 'two', 'three', 'four']);
 });
 
-it('refuses a directory that a state machine in memory has used', async () => {
+it('rejects a directory that a state machine in memory has used', async () => {
   const { startReplicated } = await import('../replicated.ts');
   const dataDirectory = join(directory, 'alone');
   const inMemory = { apply: (add: string) => add.length, snapshot: () => 1, restore: () => undefined, view: () => 1 };

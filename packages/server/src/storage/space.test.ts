@@ -124,7 +124,7 @@ function fullable(): { createStorage: (options: LmdbStorageOptions) => MemberSto
 }
 
 describe('a member without space', () => {
-  it('refuses puts with etcd’s NOSPACE when its quota is used up, and accepts them again after a compaction (T8)', async () => {
+  it('rejects puts with etcd’s NOSPACE when its quota is used up, and accepts them again after a compaction (T8)', async () => {
     await start({ quotaBytes: 20_000 });
     await put('small');
     await put('large', 25_000);
@@ -145,7 +145,7 @@ describe('a member without space', () => {
     expect((await status()).errors).toEqual([]);
   });
 
-  it('refuses puts when its disk is nearly full, and accepts them when there is space (T8)', async () => {
+  it('rejects puts when its disk is nearly full, and accepts them when there is space (T8)', async () => {
     let free = RESERVE_BYTES - 1;
     await start({}, { space: { spaceOf: async () => ({ freeBytes: free, totalBytes: 2 ** 40 }), everyMs: 10 } });
     await expect(put('from the start')).rejects.toMatchObject(NO_SPACE);
