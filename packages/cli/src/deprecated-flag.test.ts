@@ -28,8 +28,8 @@ test('giving both flags is an error', () => {
 test.each([
   ['zoo', '--starts'],
   ['chaos', '--stretch'],
-])('polder %s still accepts %s, and hides it', async (name, flag) => {
+])('polder %s still accepts %s, and its help names the replacement', async (name, flag) => {
   const program = await buildProgram(name, processTerminal(), () => {});
   const command = program.commands.find((each) => each.name() === name);
-  expect(command?.options.find(({ long }) => long === flag)?.hidden).toBe(true);
+  expect(command?.options.find(({ long }) => long === flag)?.description).toMatch(/^deprecated: use --/);
 });

@@ -1,11 +1,11 @@
 import { assert } from '@polder/core';
 import { type Command, Option } from 'commander';
 
-/** Accepts an old flag, hidden from the help, in place of the flag `current`. Giving both is a usage error. */
+/** Accepts an old flag in place of the flag `current`. Giving both is a usage error. */
 export function addDeprecatedAlias(command: Command, oldFlags: string, current: string): void {
   const option = command.options.find(({ long }) => long === current);
   assert(option !== undefined, 'an alias is added after its flag');
-  const alias = new Option(oldFlags).hideHelp().conflicts(option.attributeName());
+  const alias = new Option(oldFlags, `deprecated: use ${current}`).conflicts(option.attributeName());
   if (option.parseArg !== undefined) alias.argParser(option.parseArg);
   command.addOption(alias).hook('preAction', () => {
     const value: unknown = command.getOptionValue(alias.attributeName());
