@@ -31,8 +31,8 @@ Polder serves the v3 API of etcd 3.4 to 3.6, but not v2, and reports the version
 ## What matters most
 
 - **No production use of Polder is known.** etcd has years of it.
-- **Files and members do not mix.** Polder cannot join a cluster of etcd or open its files. [Copy the data](MIGRATING.md) instead.
-- **The flags that form a cluster have [other names](#flags).** The first start needs all members of three, or four of five.
+- **Polder and etcd share neither clusters nor files.** Polder cannot join a cluster of etcd or open its files. [Copy the data](MIGRATING.md) instead.
+- **The flags that form a cluster have [other names](#flags).** The first start needs three of three members, or four of five.
 - **A lost majority needs a [backup](BACKUP.md#restore).** There is no \`--force-new-cluster\`.
 - **The quota counts the data, not the file.** It needs no defragmenting, and \`NOSPACE\` ends by itself.
 

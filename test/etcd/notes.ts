@@ -18,7 +18,7 @@ export const RPCS: readonly Note[] = [
   [
     'KV.RangeStream',
     'different',
-    'As in etcd 3.7: only in key order, without revision filters, and not in the JSON gateway. A compaction does not interrupt it. It ends if the client reads nothing for a minute, or needs more than ten',
+    'As in etcd 3.7: only in key order, without revision filters, and not in the JSON gateway. A compaction does not interrupt it. It ends if the client reads nothing for a minute, or needs more than ten minutes',
   ],
   ['Lease.LeaseGrant Lease.LeaseRevoke Lease.LeaseKeepAlive Lease.LeaseTimeToLive Lease.LeaseLeases', 'same'],
   ['Watch.Watch', 'same'],
@@ -45,7 +45,7 @@ export const RPCS: readonly Note[] = [
     'The backup has Polder’s format. `polder snapshot export` [converts it](BACKUP.md#export-to-etcd) for etcd',
   ],
   ['Maintenance.Downgrade', 'different', 'Always refused'],
-  ['Auth.AuthEnable', 'different', 'Refused while `root` could not log in'],
+  ['Auth.AuthEnable', 'different', 'Rejected unless `root` would be able to log in'],
   [
     'Auth.AuthDisable Auth.AuthStatus Auth.Authenticate Auth.UserAdd Auth.UserGet Auth.UserList Auth.UserDelete ' +
       'Auth.UserChangePassword Auth.UserGrantRole Auth.UserRevokeRole Auth.RoleAdd Auth.RoleGet Auth.RoleList ' +
@@ -63,7 +63,7 @@ export const FIELDS: readonly Note[] = [
     'different',
     'The answer comes once the compaction is applied. Its space is freed step by step',
   ],
-  ['StatusResponse.version', 'different', 'The newest version of etcd whose clients find all they use'],
+  ['StatusResponse.version', 'different', 'The newest version of etcd whose client features Polder supports'],
   ['StatusResponse.dbSize StatusResponse.dbSizeInUse', 'different', 'The size of the data, not of the file'],
   ['StatusResponse.downgradeInfo', 'different', 'Never enabled'],
   ['SnapshotResponse.remaining_bytes', 'different', 'An estimate; 0 at the end'],
@@ -189,7 +189,7 @@ export const FLAGS: readonly Note[] = [
   ['max-request-bytes', 'different', 'At most 2.5 MiB'],
   ['listen-client-urls listen-peer-urls', 'different', 'One URL each'],
   ['listen-metrics-urls', 'different', 'Always without TLS'],
-  ['cors', 'different', 'Allows no page by default; etcd allows all'],
+  ['cors', 'different', 'Allows no origin by default; etcd allows all'],
   ['log-level', 'different', 'Also `trace` and `silent`, but no `panic`'],
   ['data-dir', 'different', 'Use `--data`'],
   ['config-file', 'different', 'Use `--config`. The file is JSON, and flags take precedence over it'],
