@@ -33,7 +33,7 @@ const FEED_START: Cursor = { life: 0, at: 0 };
 const EPOCHS = 2 ** 20;
 /** A feed id has room for this many boots and start times, after which they wrap around. */
 const [BOOTS, TIMES_MS] = [2 ** 12, 2 ** 20];
-/** Maximum number of proofs that are requested in one boot. */
+/** Maximum number of nonces (`proof`) issued in one boot. */
 const PROOFS = 2 ** 32;
 
 interface Peer {
@@ -41,19 +41,21 @@ interface Peer {
   bound: boolean;
   /** Whether this member has fetched everything that the peer had when it learned of this directory and epoch. */
   fetched: boolean;
-  /** Whether the peer took part in majorities at that time. */
+  /** The peer's quorum participation at the time of that fetch. */
   fetchedAs: Part;
-  /** Whether the peer takes part in majorities. */
+  /** The peer's latest reported quorum participation. */
   joined: Part;
   cursor: Cursor;
-  /** What the peer has reported to have seen; null: nothing yet, or the two members disagree about some directory. */
+  /**
+   * The peer's last reported version vector. null if it has reported none, or its directory bindings differ from ours.
+   */
   seen: VectorClock | null;
   /** When the last message arrived. */
   heardUs: number;
-  /** When this member last had everything that the peer had; -1: never. */
+  /** When this member was last fully caught up with the peer, or -1 if it never was. */
   lastCaughtUpUs: number;
   nextPullUs: number;
-  /** A new directory of the peer, and the proof that it must send to show that it is not an old message. */
+  /** A new directory that the peer announced, and the nonce that it must echo to prove that the `join` is not stale. */
   candidate: { readonly directory: number; readonly proof: number };
 }
 
@@ -63,7 +65,7 @@ const PEER = converted<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
   ([peer, seen]) => ({ ...peer, seen }),
 );
 
-/** Tombstones that every member has, and what all members must have seen before the tombstones are removed. */
+/** Tombstones that every member has, and the vector that all members must reach before they are garbage-collected. */
 interface Collecting {
   readonly target: VectorClock;
   readonly tombstones: readonly Collected[];
@@ -71,7 +73,7 @@ interface Collecting {
 
 const COLLECTING = record<Collecting>({ target: VECTOR_CLOCK, tombstones: list(COLLECTED) });
 
-/** `follow` comes after every change of the members, and after a start in a later epoch than the first. */
+/** Call `follow` after every membership change, and after starting in an epoch above 0. */
 export class AntiEntropy extends Archived {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
@@ -99,8 +101,7 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Starts again with the members of a new epoch. Each must learn that this member has moved, and this member must then
-   * fetch what it has.
+   * Resets the peer state for a new epoch. This member must announce itself to each peer again, then catch up from it.
    */
   follow(): void {
     const { peers, now, store } = this.#context;
@@ -124,20 +125,20 @@ export class AntiEntropy extends Archived {
     this.#maybeJoin();
   }
 
-  /** Returns the voters that are known to take part in majorities of the present members. */
+  /** Returns the voters that are known to count in the current epoch's quorums. */
   voting(): number[] {
     const { store, voters, member, isMoving } = this.#context;
     if (isMoving) return [];
     return voters.filter((id) => (id === member ? store.joined : this.#peer(id).joined === 'now'));
   }
 
-  /** Returns the members that have been silent for a while. Tombstones stay until these are back (zoo rule G12). */
+  /** Returns the peers suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
   away(): number[] {
     const { now, timing } = this.#context;
     return this.#context.peers.filter((id) => this.#peer(id).heardUs + timing.awayUs <= now.monotonicUs);
   }
 
-  /** Returns the age above which this member has every write; null: unknown. */
+  /** Returns a staleness bound: this member has every write older than this. null if unknown. */
   stalenessMs(): number | null {
     let oldestUs = this.#context.now.monotonicUs;
     for (const { lastCaughtUpUs } of this.#peers.values()) {
@@ -160,7 +161,7 @@ export class AntiEntropy extends Archived {
     for (const [id, peer] of this.#peers) {
       if (peer.nextPullUs > now.monotonicUs) continue;
       isRound = true;
-      // A member that does not take part yet must not wait long for the others.
+      // Poll more often until this member has joined, so that joining is quick.
       peer.nextPullUs =
         now.monotonicUs + (store.joined ? timing.exchangeUs : Math.min(timing.exchangeUs, timing.retryUs));
       if (!peer.bound) this.join(id, 0);
@@ -176,7 +177,7 @@ export class AntiEntropy extends Archived {
     for (const peer of this.#context.peers) this.#context.send(peer, { type: 'push', version }, after);
   }
 
-  /** Keeps pushing a version, which is durable by now, until every peer has acknowledged it. */
+  /** Retransmits a durable version until every peer has acknowledged it. */
   remember(version: Version): void {
     if (this.#context.rules.exchanges) this.#hints.remember(version);
   }
@@ -275,8 +276,8 @@ export class AntiEntropy extends Archived {
   // ── directories ───────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Whether this directory can tell if a version from this peer is outdated. A tombstone may have been removed before
-   * the directory existed, so it must first have fetched everything that the peer has seen (zoo rule G13).
+   * Whether this directory can recognize a stale version from this peer. A tombstone may have been collected before the
+   * directory existed, so it must first catch up with the peer (zoo rule G13).
    */
   canJudge(from: number): boolean {
     return this.#context.store.hasJoined || this.#peer(from).fetched;
@@ -286,7 +287,9 @@ export class AntiEntropy extends Archived {
     this.#context.send(to, { type: 'join', initial: this.#context.store.initialId, proof });
   }
 
-  /** A peer announces its data directory. `knows`: this member's, as the peer knows it. */
+  /**
+   * Handles a peer's announcement of its data directory. `knows` is the directory id that the peer has for this member.
+   */
   onJoin(
     from: number,
     directory: number,
@@ -300,8 +303,8 @@ export class AntiEntropy extends Archived {
     }
     if (store.binding(from) === directory) {
       this.welcome(from);
-      // A peer that has lost the end of its log may know no directory of this member, or an earlier one. It ignores the
-      // answer until it knows the present one.
+      // A peer that lost its log's tail may have no directory id for this member, or an outdated one. It ignores the
+      // response until it learns the current id.
       if (knows !== this.#context.directory && this.#peer(from).bound) this.join(from, 0);
       return;
     }
@@ -311,7 +314,7 @@ export class AntiEntropy extends Archived {
 
   /**
    * Whether a peer really uses this directory now. A delayed message from an earlier directory must not replace the
-   * current one, so the peer first has to send a number that it can only know from a new message.
+   * current one, so the peer must first echo a fresh nonce.
    */
   #isProven(id: number, directory: number, proof: number): boolean {
     const peer = this.#peer(id);
@@ -322,11 +325,11 @@ export class AntiEntropy extends Archived {
     return false;
   }
 
-  /** The peer's new directory is logged. */
+  /** Called once the binding of the peer's new directory is durable. */
   onBound(to: number): void {
     // The peer may have been removed meanwhile.
     if (!this.#peers.has(to)) return;
-    // The new directory is empty, so nothing that the earlier one reported is true any more.
+    // The new directory is empty, so everything that the previous one reported is obsolete.
     this.#peers.set(to, newPeer());
     this.#collecting = null;
     this.welcome(to);
@@ -334,7 +337,7 @@ export class AntiEntropy extends Archived {
 
   welcome(to: number): void {
     this.#context.send(to, { type: 'bound', joined: this.#context.store.part });
-    // The peer may have been away, or in an earlier epoch, when this member announced itself.
+    // The peer may have been down, or in an earlier epoch, when this member announced itself.
     if (!this.#peer(to).bound) this.join(to, 0);
   }
 
@@ -348,7 +351,7 @@ export class AntiEntropy extends Archived {
     if (this.#context.store.binding(from) !== 0) this.#pull(from, peer);
   }
 
-  /** Takes part in majorities once this directory has everything that its member and earlier voters have promised. */
+  /** Starts counting in quorums once this directory has every write that its member or earlier voters acknowledged. */
   #maybeJoin(): void {
     const { store, rules, isMoving, membership } = this.#context;
     if (store.joined || this.#joining || isMoving) return;
@@ -359,8 +362,8 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Whether this directory has fetched from a part of the voters without which no majority was possible. There are three
-   * ways. SPEC.md says why each is enough.
+   * Whether this directory has caught up from a set of voters that intersects every majority. SPEC.md explains why each
+   * of the three conditions suffices.
    */
   #hasFetchedEnough(): boolean {
     const { store, member, members, voters, peers, membership } = this.#context;
@@ -378,13 +381,13 @@ export class AntiEntropy extends Archived {
     const isReplaced = !store.hasJoined && voters.includes(member);
     const hasVotes = !isReplaced || count(voters, ['now', 'before', 'earlier']) >= blockingCount(voters);
     if (hasVotes && whole > 0 && whole + count(before, ['earlier']) >= blockingCount(before)) return true;
-    // Too few take part, and may have lost versions too.
+    // Too few members have joined, and they may have lost versions too, so fetch from all of them.
     return peers.every((id) => this.#peer(id).fetched) && before.every((id) => members.includes(id));
   }
 
   /**
-   * Whether a peer knows the same directory of every member. Otherwise it may have sent a deleted version to a
-   * directory that this member does not know, and what it has seen proves nothing about that directory.
+   * Whether a peer has the same directory id for every member. Otherwise it may have sent a deleted version to a
+   * directory unknown here, and its version vector proves nothing about that directory.
    */
   #agreesWith(bindings: readonly number[]): boolean {
     return this.#context.bindings().every((directory, i) => bindings[i] === directory);
@@ -392,7 +395,7 @@ export class AntiEntropy extends Archived {
 
   // ── removing tombstones ───────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns what all members have seen, and what at least one has seen; null: some member has not reported. */
+  /** Returns the pointwise min and max of all members' version vectors, or null if some member has not reported. */
   #cut(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
     const vectors = [this.#context.store.vector];
     for (const { seen, joined } of this.#peers.values()) {
@@ -407,9 +410,9 @@ export class AntiEntropy extends Archived {
   }
 
   /**
-   * Removes tombstones in two steps (zoo rule G8, G13). Once every member has a tombstone, nobody sends the versions
-   * that it replaced. Once every member has also seen everything that any member had seen at that moment, no earlier
-   * message with such a version can change anything.
+   * Garbage-collects tombstones in two phases (zoo rule G8, G13). Once every member has a tombstone, nobody sends the
+   * versions that it replaced. Once every member has also seen everything that any member had seen at that moment, a
+   * delayed message with such a version has no effect.
    */
   #collect(): void {
     const { store, rules } = this.#context;
@@ -516,7 +519,7 @@ class Hints extends Archived {
     counters.hintsDropped++;
   }
 
-  /** Forgets what was kept for members that have been removed. */
+  /** Drops the hints for removed members. */
   follow(): void {
     for (const id of this.#hints.keys()) if (!this.#context.peers.includes(id)) this.#hints.delete(id);
   }
@@ -548,7 +551,7 @@ class Hints extends Archived {
     if (hint !== undefined) this.#delivered(hints, hint);
   }
 
-  /** The peer has reported what it has seen, which includes lost acknowledgements. */
+  /** Drops the hints that the peer's version vector covers, in case their acknowledgements were lost. */
   onSeen(peer: number, seen: VectorClock): void {
     const hints = this.#hints.get(peer);
     for (const hint of hints?.values() ?? []) {

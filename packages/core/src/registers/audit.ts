@@ -26,7 +26,7 @@ export class Audit extends Archived {
   readonly #onDurable: OnDurable;
   #nextUs = 0;
   #turn = 0;
-  /** The peers that call a value of this member deleted, by key and tag. Empty unless a log has lost data. */
+  /** The peers that report a local value as deleted, by key and tag. Empty unless a log has lost data. */
   #deletedAt = new Map<string, readonly number[]>();
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
@@ -106,7 +106,7 @@ export class Audit extends Archived {
     }
   }
 
-  /** Whether this is a durable value that was deleted here, and whose tombstone is removed. */
+  /** Whether this is a durable value that was deleted here and whose tombstone has been collected. */
   #wasDeleted(version: Version): boolean {
     const { store, rules } = this.#context;
     const hasValue = version.siblings === null ? version.value !== null : version.siblings.values().length > 0;
@@ -114,8 +114,9 @@ export class Audit extends Archived {
   }
 
   /**
-   * A tombstone is removed only when every member has it. So if this member still has the value, its log has lost the deletion,
-   * and no peer can send it again. One peer's word is not enough, because that peer's log may be the damaged one.
+   * A tombstone is collected only when every member has it. So if this member still has the value, its log has lost the
+   * deletion, and no peer can resend it. One peer's report is not enough, because that peer's log may be the damaged
+   * one.
    */
   onDeleted(from: number, { key, tag }: Extract<RegisterMessage, { type: 'deleted' }>): void {
     const { store, peers } = this.#context;
@@ -143,8 +144,8 @@ export class Audit extends Archived {
   }
 
   /**
-   * Whether a weak version from a peer may be stored. An old one may have been deleted here, unless the peer has
-   * removed as many tombstones and still has the version (zoo rule G13).
+   * Whether a weak version from a peer may be stored. An old one may have been deleted here, so it is accepted only if
+   * the peer has collected tombstones at least as far as this member (zoo rule G13).
    */
   #mayAccept(version: Version, collected: Tag | null): boolean {
     const { store, rules } = this.#context;

@@ -1,9 +1,9 @@
 /**
  * Compares this member's wall clock with those of its peers. The clock is wrong if a majority of the voters
- * differ from it by more than the limit. A peer reads its clock between a question and its answer, so each exchange
+ * differ from it by more than the limit. A peer reads its clock between request and response, so each exchange
  * gives a lower and an upper bound:
  *
- *   question sent ──► peer reads its wall clock ──► answer received        measured with the monotonic clock
+ *   request sent ──► peer reads its wall clock ──► response received        measured with the monotonic clock
  *
  * A slow network widens the bounds but never makes a clock look wrong. A jump of this member's clock is noticed at
  * once.
@@ -11,7 +11,7 @@
 import { type Archive, Archived, json, map, record, varint } from '../consensus/codecs.ts';
 import type { Moment } from './effects.ts';
 
-/** Whether this member uses its wall clock for tags, or how that clock is wrong. */
+/** Whether this member's wall clock is trusted for tags, or else the direction of its skew. */
 export type ClockState = 'trusted' | 'ahead' | 'behind';
 
 export interface ClockSkewOptions {
@@ -33,7 +33,7 @@ const MOMENT = record<Moment>({ monotonicUs: varint, wallMs: varint });
  */
 export class ClockSkewMonitor extends Archived {
   #options: ClockSkewOptions;
-  /** Whose clocks count. null: everybody's. */
+  /** The members whose clocks are compared, or null for all members. */
   #voters: readonly number[] | null = null;
   #asked = new Map<number, Moment>();
   #offsets = new Map<number, Offsets>();
@@ -56,7 +56,7 @@ export class ClockSkewMonitor extends Archived {
     if (this.#voters === null || this.#voters.includes(peer)) this.#asked.set(peer, now);
   }
 
-  /** The peer's clock showed `wallMs` when it answered the question that this member sent at `askedMs`. */
+  /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `askedMs`. */
   onAnswered(peer: number, askedMs: number, wallMs: number, now: Moment): void {
     const asked = this.#asked.get(peer);
     if (asked?.wallMs !== askedMs) return;
@@ -75,7 +75,7 @@ export class ClockSkewMonitor extends Archived {
     return behind >= majority ? 'behind' : 'trusted';
   }
 
-  /** Whether a majority, including this member, may agree with this clock within the limit. */
+  /** Whether the measured bounds put a majority, including this member, within the drift limit of this clock. */
   isConfirmedAt(now: Moment): boolean {
     const { majority, maxDriftMs } = this.#options;
     const offsetMs = now.wallMs - msOf(now);

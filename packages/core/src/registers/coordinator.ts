@@ -1,6 +1,6 @@
 /**
- * Coordinates client requests. This member serves the weaker levels alone. A strong request queries a quorum of the
- * voters and then stores at one (ABD: Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems",
+ * Coordinates client requests. The weaker levels are served locally. A strong request queries a quorum of the voters
+ * and then writes to a quorum (ABD: Attiya, Bar-Noy and Dolev, "Sharing memory robustly in message-passing systems",
  * 1995). A strong read does read repair: it writes back until a majority agrees, because weaker writes may change the
  * same key (zoo rule G4).
  */
@@ -30,12 +30,10 @@ import { decodeContext, decodeToken, encodeContext, encodeToken, NOTHING_SEEN, t
 import { SiblingWriter, seenIn, valuesOf } from './siblings.ts';
 import { includes, laterTag, type Tag, type Version } from './version.ts';
 
-/**
- * Maximum number of operations in one boot: their numbers never repeat, so a late reply cannot match a new operation.
- */
+/** Maximum number of operations in one boot. Operation ids are never reused, so a late reply cannot match a new one. */
 const NUMBERS = 2 ** 32;
 
-/** Must be told of every applied record (`onApplied`), because requests may wait for what it contains. */
+/** Call `onApplied` after every applied record, because requests may be waiting for its versions. */
 export class Coordinator extends Archived {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
@@ -125,7 +123,7 @@ export class Coordinator extends Archived {
     for (const operation of this.#operations.values()) this.#abandon(operation, 'Failed');
   }
 
-  /** Tries the waiting requests again: the record that was just applied may be what they wait for. */
+  /** Retries the waiting requests, which the record just applied may have unblocked. */
   onApplied(): void {
     for (const operation of this.#operations.values()) if (operation.stage === 'waiting') this.#start(operation);
   }
@@ -135,7 +133,7 @@ export class Coordinator extends Archived {
     for (const operation of this.#operations.values()) operation.replies = [];
   }
 
-  /** This member takes part in majorities again, so it continues what the change of members has interrupted. */
+  /** Resumes the operations that a membership change interrupted, now that this member counts in quorums again. */
   onJoined(): void {
     for (const operation of [...this.#operations.values()]) {
       if (operation.stage === 'asking') {
@@ -148,7 +146,7 @@ export class Coordinator extends Archived {
     }
   }
 
-  /** This member is still joining, or the members have just changed. `onApplied` starts the request once it votes. */
+  /** Whether a strong request must wait until this member has joined the current epoch. `onApplied` then starts it. */
   #waitsForMembers({ level }: RegisterRequest): boolean {
     const { store, votes, waitsForJoin } = this.#context;
     return level === 'strong' && !votes && (store.hasJoined || waitsForJoin);
@@ -206,7 +204,7 @@ export class Coordinator extends Archived {
     const { key, value, level } = request;
     const replaces = decodeContext(this.#context.storeId, key, request.context);
     if (replaces === null || !this.#siblings.isPlausible(replaces)) return this.#fail(operation, 'MalformedContext');
-    // The write waits until this member has heard of all writers in the context; `onApplied` starts it again.
+    // The write waits until this member knows every writer in the context; `onApplied` retries it.
     if (!this.#siblings.knowsOrigins(replaces)) return;
     const seen = level === 'causal' ? (operation.seen ?? NOTHING_SEEN) : NOTHING_SEEN;
     const version = this.#siblings.write({ key, value, replaces, seen });
@@ -223,7 +221,7 @@ export class Coordinator extends Archived {
     this.#context.answer(operation.id, { type: 'siblings', ...service, siblings: valuesOf(versions), context });
   }
 
-  /** Logs a version, and lets `send` pass it on once it is durable (zoo rule G7). */
+  /** Logs a version. `send` gets the write sequence number, so that its messages wait for durability (zoo rule G7). */
   #log(operation: Operation, version: Version, send: (mark: number) => void): void {
     const { number, round } = operation;
     const record = { type: 'install', versions: [version], vector: null } as const;
@@ -275,7 +273,7 @@ export class Coordinator extends Archived {
     operation.retryUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
     const message = this.#question(operation);
     for (const peer of this.#context.peers) {
-      // A member that does not take part in majorities yet is asked again.
+      // A reply from a member that has not joined yet does not count, so that member gets the request again.
       const hasAnswered = operation.replies.some(({ member, votes }) => member === peer && votes);
       if (!hasAnswered && this.#context.voters.includes(peer)) this.#context.send(peer, message, after);
     }
@@ -346,7 +344,7 @@ export class Coordinator extends Archived {
   }
 
   #readRangeKey(range: Operation, newest: Version): void {
-    // A read of an earlier key may have failed, and the range with it.
+    // The range may already have failed, because the read of an earlier key failed.
     if (!this.#operations.has(range.number)) return;
     this.#context.counters.readRepairs++;
     const request = { ...range.request, type: 'read', key: newest.key, degradeTo: null } as const;
@@ -386,7 +384,7 @@ export class Coordinator extends Archived {
     this.#store(operation, this.#context.createVersion(key, tag, value, operation.seen?.dots));
   }
 
-  /** Starts a round that stores a version: first in this member's log, then at the others. */
+  /** Starts a round that stores a version: first in the local log, then at the peers. */
   #store(operation: Operation, found: Version): void {
     const { store } = this.#context;
     operation.stage = 'storing';
@@ -411,7 +409,7 @@ export class Coordinator extends Archived {
   }
 
   /**
-   * A write ends when a majority has its version or a newer one. A read ends when a majority has exactly its version.
+   * A write completes when a majority has its version or a newer one. A read needs a majority with exactly its version.
    */
   #countStored(operation: Operation): void {
     const { request, version, logged } = operation;
@@ -438,7 +436,7 @@ export class Coordinator extends Archived {
     return newest === null || rules.compare(newest.tag, version.tag) === 0 ? null : newest;
   }
 
-  /** Continues a read with the newer version that a member has. */
+  /** Restarts a read's write-back with a newer version that some member holds. */
   #storeNewer(operation: Operation, newer: Version): void {
     const { counters, limits } = this.#context;
     if (operation.round < limits.rounds) return this.#store(operation, newer);
@@ -464,7 +462,7 @@ export class Coordinator extends Archived {
     } else this.#send(operation);
   }
 
-  /** Serves a strong request at the lower level that its caller accepts, because no majority answers. */
+  /** Downgrades a strong request to its fallback level (`degradeTo`), because no quorum is available. */
   #degradeLevel(operation: Operation, code: FailureCode): void {
     const { request, stage, version } = operation;
     const { degradeTo } = request;
@@ -487,7 +485,7 @@ export class Coordinator extends Archived {
     this.#start(operation);
   }
 
-  /** Ends a request that takes too long or is no longer wanted. A write that some member may hold is unknown. */
+  /** Ends a request that timed out or was cancelled. If some member may hold the write, its outcome is unknown. */
   #abandon(operation: Operation, code: FailureCode | null): void {
     this.#dropKeyReads(operation);
     const { stage, request, version } = operation;
@@ -512,7 +510,7 @@ export class Coordinator extends Archived {
     return this.#context.store.hasJoined ? 'NoMajority' : 'NotJoined';
   }
 
-  /** Ends a request that has changed nothing. A range fails with the first of its keys. */
+  /** Fails a request that has had no effect. If it is the read of one key of a range, the whole range fails. */
   #fail(operation: Operation, code: FailureCode): void {
     this.#operations.delete(operation.number);
     this.#dropKeyReads(operation);
@@ -575,7 +573,7 @@ export class Coordinator extends Archived {
   }
 }
 
-/** When a strong request degrades. A write whose own copy is being logged waits until the copy is durable. */
+/** Returns when a strong request falls back to `degradeTo`. A write first waits until its local copy is durable. */
 function degradeTimeUs({ degradesUs, request, stage, logged }: Operation): number {
   return request.type === 'write' && stage === 'storing' && !logged ? Number.POSITIVE_INFINITY : degradesUs;
 }

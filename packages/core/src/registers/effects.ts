@@ -1,4 +1,4 @@
-/** The events that a replica receives and the effects that it requests. It has no other contact with the world. */
+/** The events that a replica receives and the effects that it emits. It performs no I/O itself. */
 
 import type { Membership } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
@@ -7,9 +7,9 @@ import type { RegisterRecord } from './record.ts';
 import type { RegisterOutcome, RegisterRequest } from './request.ts';
 
 export interface Moment {
-  /** Never goes back; used for timeouts. */
+  /** Never decreases. Used for timeouts. */
   readonly monotonicUs: number;
-  /** May jump; used for tags, within limits. */
+  /** May jump. Used for tags, within the drift limit. */
   readonly wallMs: number;
 }
 
@@ -27,17 +27,17 @@ export type RegisterEvent =
       readonly message: RegisterMessage;
     }
   | { readonly type: 'request'; readonly id: number; readonly request: RegisterRequest }
-  /** The caller stops waiting. It still gets an answer, at once. */
+  /** Cancels a request. The caller still gets a response, immediately. */
   | { readonly type: 'cancel'; readonly id: number }
   | { readonly type: 'tick' }
-  /** The cluster has decided on other members. */
+  /** The cluster has committed a new membership. */
   | { readonly type: 'move'; readonly membership: Membership }
-  /** The log has failed for good. Every request in progress gets an answer that is true at this moment. */
+  /** The log has failed permanently. Every request in flight fails as `NotApplied` or `Unknown`. */
   | { readonly type: 'failed' }
   | { readonly type: 'persisted'; readonly mark: Mark };
 
 export type RegisterEffect =
-  /** `addressee`: the data directory that may read the message; 0: any. */
+  /** `addressee`: the only data directory that may process the message, or 0 for any. */
   | {
       readonly type: 'send';
       readonly to: number;

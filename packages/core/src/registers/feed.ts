@@ -14,11 +14,11 @@ export interface FeedPage {
   readonly versions: readonly Version[];
   /** The position where the next page starts. */
   readonly next: number;
-  /** Whether this is the last page. A peer with all pages has seen everything that the store's vector counts. */
+  /** Whether this is the last page. A peer with all pages has everything that the store's version vector covers. */
   readonly last: boolean;
 }
 
-/** Outdated positions that the feed keeps before it removes them. */
+/** Number of extra stale positions tolerated before the feed is compacted. */
 const COMPACT_SLACK = 64;
 
 export class Feed extends Archived {
@@ -36,7 +36,7 @@ export class Feed extends Archived {
     return this.#keys.length;
   }
 
-  /** Number of the current positions. Positions from an earlier epoch mean nothing. */
+  /** Incremented by each compaction. Positions from an earlier epoch are invalid. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -57,7 +57,7 @@ export class Feed extends Archived {
     return this.#keys.length > 2 * this.#slots.size + COMPACT_SLACK;
   }
 
-  /** Removes the outdated positions and numbers the others again from 0. */
+  /** Removes the stale positions and renumbers the rest from 0. */
   compact(): void {
     this.#keys = this.#keys.filter((_, at) => this.slotAt(at) !== null);
     for (const [at, key] of this.#keys.entries())
@@ -65,7 +65,7 @@ export class Feed extends Archived {
     this.#epoch++;
   }
 
-  /** Returns about `limit` versions or `PAGE_BYTES` that changed at or after `from` and that `seen` does not count. */
+  /** Returns the versions at or after `from` that `seen` does not cover, up to about `limit` or `PAGE_BYTES`. */
   page(from: number, seen: VectorClock, limit: number): FeedPage {
     const versions: Version[] = [];
     let sizeBytes = 0;
@@ -86,7 +86,7 @@ export class Feed extends Archived {
   }
 }
 
-/** Visible versions come first: a peer can show them at once. */
+/** Returns a slot's versions, the causally visible ones first, because a peer can expose those immediately. */
 function changedIn(slot: Slot | null): Version[] {
   if (slot === null) return [];
   const { newest, visible, siblings, visibleSiblings } = slot;
@@ -101,15 +101,15 @@ function visibleFirst(visible: Siblings, all: Siblings): Version[] {
 // ── checkpoints ───────────────────────────────────────────────────────────────────────────────────────────
 
 export interface CheckpointPiece {
-  /** What the store knows besides versions; only in the first piece. */
+  /** The store's metadata. Set only in the first piece. */
   readonly standing: StoreMetadata | null;
-  /** Versions that still waited for a dependency. */
+  /** Versions that were still waiting for a dependency. */
   readonly uncovered: readonly Version[];
   /** The versions of some keys, one element per key. */
   readonly held: readonly Held[];
 }
 
-/** Cost of reading an outdated position of the feed, so that a piece with few keys also ends. */
+/** Nominal cost of reading a feed position, which bounds the work for a piece whose positions are mostly stale. */
 const POSITION_BYTES = 8;
 
 /**
@@ -119,7 +119,7 @@ const POSITION_BYTES = 8;
  *   feed   ├── read ──┤◄── at ── unread, or changed since and kept ──► end ├── changed since ──┤
  */
 export class Checkpoint extends Archived {
-  /** null: already read. */
+  /** The store's metadata, or null once it has been read. */
   #standing: StoreMetadata | null;
   #uncovered: readonly Version[];
   #uncoveredAt = 0;
@@ -158,7 +158,7 @@ export class Checkpoint extends Archived {
     return this.#standing === null && isAllRead;
   }
 
-  /** Returns about `sizeBytes` of the unread rest. */
+  /** Returns the next piece, of about `sizeBytes`. */
   read(sizeBytes: number, feed: Feed): CheckpointPiece {
     const standing = this.#standing;
     this.#standing = null;

@@ -40,12 +40,12 @@ export interface HostFailure {
 
 export type HostStatus = RegistersStatus & {
   readonly phase: HostPhase;
-  /** Why the host has failed: the code of a `PolderError`, or `Bug`; null: it has not failed. */
+  /** Why the host failed (the code of a `PolderError`, or `Bug`), or null if it has not. */
   readonly failure: HostFailure | null;
   readonly malformedFrames: number;
-  /** Number of bytes that the next start reads. */
+  /** Number of log bytes that the next start would replay. */
   readonly logBytes: number;
-  /** Number of checkpoints that this process has finished. Each shortened the log. */
+  /** Number of checkpoints that this process has completed. Each one truncated the log. */
   readonly checkpoints: number;
 };
 
@@ -82,7 +82,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     this.inbox.push({ type: 'cancel', id });
   }
 
-  /** Tells the replica which members the cluster has agreed on. A membership that it knows already changes nothing. */
+  /** Passes a committed membership to the replica. A membership that it already knows is ignored. */
   move(membership: Membership): void {
     this.inbox.push({ type: 'move', membership });
   }
@@ -98,7 +98,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     };
   }
 
-  /** The epoch of the members. It takes much less time than `status`. */
+  /** The membership epoch. Much cheaper than `status`. */
   get epoch(): number {
     return this.#replica.epoch;
   }
@@ -108,12 +108,12 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     return this.phase === 'running';
   }
 
-  /** Whether inputs arrived during the last turn, so that another turn is needed. */
+  /** Whether inputs are queued, so that `turn` must be called again. */
   get waiting(): boolean {
     return this.inbox.length > 0;
   }
 
-  /** Returns what the replica must still know after a restart. */
+  /** Returns the state that must survive a restart. */
   memory(): Memory {
     return this.#replica.memory();
   }
@@ -148,7 +148,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   protected override decode(from: number, reader: ByteReader): RegisterEvent | null {
-    // The epoch of another store's frame is nearly always too high.
+    // A frame from another store almost always decodes to an epoch that is out of range.
     const epoch = (reader.u32() - this.#replica.storeId) >>> 0;
     const [directory, addressee] = [reader.varint(), reader.varint()];
     const message = readRegisterMessage(reader);
@@ -197,7 +197,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   /**
-   * Adds the next piece of a checkpoint to the records of this turn. With the last piece the log starts at the
+   * Appends the next piece of a checkpoint to the current batch. After the last piece, the log is truncated up to the
    * checkpoint.
    */
   #advanceCheckpoint(): void {
@@ -248,17 +248,17 @@ const GROWTH_BYTES_MIN = 16 * 1_024 * 1_024;
 const PIECE_BYTES = 256 * 1_024;
 
 /**
- * Decides when the log needs a new checkpoint: when it has grown by the size of the last one, and by a minimum. So
- * checkpoints at most double the bytes written, and a start reads at most about twice the state, or the minimum.
+ * Schedules a checkpoint when the log has grown by the size of the last one, and by at least `growthBytesMin`. So
+ * checkpoints at most double the bytes written, and recovery reads at most about twice the state, or that minimum.
  */
 class LogGrowth extends Archived {
   readonly pieceBytes: number;
   readonly #growthBytesMin: number;
   /** Size of the last complete checkpoint. */
   #checkpointBytes = 0;
-  /** Bytes logged after the position that this checkpoint covers. */
+  /** Bytes logged since the position of the last complete checkpoint. */
   #growthBytes = 0;
-  /** Size of the pieces written so far of the checkpoint in progress. */
+  /** Bytes written so far for the checkpoint in progress. */
   #pieceBytes = 0;
   /** Bytes logged after the position that the checkpoint in progress covers. */
   #laterBytes = 0;
@@ -270,7 +270,7 @@ class LogGrowth extends Archived {
     this.pieceBytes = pieceBytes;
   }
 
-  /** Number of bytes that a start reads. */
+  /** Number of log bytes that recovery would replay. */
   get logBytes(): number {
     return this.#checkpointBytes + this.#growthBytes + this.#pieceBytes;
   }

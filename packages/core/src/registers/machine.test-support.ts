@@ -46,7 +46,7 @@ export class Machine {
     return this.#queue.length > 0;
   }
 
-  /** Completes all disk operations without a turn of the host. */
+  /** Completes all disk operations without calling the host's `turn`. */
   complete(): void {
     for (const { token, operation } of this.#queue.splice(0)) {
       this.host.onDisk(token, this.disk.execute(operation));

@@ -6,26 +6,27 @@ import { LIST_MAX } from '../consensus/entry-codec.ts';
 import { HYBRID_TIME, TAG, type Tag, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 /**
- * A position in a peer's feed. It is invalid if its `life` (the feed id) differs from the feed's, which has then been renumbered.
+ * A position in a peer's feed. `life` is the feed id: if it differs from the feed's current id, the feed has been
+ * renumbered and the cursor is invalid.
  */
 export interface Cursor {
   readonly life: number;
   readonly at: number;
 }
 
-/** The newest version of each key up to `through`, tombstones included. null: up to the last key. */
+/** The newest version of each key up to `through`, tombstones included. `through` is null on the last page. */
 export interface KeyPage {
   readonly versions: readonly Version[];
   readonly through: string | null;
 }
 
-/** A range of times. It includes `from` but not `to`; null: it has no end. */
+/** The half-open time range [`from`, `to`). It is unbounded if `to` is null. */
 export interface TimeRange {
   readonly from: HybridTime;
   readonly to: HybridTime | null;
 }
 
-/** The number and checksum of the versions in a range. Different sets hardly ever have the same checksum. */
+/** The count and checksum of the versions in a range. Checksum collisions are rare. */
 export interface RangeSum extends TimeRange {
   readonly count: number;
   readonly sum: number;
@@ -40,26 +41,26 @@ export type Part = (typeof PARTS)[number];
 
 export type RegisterMessage =
   /**
-   * Announces the sender's data directory, until each peer answers with `bound`. `initial`: the id of its initial data.
-   * `proof`: the number from a `prove` message, or 0.
+   * Announces the sender's data directory. Retransmitted until the peer responds with `bound`. `initial`: the id of the
+   * initial data. `proof`: the nonce from a `prove` message, or 0.
    */
   | { readonly type: 'join'; readonly initial: number; readonly proof: number }
-  /** Asks for another `join` with this number, because another directory of the same member is known. */
+  /** Requests another `join` that echoes this nonce, because the member is bound to a different directory. */
   | { readonly type: 'prove'; readonly proof: number }
   | { readonly type: 'bound'; readonly joined: Part }
-  /** Asks for the newest version of a key. */
+  /** Requests the newest version of a key. */
   | { readonly type: 'query'; readonly operation: number; readonly round: number; readonly key: string }
   | {
       readonly type: 'queried';
       readonly operation: number;
       readonly round: number;
       readonly version: Version | null;
-      /** A new tag must be higher. */
+      /** The tag that a new write must exceed. */
       readonly floor: Tag | null;
       readonly votes: boolean;
       readonly bindings: readonly number[];
     }
-  /** Asks for the newest version of each key after `after`. */
+  /** Requests the newest version of each key after `after`. */
   | {
       readonly type: 'list';
       readonly operation: number;
@@ -86,12 +87,12 @@ export type RegisterMessage =
       readonly votes: boolean;
       readonly bindings: readonly number[];
     }
-  /** An eventual or causal write. It is sent again until it is acknowledged. */
+  /** An eventual or causal write. It is retransmitted until acknowledged. */
   | { readonly type: 'push'; readonly version: Version }
   | { readonly type: 'pushed'; readonly origin: string; readonly sequence: number }
   /** A weak write. It is sent once. */
   | { readonly type: 'weak'; readonly version: Version }
-  /** Asks for the versions that changed after `cursor` and that `seen` does not count. */
+  /** Requests the versions that changed after `cursor` and that `seen` does not cover. */
   | {
       readonly type: 'pull';
       readonly seen: VectorClock;
@@ -106,16 +107,16 @@ export type RegisterMessage =
       readonly from: Cursor;
       readonly next: Cursor;
       readonly versions: readonly Version[];
-      /** Only in the last page: a member with all pages has seen everything that this vector counts. */
+      /** Set only in the last page: a member with all pages has everything that this vector covers. */
       readonly vector: VectorClock | null;
       readonly collected: Tag | null;
       readonly joined: Part;
-      /** The time from the `pull` message, and the sender's wall clock. */
+      /** The `wallMs` echoed from the `pull` message, followed by the sender's own wall clock. */
       readonly askedMs: number;
       readonly wallMs: number;
     }
   | { readonly type: 'audit'; readonly collected: Tag | null; readonly ranges: readonly RangeSum[] }
-  /** All versions in a range that differs. `wants`: the receiver sends back its newer ones. */
+  /** All versions in a range whose checksums differ. If `wants` is set, the receiver responds with its newer ones. */
   | {
       readonly type: 'repair';
       readonly range: TimeRange;
@@ -123,7 +124,7 @@ export type RegisterMessage =
       readonly wants: boolean;
       readonly versions: readonly Version[];
     }
-  /** Answers a `repair` with a value that was deleted, and whose tombstone the sender has removed. */
+  /** Response to a `repair` that contained a deleted value whose tombstone this sender has collected. */
   | { readonly type: 'deleted'; readonly key: string; readonly tag: Tag };
 
 export const REGISTER_MESSAGE_TYPES = [

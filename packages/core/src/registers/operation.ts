@@ -1,4 +1,4 @@
-/** A request in progress, as its coordinator keeps it, and the replies that count. */
+/** The coordinator's state for a request in flight, and the counting of its quorum replies. */
 import { bool, bytes, list, oneOf, orNull, record, string, varint, varintOr } from '../consensus/codecs.ts';
 import { KEY_PAGE, type KeyPage } from './message.ts';
 import type { RegistersContext } from './registers-context.ts';
@@ -33,29 +33,29 @@ export interface Reply {
 
 /** The state of a strong range in progress. */
 export interface Gathering {
-  /** The last key that has been read; null: none yet. */
+  /** The last key read so far, or null at the start. */
   after: string | null;
-  /** The last key of the current page; null: it is the last page. */
+  /** The last key of the current page, or null on the last page. */
   through: string | null;
   entries: RegisterEntry[];
-  /** Strong reads of single keys that have not ended. */
+  /** Number of single-key strong reads still in flight. */
   open: number;
   reached: number[];
 }
 
 export interface Operation {
   readonly number: number;
-  /** The range for which this operation reads one key; null: it serves a client. */
+  /** The range operation for which this one reads a key, or null for a client's own request. */
   readonly parent: number | null;
-  /** The client's name for the request. */
+  /** The client's request id. */
   readonly id: number;
   request: RegisterRequest;
   readonly deadlineUs: number;
-  /** When a strong request falls back to the level in `degradeTo`; Infinity: never. */
+  /** When a strong request falls back to `degradeTo`. Infinity if it has no fallback. */
   degradesUs: number;
   retryUs: number;
   stage: Stage;
-  /** What the client's session has seen; null: no session. */
+  /** What the client's session has seen, or null without a session. */
   seen: Seen | null;
   /** Number of the current round. Late replies to earlier rounds are ignored. */
   round: number;
@@ -110,8 +110,8 @@ export const OPERATION = record<Operation>({
 });
 
 /**
- * Returns the replies of directories that take part in majorities. A reply does not count if this member or another
- * reply knows that the directory has been replaced (zoo rule G6).
+ * Returns the replies that count towards a quorum. A reply does not count if the local bindings or another reply show
+ * that its directory has been replaced (zoo rule G6).
  */
 export function votesOf(context: RegistersContext, { replies }: Operation): readonly Reply[] {
   const { rules, members, voters } = context;
@@ -127,7 +127,7 @@ export function votesOf(context: RegistersContext, { replies }: Operation): read
   });
 }
 
-/** Returns this member and those whose replies count. */
+/** Returns the ids of this member and of the members whose replies count. */
 export function reachedBy({ member: self }: RegistersContext, votes: readonly Reply[]): number[] {
   return [self, ...votes.map(({ member }) => member)].sort((a, b) => a - b);
 }

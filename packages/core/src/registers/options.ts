@@ -96,8 +96,8 @@ export function majorityOf({ length }: readonly number[]): number {
 }
 
 /**
- * Names the store by its first members and the keys that keep siblings. Messages, tokens and contexts with another name
- * are rejected.
+ * Returns the store id: a checksum of the initial members and the sibling buckets. Messages, tokens and contexts with
+ * another id are rejected.
  */
 export function configurationId(first: readonly number[], buckets: readonly Bucket[] = []): number {
   const keeping = buckets.filter(({ admits }) => admits === 'siblings');

@@ -1,4 +1,4 @@
-/** Ranges of keys: what one member has, and what the pages of a majority add up to. */
+/** Range reads: scanning the local store, and merging the pages that a quorum returns. */
 import { defined } from '../base/assert.ts';
 import type { KeyPage } from './message.ts';
 import { addSeen, type Gathering, type Operation, type Reply, reachedBy } from './operation.ts';
@@ -24,7 +24,7 @@ export function pageOf(store: Store, prefix: string, after: string | null, limit
   return { versions, through: null };
 }
 
-/** Returns what this member has, and every version that was read for it. */
+/** Scans the local store. `looked` holds every version that the scan read, including tombstones. */
 export function rangeOf(
   store: Store,
   { prefix, limit, level }: { readonly prefix: string; readonly limit: number; readonly level: string },
@@ -44,7 +44,7 @@ export function rangeOf(
 }
 
 export interface JudgedPage {
-  /** The last key that all pages cover; null: all keys are covered. */
+  /** The last key that all pages cover, or null if they cover the rest of the range. */
   readonly through: string | null;
   readonly agreed: readonly Version[];
   /** The newest versions of the keys on which no majority agrees. */
@@ -52,8 +52,8 @@ export interface JudgedPage {
 }
 
 /**
- * Compares the pages of a majority. A key that is on none of them does not exist. The first page is this member's own,
- * which counts as `ownVote`.
+ * Compares the pages from a quorum. A key that is on none of them does not exist. The first page is the local one, and
+ * has the weight `ownVote`.
  */
 export function judgePages(
   pages: readonly KeyPage[],
@@ -87,7 +87,7 @@ type RangeRequest = Extract<RegisterRequest, { type: 'range' }>;
 
 /** What the coordinator does for a range. */
 export interface RangeSteps {
-  /** Asks the members for the next page. */
+  /** Requests the next page from the voters. */
   readonly ask: (range: Operation) => void;
   /** Starts a strong read of one key, which ends with `onKeyRead`. */
   readonly readKey: (range: Operation, newest: Version) => void;
@@ -101,8 +101,8 @@ export interface RangeSteps {
 }
 
 /**
- * Serves strong ranges. Members answer page by page. A key on which a majority agrees is read at once; every other key
- * gets a strong read of its own. The next page follows when all keys of the page have been read.
+ * Serves strong ranges, page by page. A key on which a majority agrees is returned directly; every other key gets its
+ * own strong read. The next page is requested when all keys of the current page have been read.
  */
 export class StrongRanges {
   readonly #context: RegistersContext;

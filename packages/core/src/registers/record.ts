@@ -1,5 +1,5 @@
 /**
- * The records in the registers' log, and what they consist of. Applied in order, they give the durable state of a replica. Only the store
+ * The record types of the registers' log. Replayed in order, they yield a replica's durable state. Only the store
  * applies them.
  */
 import { ByteReader, encoded, encodedBriefly } from '../base/bytes.ts';
@@ -22,24 +22,22 @@ import {
 } from './version.ts';
 
 export type RegisterRecord =
-  /** Adds versions. After that the store has everything that `vector` counts. */
+  /** Adds versions. Afterwards the store has everything that `vector` covers. */
   | { readonly type: 'install'; readonly versions: readonly Version[]; readonly vector: VectorClock | null }
   /** The initial data; `id` is their checksum. */
   | { readonly type: 'initial'; readonly id: number; readonly versions: readonly Version[] }
-  /** `member` now uses this data directory. Its earlier one is gone for good. */
+  /** `member` now uses this data directory. Its previous directory is permanently retired. */
   | { readonly type: 'bind'; readonly member: number; readonly directory: number }
   /**
-   * This directory has fetched what its member may have promised, and now takes part in majorities. `collected`: the
-   * highest tag of the tombstones that the others had removed by then.
+   * This directory has fetched every write that its member may have acknowledged, and now counts in quorums.
+   * `collected`: the highest tag of the tombstones that the peers had collected by then.
    */
   | { readonly type: 'joined'; readonly collected: Tag | null }
-  /** Removes tombstones that are not needed any more. */
+  /** Garbage-collects tombstones. */
   | { readonly type: 'collect'; readonly tombstones: readonly Collected[] }
-  /** The members from now on. This directory takes part in their majorities only after another `joined`. */
+  /** A new membership. This directory counts in its quorums only after another `joined` record. */
   | { readonly type: 'move'; readonly membership: Membership }
-  /**
-   * A piece of a checkpoint, which is the store as it was after the log's entry `at`. The first piece has `standing`.
-   */
+  /** A piece of a checkpoint: the store as of log entry `at`. The first piece has the metadata (`standing`). */
   | {
       readonly type: 'checkpoint';
       readonly at: number;
@@ -55,19 +53,19 @@ export interface Collected {
 
 /** The store's metadata: everything besides versions. */
 export interface StoreMetadata {
-  /** Counts the versions that are causally visible: everything before them, and their dependencies, has arrived. */
+  /** The version vector of causally visible versions: those whose predecessors and dependencies have all arrived. */
   vector: VectorClock;
   /** The current data directory of each member. */
   readonly bindings: Map<number, number>;
   /** Data directories that have been replaced. */
   readonly gone: Set<number>;
-  /** The initial data's id and keys; id 0: there are none. */
+  /** The id and keys of the initial data. The id is 0 if there is no initial data. */
   initial: { readonly id: number; readonly keys: ReadonlySet<string> };
   /** The highest tag of all removed tombstones. */
   collectedThrough: Tag | null;
-  /** null: the first members. */
+  /** The current membership, or null while it is still the initial one. */
   membership: Membership | null;
-  /** The last epoch in whose majorities this directory took part; null: none. */
+  /** The last epoch in which this directory counted in quorums, or null if it never has. */
   joinedIn: number | null;
 }
 
@@ -78,13 +76,13 @@ export interface Held {
   readonly newest: Version | null;
   /** The newest version whose dependencies have arrived, which causal reads return. */
   readonly visible: Version | null;
-  /** The versions that no other one includes, if the key keeps siblings. */
+  /** The versions that no other version subsumes, if the key keeps siblings. */
   readonly siblings: Siblings;
-  /** The same among the versions whose dependencies have arrived. */
+  /** Like `siblings`, but only among the versions whose dependencies have arrived. */
   readonly visibleSiblings: Siblings;
 }
 
-/** Everything that a store holds of one key. */
+/** Everything that a store holds for one key. */
 export interface Slot extends Held {
   newest: Version | null;
   visible: Version | null;
@@ -101,12 +99,12 @@ export function keyOf({ newest, visible, siblings, visibleSiblings }: Held): str
   return (newest ?? visible ?? siblings[0] ?? visibleSiblings[0])?.key ?? null;
 }
 
-/** Returns the listed object of the same version, so that one version is one object and comparisons can use `===`. */
+/** Interns a version: returns the element of `versions` with the same dot, if any, so that `===` works on versions. */
 export function sameIn(versions: readonly (Version | null)[], version: Version): Version {
   return versions.find((other) => other !== null && dotName(other) === dotName(version)) ?? version;
 }
 
-/** Returns the name of a version's dot; '' for a weak version. */
+/** Returns a version's dot as a string, or '' for a weak version. */
 export function dotName({ dot }: Pick<Version, 'dot'>): string {
   return dot === null ? '' : `${dot.sequence}@${dot.origin}`;
 }
@@ -199,7 +197,7 @@ const RECORDS = messages<RegisterRecord>(
 
 export const REGISTER_RECORD: Codec<RegisterRecord> = RECORDS;
 
-/** For bytes that are soon in the log. */
+/** Encodes into a shared buffer, so the result should be appended to the log and not retained. */
 export function encodeRegisterRecord(record: RegisterRecord): Uint8Array {
   return encodedBriefly((writer) => RECORDS.encode(writer, record));
 }
@@ -213,10 +211,10 @@ export function decodeRegisterRecord(bytes: Uint8Array): RegisterRecord {
 
 // ── initial data ──────────────────────────────────────────────────────────────────────────────────────────
 
-/** Values by key. They must be the same at all members, whenever a data directory starts for the first time. */
+/** Initial values by key. Every new data directory of every member must be given the same ones. */
 export type InitialData = ReadonlyMap<string, Uint8Array>;
 
-/** Limits, because the initial data are one record of the log and the tombstones of their keys are never removed. */
+/** The initial data is limited because it is a single log record and its keys' tombstones are never collected. */
 export const MAX_INITIAL_KEYS = 10_000;
 export const MAX_INITIAL_BYTES = 4 * 1_024 * 1_024;
 

@@ -35,7 +35,7 @@ export type Continuation =
   | { readonly type: 'pushed'; readonly to: number }
   | { readonly type: 'bound'; readonly to: number }
   | { readonly type: 'moved' }
-  /** Continue a request whose version this member has logged. */
+  /** Resumes a request whose version is now durable locally. */
   | { readonly type: 'logged'; readonly operation: number; readonly round: number };
 
 export type OnDurable = (record: RegisterRecord, continuation: Continuation) => void;
@@ -101,12 +101,12 @@ export class RegistersContext extends Archived {
   readonly #outbox: RegisterOutbox;
   now: Moment = { monotonicUs: 0, wallMs: 0 };
   boot = 0;
-  /** The wall clock at this start. */
+  /** The wall-clock time at which this process started. */
   startedMs = 0;
   #mark: Mark = 0;
   #pending: Pending[] = [];
   #lastSequence = 0;
-  /** The latest tag given out for each key whose version is not durable yet. */
+  /** The latest tag time issued for each key whose version is not durable yet. */
   #issued = new Map<string, HybridTime>();
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
@@ -147,17 +147,17 @@ export class RegistersContext extends Archived {
     return this.membership.voters;
   }
 
-  /** Whether this data directory takes part in majorities of the present members. */
+  /** Whether this data directory counts in the current epoch's quorums. */
   get votes(): boolean {
     return this.store.joined || !this.rules.joinsFirst;
   }
 
-  /** What this member adds to the replies that it counts: its own vote, or nothing if it has none. */
+  /** This member's own weight in a quorum: 1 for a voter, 0 for a learner. */
   get ownVote(): 0 | 1 {
     return this.voters.includes(this.member) ? 1 : 0;
   }
 
-  /** Names the store in messages, tokens and contexts. */
+  /** Identifies the store in messages, tokens and contexts. */
   get storeId(): number {
     return this.#storeId;
   }
@@ -167,10 +167,10 @@ export class RegistersContext extends Archived {
     return this.#loggedEpoch > this.membership.epoch;
   }
 
-  /** Takes a later membership. While its record is being logged, this member works with the present one. */
+  /** Adopts a newer membership. The current one stays in effect until the `move` record is durable. */
   move(membership: Membership, onDurable: OnDurable): void {
     const isLater = membership.epoch > Math.max(this.#loggedEpoch, this.membership.epoch);
-    // A removed member stops soon. Until then it has nobody to talk to.
+    // A membership that removes this member is ignored: the member will shut down soon.
     if (!isLater || !membership.members.includes(this.member)) return;
     this.#loggedEpoch = membership.epoch;
     this.persist({ type: 'move', membership }, { type: 'moved' }, onDurable);
@@ -193,12 +193,14 @@ export class RegistersContext extends Archived {
     return this.#buckets.some((bucket) => bucket.admits === 'siblings' && bucket.prefix.startsWith(prefix));
   }
 
-  /** Returns the directory of each member, in the order of `members`; 0: unknown. */
+  /** Returns the directory id of each member, in the order of `members`, or 0 where it is unknown. */
   bindings(): number[] {
     return this.members.map((id) => (id === this.member ? this.directory : this.store.binding(id)));
   }
 
-  /** Applies initial data before they are durable: after a power cut the member creates the same data again. */
+  /**
+   * Recovers from the log. Initial data is applied before it is durable, because a restart recreates it identically.
+   */
   start(boot: number, records: readonly RegisterRecord[], onDurable: OnDurable): void {
     this.boot = boot;
     this.startedMs = this.now.wallMs;
@@ -220,7 +222,7 @@ export class RegistersContext extends Archived {
     this.#lastSequence = this.store.lastSequence(this.member, this.directory);
   }
 
-  /** Sends to the peer's current directory, because a later one could not interpret the message. */
+  /** Addresses the message to the peer's current directory, so that a later incarnation ignores it. */
   send(to: number, message: RegisterMessage, after: Mark = 0, addressee = this.store.binding(to)): void {
     if (addressee === 0 && message.type !== 'join') return;
     this.#outbox.put({
@@ -275,7 +277,7 @@ export class RegistersContext extends Archived {
 
   /**
    * Checks that the log still has all writes of this directory that a peer has seen. They were durable before they were
-   * sent (REG7). If the log has lost its end, new writes would get dots that other members already know.
+   * sent (REG7). If the log has lost its tail, new writes would reuse dots that other members already know.
    */
   checkOwnWrites(seen: VectorClock): void {
     if (seen.get(this.origin) <= this.#lastSequence) return;
@@ -291,9 +293,8 @@ export class RegistersContext extends Archived {
   }
 
   /**
-   * Returns a tag after `causes`, `floor` and every tag that this member knows of the key, or null if its clock is
-   * wrong. If the floor comes from a majority, the clock does not matter: the floor's successor is correct (zoo rule
-   * G14).
+   * Returns a tag above `causes`, `floor` and every locally known tag of the key, or null if the clock is untrusted. If
+   * the floor comes from a majority, the clock does not matter: the floor's successor is correct (zoo rule G14).
    */
   newTag(key: string, causes: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
     const known = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
@@ -316,7 +317,7 @@ export class RegistersContext extends Archived {
     if (this.clockState !== 'trusted') return null;
     const reading = this.#clock.send(this.now.wallMs);
     if (reading.type === 'time') return reading.time;
-    // The hybrid clock had followed a wrong wall clock that is correct again, so a new hybrid clock takes over.
+    // The hybrid clock ran ahead with a wrong wall clock. Replace it once a majority confirms the corrected time.
     if (!this.clockSkew.isConfirmedAt(this.now)) return null;
     this.#clock = this.#newClock();
     const retry = this.#clock.send(this.now.wallMs);
@@ -327,12 +328,14 @@ export class RegistersContext extends Archived {
     return new HybridClock({ maxDriftMs: this.rules.boundsDrift ? this.#maxDriftMs : Number.MAX_SAFE_INTEGER });
   }
 
-  /** With a clock that is not trusted, this member does everything except create tags from its clock. */
+  /** While its clock is untrusted, this member works normally but derives no tags from the clock. */
   get clockState(): ClockState {
     return this.rules.boundsDrift ? this.clockSkew.stateAt(this.now) : 'trusted';
   }
 
-  /** Moves the clock past a received tag, unless that is too far ahead. The version is accepted in any case. */
+  /**
+   * Advances the hybrid clock past a received tag, unless the tag is too far ahead. The version is accepted either way.
+   */
   observeTag(tag: Tag): void {
     if (this.#clock.receive(tag.time, this.now.wallMs).type === 'drift') this.counters.driftRefusals++;
   }

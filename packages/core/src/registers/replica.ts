@@ -25,14 +25,14 @@ import { compareTags, laterTag, type Sibling, type Tag, type Version } from './v
 export interface RegistersStatus {
   readonly started: boolean;
   readonly membership: Membership;
-  /** The voters that are known to take part in majorities of the present members. */
+  /** The voters that are known to count in the current epoch's quorums. */
   readonly voting: readonly number[];
-  /** Whether it takes part in majorities. */
+  /** Whether this member counts in quorums. */
   readonly joined: boolean;
   /** Whether every peer knows this data directory. */
   readonly bound: boolean;
   readonly records: number;
-  /** Number of versions that wait for earlier ones. */
+  /** Number of versions that are waiting for their causal dependencies. */
   readonly uncovered: number;
   readonly vector: VectorClock;
   readonly collectedThrough: Tag | null;
@@ -41,16 +41,16 @@ export interface RegistersStatus {
   readonly hintBacklog: number;
   readonly underway: number;
   readonly stalenessMs: number | null;
-  /**
-   * `ahead` or `behind`: the wall clock differs from a majority of the others by more than the limit and is not used.
-   */
+  /** `ahead` or `behind`: the wall clock's skew from a majority exceeds the limit, so it is not used for tags. */
   readonly clock: ClockState;
-  /** Silent members. Tombstones cannot be removed before these are back (zoo rule G12). */
+  /** Members suspected to be down. No tombstone is collected until they are back (zoo rule G12). */
   readonly away: readonly number[];
   readonly counters: Readonly<Counters>;
 }
 
-/** Until the event `start`, it rejects requests and ignores messages. The host passes on `persisted` after every sync. */
+/**
+ * Rejects requests and ignores messages until the `start` event. The host must deliver `persisted` after every sync.
+ */
 export class Registers extends Archived {
   readonly #context: RegistersContext;
   readonly #antiEntropy: AntiEntropy;
@@ -68,7 +68,7 @@ export class Registers extends Archived {
     this.#audit = new Audit(this.#context, onDurable);
   }
 
-  /** Names the store in each message, together with the sender's epoch. */
+  /** Identifies the store in each message, together with the sender's epoch. */
   get storeId(): number {
     return this.#context.storeId;
   }
@@ -140,13 +140,11 @@ export class Registers extends Archived {
   /** Returns the highest known tag that the key has or had at this member. */
   highestTag(key: string): Tag | null {
     const { store } = this.#context;
-    // A deleted key may have had a later tombstone, which is removed.
+    // A deleted key may have had a later tombstone that has since been collected.
     return laterTag(store.floor(key), store.newest(key)?.value === null ? store.collectedThrough : null);
   }
 
-  /**
-   * Starts a checkpoint of the store. Everything that was persisted must be durable, so that the store matches the log.
-   */
+  /** Starts a checkpoint of the store. No log write may be pending, so that the store matches the log. */
   beginCheckpoint(): void {
     this.#context.store.beginCheckpoint();
   }
@@ -160,7 +158,7 @@ export class Registers extends Archived {
     return this.#context.store.readCheckpoint(sizeBytes);
   }
 
-  /** Returns what the replica must still know after a restart. */
+  /** Returns the state that must survive a restart. */
   memory(): Memory {
     return this.#context.store.memory();
   }
@@ -192,7 +190,7 @@ export class Registers extends Archived {
     if (!peers.includes(from)) return;
     if (rules.knowsGoneDirectories && store.isGone(directory)) return;
     if (message.type === 'join') return this.#antiEntropy.onJoin(from, directory, addressee, message);
-    // A peer can ask for a proof before this member knows its directory.
+    // A peer can send its nonce before this member knows the peer's directory.
     if (message.type === 'prove') return this.#antiEntropy.join(from, message.proof);
     if (rules.knowsGoneDirectories && store.binding(from) !== directory) return;
     const hasVersion = message.type === 'push' || message.type === 'store';
@@ -270,7 +268,7 @@ export class Registers extends Archived {
     this.#context.send(to, { type: 'stored', operation, round, newer, ...vote });
   }
 
-  /** Continues what waited for a record, which is durable and applied by now. */
+  /** Runs the continuation of a record that is now durable and applied. */
   #onDurable(record: RegisterRecord, continuation: Continuation): void {
     const version = record.type === 'install' ? record.versions[0] : undefined;
     switch (continuation.type) {

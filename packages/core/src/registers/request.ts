@@ -1,4 +1,4 @@
-/** The requests of clients, and the answers. */
+/** Client requests and their responses. */
 import { type ByteReader, type ByteWriter, utf8 } from '../base/bytes.ts';
 import { bytes, messages, oneOf, orNull, string, varint } from '../consensus/codecs.ts';
 import type { Codec } from '../consensus/replica.ts';
@@ -15,10 +15,10 @@ const MAX_TIMEOUT_US = 86_400_000_000;
 
 export interface Terms {
   readonly level: Level;
-  /** The level that the caller of a strong request accepts if no majority answers; null: none. */
+  /** The fallback level of a strong request if no majority responds, or null for no fallback. */
   readonly degradeTo: Exclude<Level, 'strong'> | null;
   readonly timeoutUs: number;
-  /** The session's token. An empty one starts a session; null: no session. */
+  /** The session token. An empty token starts a session, and null means no session. */
   readonly token: Uint8Array | null;
 }
 
@@ -26,10 +26,7 @@ export interface Terms {
 export type SiblingTerms = Omit<Terms, 'level' | 'degradeTo'> & { readonly degradeTo: null };
 
 export type RegisterRequest =
-  /**
-   * `value` null deletes the key. `tag`: repeats the strong write with this tag, whose outcome was unknown (zoo rule
-   * G5).
-   */
+  /** A null `value` deletes the key. Set `tag` to retry a strong write whose outcome was unknown (zoo rule G5). */
   | (Terms & {
       readonly type: 'write';
       readonly key: string;
@@ -38,8 +35,8 @@ export type RegisterRequest =
     })
   | (Terms & { readonly type: 'read'; readonly key: string })
   /**
-   * Writes to a key that keeps siblings. `value` null only deletes. `context`: comes from a read and names the siblings
-   * to replace; an empty one replaces none.
+   * Writes to a key that keeps siblings. A null `value` only deletes. `context` comes from a read and identifies the
+   * siblings to replace; an empty context replaces none.
    */
   | (SiblingTerms & {
       readonly type: 'writeSibling';
@@ -50,23 +47,23 @@ export type RegisterRequest =
     })
   | (SiblingTerms & { readonly type: 'readSiblings'; readonly level: Exclude<Level, 'strong'>; readonly key: string })
   /**
-   * Reads all keys that start with `prefix`, in order. Each sibling is an entry, latest first. A strong range is a
-   * strong read of each key, not of all keys at one moment.
+   * Reads all keys that start with `prefix`, in order. Each sibling is an entry, latest first. A strong range is
+   * linearizable per key, but is not a snapshot.
    */
   | (Terms & { readonly type: 'range'; readonly prefix: string; readonly limit: number });
 
-/** How a request was served; part of every answer. */
+/** How a request was served. Part of every successful response. */
 export interface Service {
-  /** The level that the answer has. It is lower than requested only if the caller accepts that (`degradeTo`). */
+  /** The level achieved. It is lower than requested only if the caller allowed that with `degradeTo`. */
   readonly level: Level;
   /** The members that took part. */
   readonly reached: readonly number[];
   /**
-   * The answer includes all writes older than this. 0 if strong; null: unknown, as some member has been silent since
-   * the start.
+   * The response reflects all writes older than this. 0 at level `strong`; null if this member has not caught up with
+   * every peer since it started.
    */
   readonly stalenessMs: number | null;
-  /** The session's new token; null: the request had none. */
+  /** The new session token, or null if the request had none. */
   readonly token: Uint8Array | null;
 }
 
@@ -77,15 +74,15 @@ export interface RegisterEntry {
 }
 
 export type FailureCode =
-  /** Fewer than a majority of the voters answered in time. */
+  /** Fewer than a majority of the voters responded in time. */
   | 'NoMajority'
-  /** Members kept finding newer versions, or too many requests are in progress. Try again. */
+  /** The read kept finding newer versions, or too many requests are in flight. Retry. */
   | 'Contended'
-  /** This member has not yet seen what the session has. Try again, or ask another member. */
+  /** This member has not caught up with the session token yet. Retry here or at another member. */
   | 'BehindToken'
-  /** This member's data directory is new and does not take part in majorities yet. */
+  /** This member's data directory is new and does not count in quorums yet. */
   | 'NotJoined'
-  /** This member's clock differs too much from the others. Set it. */
+  /** This member's clock differs too much from the others. Correct the clock. */
   | 'ClockDrift'
   /** The key's bucket accepts only strong writes. */
   | 'LevelRefused'
@@ -104,14 +101,14 @@ export type FailureCode =
   | 'Cancelled'
   /** The member is still reading its log. */
   | 'Starting'
-  /** The member's registers have failed for good; `status().failure` says why. Ask another member. */
+  /** The member's registers have failed permanently; `status().failure` says why. Use another member. */
   | 'Failed'
-  /** The key was deleted since, so nobody can tell whether the write to repeat had happened. */
+  /** The retry is older than a collected tombstone, so the outcome of the original write cannot be determined. */
   | 'TooLate';
 
 export type RegisterOutcome =
   | (Service & { readonly type: 'written'; readonly tag: Tag })
-  /** `value` null: the key does not exist. `tag`: from the version, or from the tombstone if there is one. */
+  /** `value` is null if the key does not exist. `tag` is that of the version, or of the tombstone if there is one. */
   | (Service & { readonly type: 'read'; readonly tag: Tag | null; readonly value: Uint8Array | null })
   /** All concurrent values, latest first. A write with this `context` replaces them. */
   | (Service & { readonly type: 'siblings'; readonly siblings: readonly Sibling[]; readonly context: Uint8Array })
@@ -119,8 +116,8 @@ export type RegisterOutcome =
   /** The request has certainly had no effect, and will have none. */
   | { readonly type: 'NotApplied'; readonly code: FailureCode; readonly reached: readonly number[] }
   /**
-   * The write may have been applied, or may be applied later. Repeat it with this tag; without it, the repetition could
-   * undo later writes. null: a write to siblings, which never undoes others.
+   * The write may have been applied, or may be applied later. Retry it with this tag; a retry without the tag could
+   * undo later writes. The tag is null for a sibling write, which never undoes other writes.
    */
   | {
       readonly type: 'Unknown';
@@ -134,15 +131,15 @@ export function notApplied(code: FailureCode, reached: readonly number[] = []): 
 }
 
 /**
- * Returns the answer to a rejected request. If it repeats an earlier write, the outcome of that write stays unknown. An
- * invalid request repeats nothing.
+ * Returns the response to a rejected request. If it retries an earlier write, the outcome of that write stays unknown.
+ * An invalid request does not count as a retry.
  */
 export function refused(request: RegisterRequest, code: FailureCode, reached: readonly number[] = []): RegisterOutcome {
   const tag = code === 'InvalidRequest' ? null : repeatedTag(request);
   return tag === null ? notApplied(code, reached) : { type: 'Unknown', code, reached, tag };
 }
 
-/** Returns the tag of the write that a request repeats; null: none. */
+/** Returns the tag of the write that a request retries, or null if it is not a retry. */
 export function repeatedTag(request: RegisterRequest): Tag | null {
   return request.type === 'write' ? request.tag : null;
 }
@@ -228,7 +225,7 @@ function rejectionOfWrite(
   admits: Bucket['admits'],
 ): FailureCode | null {
   if (isTooLong(value)) return 'InvalidRequest';
-  // At a weaker level the repeated write would get a new tag and undo later writes (zoo rule G5).
+  // At a weaker level the retried write would get a new tag and undo later writes (zoo rule G5).
   if (tag !== null && (level !== 'strong' || degradeTo !== null || !mayBeNamed(tag.time))) return 'InvalidRequest';
   if (admits === 'siblings') return 'SiblingsOnly';
   return admits === 'strong' && (level !== 'strong' || degradeTo !== null) ? 'LevelRefused' : null;

@@ -1,110 +1,136 @@
 /**
- * The decisions on which the registers' promises depend, with what happens otherwise. The zoo reverses one at a time to show that. Codes
- * such as G1 refer to the zoo's README.
+ * The rules on which the registers' guarantees depend, each with the failure that it prevents. The zoo breaks one rule
+ * at a time to demonstrate that failure. Codes such as G1 refer to the zoo's README.
  */
 import { compareTags, type Tag, type Version } from './version.ts';
 
 export interface RegisterRules {
   /**
-   * Orders versions of one key by logical time, and those of the same time by their writer. If members ordered them differently, they would
-   * never become equal (S4).
+   * Orders versions of one key by hybrid time, with ties broken by writer. If members ordered them differently, they
+   * would never converge (S4).
    */
   readonly compare: (a: Tag | null, b: Tag | null) => number;
 
   // ── majorities ────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Returns the size of a majority of the `configured` members. If only those that were `reached` counted, two majorities without a common
-   * member could decide (G1, S1).
+   * Returns the quorum size: a majority of the `configured` members. A majority of only the `reached` members would
+   * allow two disjoint quorums (G1, S1).
    */
   readonly majority: (configured: number, reached: number) => number;
-  /** Whether a hint that is kept for a silent member counts as its answer. That has the same consequence (G1). */
+  /**
+   * Whether a hint for an unreachable member counts as its reply (a sloppy quorum). This allows disjoint quorums (G1).
+   */
   readonly countsHints: boolean;
   /**
-   * A new data directory takes part in majorities only after it has fetched what its member may have promised. Until then those versions
-   * are missing there (G6).
+   * A new data directory counts in quorums only after it has fetched every write that its member may have acknowledged.
+   * Otherwise a quorum could miss those writes (G6).
    */
   readonly joinsFirst: boolean;
   /**
-   * After a change of the members, each votes only when it has fetched what earlier voters have promised. Otherwise a majority of the new
-   * members could lack what one of the old ones had acknowledged (G16).
+   * After a membership change, a member votes only once it has fetched what earlier voters acknowledged. Otherwise a
+   * new quorum could miss a write that an old quorum acknowledged (G16).
    */
   readonly fetchesAfterMove: boolean;
-  /** A member answers only those that know the same members. One that missed a change could still get a majority of the old ones (G16). */
+  /**
+   * A member ignores messages from other epochs. Otherwise a member that missed a change could still reach a quorum of
+   * the old voters (G16).
+   */
   readonly separatesEpochs: boolean;
-  /** Messages from or to a replaced data directory are ignored. What that directory held is lost with it (G6). */
+  /** Messages from or to a replaced data directory are ignored, because its data is lost (G6). */
   readonly knowsGoneDirectories: boolean;
 
   // ── strong requests ───────────────────────────────────────────────────────────────────────────────────────
 
-  /** A write asks a majority for the key's tags before it chooses its own. With a slow clock, an earlier write would win (G3, S4). */
+  /**
+   * A write queries a majority for the key's tags before it chooses its own. Otherwise a writer with a slow clock would
+   * lose to an earlier write (G3, S4).
+   */
   readonly asksForTags: boolean;
-  /** A repeated write keeps its tag. Under a new one it would undo later writes (G5). */
+  /** A retried write keeps its tag. With a new tag it would undo later writes (G5). */
   readonly keepsTag: boolean;
   /**
-   * A read returns a version only when a majority holds it; otherwise it first stores it there. The next read could return an older one
-   * (G2, S5).
+   * A read writes a version back to a majority before returning it. Otherwise the next read could return an older
+   * version (G2, S5).
    */
   readonly writesBack: boolean;
-  /** The same for each key of a range: one on which no majority agrees gets a read of its own (G2, S5). */
+  /** A range writes back too: each key on which no majority agrees gets its own strong read (G2, S5). */
   readonly confirmsRanges: boolean;
-  /** A read that meets a newer version continues with that one, until a majority agrees (G4). */
+  /** A write-back that finds a newer version restarts with that version, until a majority agrees (G4). */
   readonly confirms: boolean;
-  /** A page says nothing about keys after its end. */
+  /** Pages are compared only up to the end of the shortest one. Keys beyond it are unknown, not absent. */
   readonly pagesEnd: boolean;
   /** The outcome of an unfinished write that some member may hold is unknown, because later reads may return it (G5, S3). */
   readonly reportsUnknown: boolean;
 
   // ── sessions ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Causal and strong requests wait until this member has seen what their session has. A client could miss its own writes. */
+  /**
+   * Causal and strong requests wait until this member has caught up with the session token. Otherwise a client could
+   * miss its own writes.
+   */
   readonly waitsForToken: boolean;
-  /** Causal reads return only versions whose dependencies have arrived. An answer could appear before its question (G11). */
+  /**
+   * Causal reads return only versions whose dependencies have arrived. Otherwise an effect could appear before its
+   * cause (G11).
+   */
   readonly readsVisible: boolean;
 
   // ── the disk ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Records take effect, and messages and answers leave, only once the records are durable. After a power cut their dots would name other
-   * writes (G7).
+   * A record is applied, and messages that depend on it are sent, only once it is durable. Otherwise its dots could be
+   * reused for other writes after a power cut (G7).
    */
   readonly logsFirst: boolean;
-  /** The log drops older records only when the whole checkpoint is durable. A crash before that would lose the rest (R29). */
+  /**
+   * The log is truncated only when the whole checkpoint is durable. Otherwise a crash would lose the unwritten part
+   * (R29).
+   */
   readonly finishesCheckpoints: boolean;
 
   // ── deletions and repairs ─────────────────────────────────────────────────────────────────────────────────
 
-  /** Members fetch the writes that they missed, because messages get lost and members stop (S2, S7). */
+  /** Members run anti-entropy to fetch the writes that they missed through message loss or downtime (S2, S7). */
   readonly exchanges: boolean;
   /**
-   * A tombstone is removed only when every member has it and everything that it replaced. A member without it would bring the deleted value
-   * back (G8).
+   * A tombstone is collected only when every member has it and everything that it replaced. Otherwise a member without
+   * it would resurrect the deleted value (G8).
    */
   readonly collectsOnStableCut: boolean;
   /** Tombstones of initial keys are never removed, because a wiped member starts with these keys again (G8). */
   readonly keepsInitialTombstones: boolean;
-  /** A version that this member once had, or has seen deleted, is not accepted again. That would revive it (G13). */
+  /** A version that this member once had, or has seen deleted, is not accepted again. That would resurrect it (G13). */
   readonly guardsResurrection: boolean;
 
   // ── clocks ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Received tags move a clock ahead of the wall clock only up to a limit. Otherwise one wrong wall clock would move everybody's tags
-   * (G10).
+   * A received tag advances the hybrid clock only up to the drift limit. Otherwise one wrong wall clock would skew
+   * every member's tags (G10).
    */
   readonly boundsDrift: boolean;
-  /** A write can always get a tag after an observed one, even if that is far ahead of the clock. Otherwise the key is stuck (G14). */
+  /**
+   * A write can always use the successor of an observed tag, even one far ahead of the clock. Otherwise the key would
+   * be unwritable (G14).
+   */
   readonly allowsSuccessors: boolean;
 
   // ── siblings ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /** A write replaces only the siblings that its client has seen. The others are concurrent and must stay (G9). */
   readonly replacesOnlySeen: boolean;
-  /** The next dot follows those that are not durable yet. Otherwise two values would share one, and one would disappear (G6, G9). */
+  /**
+   * A new dot also follows the dots that are not durable yet. Otherwise two values would share a dot, and one would be
+   * lost (G6, G9).
+   */
   readonly givesDotsOnce: boolean;
   /** Dots belong to a data directory. A wiped member would otherwise reuse the dots of its earlier values (G6). */
   readonly dotsOfIncarnation: boolean;
-  /** Dots continue after a key's tombstone is gone. Otherwise an old context would cover the new value (G13). */
+  /**
+   * A key's dots keep increasing after its tombstone is collected. Otherwise an old context would cover the new value
+   * (G13).
+   */
   readonly dotsGoOn: boolean;
   /** A key has at most `limits.siblings` siblings at one member. Clients that never read would let it grow forever (G9). */
   readonly boundsSiblings: boolean;
@@ -142,7 +168,7 @@ export const REGISTER_RULES: RegisterRules = {
   boundsSiblings: true,
 };
 
-/** Returns the later version; of a weak version and its durable copy, the copy. */
+/** Returns the later version. A durable copy wins over a weak version with the same tag. */
 export function laterVersion({ compare }: RegisterRules, a: Version | null, b: Version | null): Version | null {
   const order = compare(a?.tag ?? null, b?.tag ?? null);
   if (order === 0) return a?.dot == null ? b : a;

@@ -1,7 +1,8 @@
 /**
- * What a client has seen: a set of writes, and the time of the latest one. The client carries it as bytes from member to member, in its
- * session's token and in the context of a read of siblings. The bytes can come back damaged or forged, so their format and size are checked.
- * They can only make a request wait, give a write a later tag, and name the siblings that it replaces.
+ * A client's causal context: a set of writes, and the time of the latest one. It travels between members as bytes, in
+ * session tokens and in the contexts of sibling reads. The bytes can come back corrupt or forged, so their format and
+ * size are validated. At worst they make a request wait, give a write a later tag, or select the siblings that it
+ * replaces.
  */
 import { ByteReader, encoded, utf8 } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
@@ -13,7 +14,7 @@ import { HYBRID_TIME, mayBeNamed, VECTOR_CLOCK, type Version } from './version.t
 export interface Seen {
   readonly dots: VectorClock;
   /**
-   * The session's next write must get a later time. Two members' clocks alone cannot ensure that, as they may differ.
+   * The session's next write must get a later time. Clocks alone cannot ensure that, because of skew between members.
    */
   readonly latest: HybridTime;
 }

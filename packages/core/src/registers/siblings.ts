@@ -34,10 +34,7 @@ export function withVersion(versions: Siblings, version: Version): Siblings {
   return [...versions.filter((other) => !isIncluded(other, version)), version];
 }
 
-/**
- * If two versions know the same, the one with the later tag includes the other, so that every member keeps the same
- * one.
- */
+/** If two versions have the same history, the later tag wins, so that every member keeps the same version. */
 function isIncluded({ siblings, tag }: Version, other: Version): boolean {
   if (siblings === null || other.siblings?.includes(siblings) !== true) return false;
   return !siblings.includes(other.siblings) || compareTags(tag, other.tag) <= 0;
@@ -59,10 +56,7 @@ export function valuesOf(versions: Siblings): Sibling[] {
     .sort((a, b) => compareTags(b.tag, a.tag));
 }
 
-/**
- * Whether a version is a tombstone without which no deleted value returns, so that it may be removed (zoo rule G8,
- * G13).
- */
+/** Whether a version is a tombstone that can be collected without resurrecting a value (zoo rule G8, G13). */
 export function isSpent(versions: Siblings, tombstone: Version): boolean {
   if (tombstone.siblings?.values().length !== 0) return false;
   const others = versions.filter((version) => version !== tombstone);
@@ -71,18 +65,18 @@ export function isSpent(versions: Siblings, tombstone: Version): boolean {
 
 export interface SiblingWrite {
   readonly key: string;
-  /** null: only delete. */
+  /** The new value, or null to only delete. */
   readonly value: Uint8Array | null;
   /** The siblings that the client has seen and now replaces, from the request's context. */
   readonly replaces: Seen;
-  /** Everything that the client's session has seen, of all keys. */
+  /** Everything that the client's session has seen, across all keys. */
   readonly seen: Seen;
 }
 
 /** Creates the versions of keys that keep siblings. A write replaces the siblings that its client has seen and leaves the others. */
 export class SiblingWriter extends Archived {
   readonly #context: RegistersContext;
-  /** The latest version of each key that this member is still logging. Its next dot must follow theirs. */
+  /** The latest version of each key that is not durable yet. The key's next dot must follow that version's dots. */
   #pending = new Map<string, Version>();
 
   constructor(context: RegistersContext) {
@@ -90,14 +84,14 @@ export class SiblingWriter extends Archived {
     this.#context = context;
   }
 
-  /** Whether the context can be genuine: it names no dot of this member that this member has not given out. */
+  /** Whether the context can be genuine: it contains no local dot that has not been issued yet. */
   isPlausible({ dots }: Seen): boolean {
     return dots.get(this.#id) <= this.#context.lastSequence;
   }
 
   /**
-   * Whether this member has heard of every data directory in the context. A context with invented ones would make the
-   * key's clock grow without limit.
+   * Whether this member knows every data directory in the context. Forged directory ids would make the key's clock grow
+   * without bound.
    */
   knowsOrigins({ dots }: Seen): boolean {
     const { store, rules } = this.#context;
@@ -105,7 +99,7 @@ export class SiblingWriter extends Archived {
     return dots.entries().every(([id]) => id === this.#id || store.knowsOrigin(id));
   }
 
-  /** The name that this member's dots have in sets of siblings. */
+  /** This member's replica id in sibling sets. */
   get #id(): string {
     const { rules, origin, member } = this.#context;
     return rules.dotsOfIncarnation ? origin : `${member}`;
@@ -139,8 +133,8 @@ export class SiblingWriter extends Archived {
   }
 
   /**
-   * Returns the versions on which a new one builds: the causally visible ones and the one that is being logged. Other
-   * members show everything in a version once they have its dependencies, so it may contain only what is visible here.
+   * Returns the versions on which a new one builds: the causally visible ones and the one being logged. Peers expose
+   * all values in a version once they have its dependencies, so it may contain only values that are visible here.
    */
   #base(key: string): Siblings {
     const visible = this.#context.store.siblings(key, true);
@@ -149,9 +143,9 @@ export class SiblingWriter extends Archived {
   }
 
   /**
-   * Returns the dots that the new one must follow. If no value of this member is left, tombstones with later dots may
-   * already be gone, while old contexts and copies still name them. So the new dot follows the member's last sequence,
-   * which no dot of the key can exceed.
+   * Returns the dots that the new dot must follow. If none of this member's values is left, tombstones with later dots
+   * may have been collected while old contexts and copies still refer to them. So the new dot follows the member's last
+   * sequence number, which no dot of the key can exceed.
    */
   #nextDots(left: SiblingSet, replaced: VectorClock): VectorClock {
     const { lastSequence, rules } = this.#context;
@@ -175,7 +169,7 @@ export class SiblingWriter extends Archived {
   }
 }
 
-/** A version contains other writers' values, so it also depends on what they depend on. */
+/** A version contains other writers' values, so it inherits their dependencies. */
 function dependenciesOf(base: Siblings, seen: VectorClock): VectorClock {
   return base.reduce((all, { dot, dependencies }) => {
     const merged = all.merge(dependencies);

@@ -1,11 +1,11 @@
 const CHUNK_KEYS = 512;
 
-/** A set of keys in the order of `<`, which is the same on every machine. Its chunks keep changes short. */
+/** A set of keys in code-unit order, which is the same on every machine. Chunking keeps inserts and deletes cheap. */
 export class SortedKeys {
   /** No chunk is empty. Keys ascend within chunks and from chunk to chunk. */
   readonly #chunks: string[][] = [];
 
-  /** Adds a key that the set does not have. */
+  /** Adds a key, which must not be in the set yet. */
   add(key: string): void {
     const index = this.#chunkOf(key);
     const chunk = this.#chunks[index];

@@ -1,6 +1,6 @@
 /**
- * The versions that a replica holds. The durable part follows from the log's records, applied in their order. Weak
- * versions are only in memory and end with the process.
+ * The versions that a replica holds. The durable part is the result of applying the log's records in order. Weak
+ * versions exist only in memory and are lost on restart.
  */
 import { defined, unreachable } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, encoded } from '../base/bytes.ts';
@@ -50,11 +50,11 @@ import {
 
 export interface Memory {
   readonly vector: VectorClock;
-  /** Whether it has ever taken part in majorities. */
+  /** Whether this directory has ever counted in quorums. */
   readonly joined: boolean;
   readonly collectedThrough: Tag | null;
   /**
-   * The newest durable tag of each key. Keys with siblings are missing: there a later tag does not mean a newer value.
+   * The newest durable tag of each key. Keys with siblings are omitted, because their tags do not order their values.
    */
   readonly tags: ReadonlyMap<string, Tag>;
 }
@@ -86,15 +86,15 @@ export class Store extends Archived {
     membership: null,
     joinedIn: null,
   };
-  /** Versions that arrived before something on which they depend, by dot. */
+  /** Versions that are waiting for their causal dependencies, keyed by dot. */
   #uncovered = new Map<string, Version>();
   /** Keys with a tombstone. */
   #deleted = new Set<string>();
   #collected = 0;
   #superseded = 0;
-  /** The checkpoint that is being read; null: none. */
+  /** The checkpoint in progress, if any. */
   #checkpoint: Checkpoint | null = null;
-  /** The last result of `digest`; null: the store has changed since. */
+  /** The cached result of `digest`. Reset to null by every change. */
   #digest: Uint8Array | null = null;
 
   constructor(rules: RegisterRules) {
@@ -132,7 +132,7 @@ export class Store extends Archived {
     return this.#uncovered.size;
   }
 
-  /** Names the initial data; 0: none. */
+  /** The checksum of the initial data, or 0 if there is none. */
   get initialId(): number {
     return this.#standing.initial.id;
   }
@@ -145,17 +145,17 @@ export class Store extends Archived {
     return this.#standing.membership?.epoch ?? 0;
   }
 
-  /** Whether this directory takes part in the majorities of the present members. */
+  /** Whether this directory counts in the current epoch's quorums. */
   get joined(): boolean {
     return this.#standing.joinedIn === this.#epoch;
   }
 
-  /** Whether this directory has ever taken part in majorities. Otherwise it is new. */
+  /** Whether this directory has ever counted in quorums. If not, it is new. */
   get hasJoined(): boolean {
     return this.#standing.joinedIn !== null;
   }
 
-  /** Among which members this directory last took part in majorities. */
+  /** The epoch in which this directory last counted in quorums, relative to the current epoch. */
   get part(): Part {
     if (this.#standing.joinedIn === null) return 'never';
     if (this.joined) return 'now';
@@ -207,14 +207,14 @@ export class Store extends Archived {
     return latestTag(siblings) ?? this.newest(key)?.tag ?? this.#standing.collectedThrough;
   }
 
-  /** Whether this member has heard of a data directory, or of one of its writes. */
+  /** Whether this member knows a data directory, from a binding or from one of its writes. */
   knowsOrigin(origin: string): boolean {
     if (this.#standing.vector.get(origin) > 0) return true;
     const known = (member: number, directory: number) => originOf(member, directory) === origin;
     return [...this.#standing.bindings].some(([member, directory]) => known(member, directory));
   }
 
-  /** Returns a key with versions of the wrong kind, which means that its bucket has changed; null: there is none. */
+  /** Returns a key whose versions contradict its bucket's sibling setting, or null if there is none. */
   mismatch(keepsSiblings: (key: string) => boolean): string | null {
     for (const [key, { newest, weak, siblings }] of this.#slots) {
       if (keepsSiblings(key) ? newest !== null || weak !== null : siblings.length > 0) return key;
@@ -246,17 +246,18 @@ export class Store extends Archived {
   }
 
   /**
-   * Whether a version is missing, and no removed tombstone can explain that. It is then new, even if its dot is known: a member
-   * whose log has lost its end can use a dot twice. A new directory may not know yet what was removed.
+   * Whether a version is missing and no collected tombstone can explain that. It is then new even if its dot is known,
+   * because a member that lost its log's tail can reuse a dot. Always false for a new directory, which may not know yet
+   * what was collected.
    */
   #isCertainlyNew(version: Version): boolean {
     return this.hasJoined && this.#compare(version.tag, this.collectedThrough) > 0 && this.#lacks(version);
   }
 
   /**
-   * Whether the version was deleted and its tombstone removed, so that a message with this version is outdated. If the
-   * vector counts a version, the store has it or a newer one, unless the tombstone was removed. The vector does not
-   * count weak versions; where the key has none, those up to `collectedThrough` are outdated.
+   * Whether the version was deleted and its tombstone collected, so that a message carrying it is stale. If the vector
+   * covers a version, the store has it or a newer one, unless the tombstone was collected. Weak versions have no dot:
+   * they are stale if the key has no durable version and their tag is at most `collectedThrough`.
    */
   wasCollected(version: Version): boolean {
     const { key, tag, dot } = version;
@@ -333,7 +334,7 @@ export class Store extends Archived {
     }
   }
 
-  /** Returns what must still be known after a restart. */
+  /** Returns the state that must survive a restart. */
   memory(): Memory {
     const tags = new Map<string, Tag>();
     for (const [key, { newest }] of this.#slots) if (newest !== null) tags.set(key, newest.tag);
@@ -345,21 +346,21 @@ export class Store extends Archived {
     };
   }
 
-  /** Called after the log was read, because its records were counted when they were new. */
+  /** Called after recovery, so that replayed records are not counted twice. */
   resetCounters(): void {
     this.#collected = 0;
     this.#superseded = 0;
   }
 
   /**
-   * Notes which tombstones another member has removed. The record `joined` stores the result once. After that no
-   * tombstone is removed without this member, which logs each removal.
+   * Raises `collectedThrough` to a peer's value. It is persisted only once, in the `joined` record: after that, every
+   * collection involves this member, which logs it.
    */
   noteCollected(tag: Tag | null): void {
     this.#standing.collectedThrough = laterTag(this.#standing.collectedThrough, tag);
   }
 
-  /** Returns about `limit` versions that changed at or after the position `from` and that `seen` does not count. */
+  /** Returns about `limit` versions that changed at or after the position `from` and that `seen` does not cover. */
   page(from: number, seen: VectorClock, limit: number): FeedPage {
     return this.#feed.page(from, seen, limit);
   }
@@ -368,7 +369,7 @@ export class Store extends Archived {
     return this.#deleted.size > 0;
   }
 
-  /** Returns the tombstones that `cut` counts and that are not needed any more. */
+  /** Returns the tombstones that `cut` covers and that are no longer needed. */
   tombstones(cut: VectorClock): Collected[] {
     const found: Collected[] = [];
     for (const key of [...this.#deleted].sort(byCodeUnits)) {
@@ -378,7 +379,7 @@ export class Store extends Archived {
         const everywhere = counts(cut, version) && visibleSiblings.includes(version);
         if (everywhere && isSpent(siblings, version)) found.push({ key: version.key, tag: version.tag });
       }
-      // After a repeated deletion, `newest` and `visible` can be different versions with the same tag.
+      // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
       if (newest === null || newest.value !== null || this.#compare(newest.tag, visible?.tag ?? null) !== 0) continue;
       if (counts(cut, newest)) found.push({ key: newest.key, tag: newest.tag });
     }
@@ -398,8 +399,8 @@ export class Store extends Archived {
   }
 
   /**
-   * Counts the versions that are next in their origin's sequence and whose dependencies are counted, and makes them
-   * visible.
+   * Advances the vector over each version that is next in its origin's sequence and whose dependencies are covered, and
+   * makes that version visible.
    */
   #advanceVector(): void {
     for (let moved = this.#uncovered.size > 0; moved; ) {
@@ -548,7 +549,7 @@ export class Store extends Archived {
     }
   }
 
-  /** Returns the sequence of the directory's last write in the log; the next one must be higher. */
+  /** Returns the sequence number of the directory's last logged write. The next one must be higher. */
   lastSequence(member: number, incarnation: number): number {
     const origin = originOf(member, incarnation);
     let last = this.#standing.vector.get(origin);
@@ -562,7 +563,7 @@ function byCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
-/** Copies what the store changes in place. */
+/** Copies the metadata, including the collections that the store mutates. */
 function copyOf(standing: StoreMetadata): StoreMetadata {
   return { ...standing, bindings: new Map(standing.bindings), gone: new Set(standing.gone) };
 }

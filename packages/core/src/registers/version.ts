@@ -1,4 +1,4 @@
-/** One version of one key: its content, its place in the order, and what its writer had seen. */
+/** One version of one key: its content, its tag and its causal dependencies. */
 import type { ByteReader } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import {
@@ -17,26 +17,24 @@ import type { Codec } from '../consensus/replica.ts';
 
 export const MAX_KEY_BYTES = 4_096;
 export const MAX_VALUE_BYTES = 1_024 * 1_024;
-/** Size at which a page of versions ends. Even with one more value of maximum size it fits into a frame. */
+/** Size at which a page of versions is cut off. Even with one more value of maximum size, the page fits in a frame. */
 export const PAGE_BYTES = 1_024 * 1_024;
 
 /** Approximate size of a version without key, value and dependencies. */
 const VERSION_BYTES = 64;
 const DEPENDENCY_BYTES = 24;
 
-/** The name of a version, and its place in the order of versions of its key. Two values of a key never share a tag. */
+/** Identifies a version and orders it among the versions of its key. Two values of a key never share a tag. */
 export interface Tag {
   readonly time: HybridTime;
   readonly member: number;
   /** The id of the member's data directory. A wiped member gets a new one (zoo rule G6). */
   readonly incarnation: number;
-  /**
-   * The number of starts of that directory. A weak write leaves no trace on disk, and its tag must never be used again.
-   */
+  /** The boot count of that directory. Weak writes are not logged, so this keeps their tags unique across restarts. */
   readonly boot: number;
 }
 
-/** Names one durable write: the origin's first write has sequence 1. */
+/** Identifies one durable write. An origin's first write has sequence 1. */
 export interface Dot {
   readonly origin: string;
   readonly sequence: number;
@@ -53,13 +51,13 @@ export type SiblingSet = DottedVersionVectorSet<Sibling>;
 export interface Version {
   readonly key: string;
   readonly tag: Tag;
-  /** null: a weak version, which no vector counts. */
+  /** null for a weak version, which version vectors do not track. */
   readonly dot: Dot | null;
   /** What the writer's session had seen. Causal reads wait for it. */
   readonly dependencies: VectorClock;
-  /** null: a tombstone, or a version with siblings. */
+  /** null for a tombstone or a version with siblings. */
   readonly value: Uint8Array | null;
-  /** All siblings that the writer knew, with the one that it wrote; null: the key keeps only its latest value. */
+  /** All siblings known to the writer, including its own. null if the key keeps only its latest value. */
   readonly siblings: SiblingSet | null;
 }
 
@@ -70,7 +68,7 @@ export function sizeOfVersion({ key, value, dependencies, siblings }: Version): 
   return sizeBytes;
 }
 
-/** Returns the name under which vectors count the writes of a data directory. */
+/** Returns the id of a data directory in version vectors. */
 export function originOf(member: number, incarnation: number): string {
   return `${member}#${incarnation}`;
 }
@@ -90,12 +88,12 @@ export function covers(vector: VectorClock, dot: Dot): boolean {
   return vector.get(dot.origin) >= dot.sequence;
 }
 
-/** Whether the vector counts a version. It never counts a weak one. */
+/** Whether the vector covers a version. It never covers a weak one. */
 export function counts(vector: VectorClock, { dot }: Version): boolean {
   return dot !== null && covers(vector, dot);
 }
 
-/** Whether `vector` counts everything that `other` counts. */
+/** Whether `vector` dominates or equals `other`. */
 export function includes(vector: VectorClock, other: VectorClock): boolean {
   const order = vector.compare(other);
   return order === 'after' || order === 'equal';
@@ -107,8 +105,8 @@ function hasSuccessor({ time }: Tag): boolean {
 }
 
 /**
- * Whether a client may name this time, in a token, a context or a repeated write. Only the first half of all times is
- * allowed, so that successors never reach the last one.
+ * Whether a client may supply this time in a token, a context or a retried write. Only the lower half of the time range
+ * is allowed, so that successors never overflow.
  */
 export function mayBeNamed({ physicalMs }: HybridTime): boolean {
   return physicalMs < MAX_PHYSICAL_MS / 2;
@@ -117,7 +115,8 @@ export function mayBeNamed({ physicalMs }: HybridTime): boolean {
 export const HYBRID_TIME: Codec<HybridTime> = { encode: writeHybridTime, decode: readHybridTime };
 export const VECTOR_CLOCK: Codec<VectorClock> = { encode: writeVectorClock, decode: readVectorClock };
 
-// Tags and versions are the bulk of all bytes, so they are written and read without a table, which would take a third longer.
+// Tags and versions make up most of the bytes, so their codecs are handwritten. A table-driven codec takes a third
+// longer.
 
 export const TAG: Codec<Tag> = {
   encode: (writer, tag) => {
