@@ -61,7 +61,7 @@ ${differences('call or field', [...RPCS, ...FIELDS])}
 
 ${differences('flag of etcd', FLAGS, '--')}
 `;
-  await expect(page).toMatchFileSnapshot('../docs/ETCD.md');
+  await expect(page).toMatchFileSnapshot('../../docs/ETCD.md');
 });
 
 test('test/etcd/README.md is up to date (if not, run: npm run commands)', async () => {
@@ -79,5 +79,5 @@ The two tests of upgrades need an older etcd and are skipped.
 
 \`npm run commands\` generates this page from \`results.ts\`, and the [comparison with etcd](../../docs/ETCD.md) from \`notes.ts\`.
 `;
-  await expect(page).toMatchFileSnapshot('etcd/README.md');
+  await expect(page).toMatchFileSnapshot('../etcd/README.md');
 });

@@ -87,7 +87,7 @@ describe('a member that was away when authentication was enabled', () => {
 const catchUp = {
   isDone: false,
   state: 'underWay',
-  look: () => new Promise((resolve) => setImmediate(resolve)),
+  nextPoll: () => new Promise((resolve) => setImmediate(resolve)),
 };
 
 /** Awaits a request that already waits at the guard, with the guard's clock moved past all of its time limits. */

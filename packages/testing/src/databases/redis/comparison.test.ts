@@ -249,7 +249,7 @@ test('a server that runs the kept changes again has the same data', async () => 
     const around = {
       wallMs: () => nowMs,
       draw: (bound: number) => bound - 1,
-      keep: (changes: readonly Change[]) => kept.push(...changes),
+      persist: (changes: readonly Change[]) => kept.push(...changes),
     };
     const line = (await ownRedis(around)).connect();
     for (const words of commands) {
