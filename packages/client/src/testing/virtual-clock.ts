@@ -12,16 +12,37 @@ interface Timer {
   readonly wake: () => void;
 }
 
-/** Number of timers that fire per event-loop iteration. */
-const TICKS = 1_000;
+const TIMERS_PER_ITERATION = 1_000;
+export const START_WALL_MS = Date.UTC(2030, 0, 1);
+
+/** A clock with callback timers, which are cheaper than `sleep` with a signal. */
+export interface TimerClock extends Clock {
+  /** Like `setTimeout`, with whole milliseconds and at least one. Returns a function that cancels the timer. */
+  after(ms: number, wake: () => void): () => void;
+}
+
+/** Implements `Clock.sleep` with a clock's timers. */
+export function sleepOn(clock: TimerClock, ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal === undefined) return void clock.after(ms, resolve);
+    if (signal.aborted) return resolve();
+    const wake = (): void => {
+      cancel();
+      signal.removeEventListener('abort', wake);
+      resolve();
+    };
+    const cancel = clock.after(ms, wake);
+    signal.addEventListener('abort', wake, { once: true });
+  });
+}
 
 /**
  * A virtual clock with a seeded random source. Time advances as soon as nothing else is runnable, so tests simply await
  * what they expect, and hours take milliseconds. Code on this clock must not wait for sockets, files or real timers.
  */
-export class VirtualClock implements Clock {
+export class VirtualClock implements TimerClock {
   #monotonicMs = 0;
-  #wallMs = Date.UTC(2030, 0, 1);
+  #wallMs = START_WALL_MS;
   #seed: number;
   #order = 0;
   #fired = 0;
@@ -51,22 +72,10 @@ export class VirtualClock implements Clock {
   }
 
   sleep(ms: number, signal?: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      if (signal === undefined) return void this.after(ms, resolve);
-      if (signal.aborted) return resolve();
-      const wake = (): void => {
-        cancel();
-        signal.removeEventListener('abort', wake);
-        resolve();
-      };
-      const cancel = this.after(ms, wake);
-      signal.addEventListener('abort', wake, { once: true });
-    });
+    return sleepOn(this, ms, signal);
   }
 
-  /** Calls `wake` after `ms`, unless the function that it returns is called before. */
   after(ms: number, wake: () => void): () => void {
-    // As in Node: whole milliseconds, and at least one.
     const timer = { dueMs: this.#monotonicMs + Math.max(1, Math.trunc(ms)), order: this.#order++, wake };
     this.#timers.add(timer);
     this.#drive();
@@ -106,7 +115,7 @@ export class VirtualClock implements Clock {
     };
     // A `nextTick` from a microtask runs after all microtasks, and is faster than an event-loop iteration. The
     // occasional iteration lets the test runner stop a test that never ends.
-    if (++this.#fired % TICKS === 0) setImmediate(fire);
+    if (++this.#fired % TIMERS_PER_ITERATION === 0) setImmediate(fire);
     else queueMicrotask(() => process.nextTick(fire));
   }
 

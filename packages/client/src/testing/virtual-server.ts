@@ -20,20 +20,19 @@ import type {
   MemberRequest,
   MemberResult,
 } from '../transport/in-process/embedded-member.ts';
-import type { VirtualClock } from './virtual-clock.ts';
+import type { TimerClock } from './virtual-clock.ts';
 
 export class VirtualServer {
-  readonly #clock: VirtualClock;
+  readonly #clock: TimerClock;
   readonly #machine = new KvStateMachine();
   readonly #watches = new Watches(this.#machine);
   readonly #lessor = new Lessor();
   #index = 0;
   #term = 1;
-  #hash = 0x811c9dc5;
   /** When the leases are checked next. */
   #checkUs = Number.POSITIVE_INFINITY;
 
-  constructor(clock: VirtualClock) {
+  constructor(clock: TimerClock) {
     this.#clock = clock;
     this.#checkLeases();
   }
@@ -44,11 +43,6 @@ export class VirtualServer {
 
   get revision(): number {
     return this.#machine.revision();
-  }
-
-  /** A 32-bit FNV-1a hash of every command and its time. Two runs with the same hash behaved the same. */
-  get hash(): number {
-    return this.#hash;
   }
 
   execute(request: KvRequest): KvResult {
@@ -78,8 +72,6 @@ export class VirtualServer {
 
   #apply(command: Uint8Array): KvResult {
     const index = ++this.#index;
-    this.#count(this.#nowUs());
-    for (const byte of command) this.#count(byte);
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
     const result = this.#machine.apply({ term: this.#term, index, origin, command });
     if (result === null) throw new Error('the session table refused a fresh proposal');
@@ -103,10 +95,6 @@ export class VirtualServer {
       this.#checkUs = Number.POSITIVE_INFINITY;
       this.#checkLeases();
     });
-  }
-
-  #count(value: number): void {
-    this.#hash = Math.imul(this.#hash ^ value, 0x01000193) >>> 0;
   }
 
   #nowUs(): number {
@@ -133,7 +121,7 @@ export class VirtualProcess implements EmbeddedMember {
   /** How far the wall clock of this process is ahead. */
   skewMs = 0;
   readonly #server: VirtualServer;
-  readonly #clock: VirtualClock;
+  readonly #clock: TimerClock;
   /** Resolves when the last pause ends. It is null while the process runs. */
   #pause: Promise<void> | null = null;
   #isKilled = false;
@@ -141,7 +129,7 @@ export class VirtualProcess implements EmbeddedMember {
   /** Resolves when the partition heals. It is null while the process is connected. */
   #cut: PromiseWithResolvers<void> | null = null;
 
-  constructor(server: VirtualServer, clock: VirtualClock) {
+  constructor(server: VirtualServer, clock: TimerClock) {
     this.#server = server;
     this.#clock = clock;
   }

@@ -1,17 +1,19 @@
 import { readFileSync } from 'node:fs';
+import { play } from '@polder/testing';
 import { describe, expect, test } from 'vitest';
-import { MISTAKES } from './mistakes.ts';
-import { runSeed } from './run.ts';
+import { RECIPE_BUGS } from './bugs.ts';
+import { recipesScenario } from './run.ts';
 
 /** Seeds that `npm test` runs. `npm run hunt:client` runs more. */
 const SEEDS = Array.from({ length: 20 }, (_, at) => at + 1);
+const scenario = recipesScenario();
 
 test.each(SEEDS)('the recipes keep their invariants under general faults: seed %i', async (seed) => {
-  expect((await runSeed(seed)).violation, `npm run hunt:client -- --seeds 1 --from ${seed}`).toBeNull();
+  expect((await play(scenario, seed)).violation, `npm run hunt:client -- --seeds 1 --from ${seed}`).toBeNull();
 });
 
 test('the same seed gives the same run, and another seed another one', async () => {
-  const [one, again, other] = [await runSeed(7), await runSeed(7), await runSeed(8)];
+  const [one, again, other] = [await play(scenario, 7), await play(scenario, 7), await play(scenario, 8)];
   expect(again.hash).toBe(one.hash);
   expect(other.hash).not.toBe(one.hash);
 });
@@ -22,10 +24,10 @@ describe('the README of the zoo', () => {
     'utf8',
   );
 
-  test.each(MISTAKES)('$id is caught by the seed that the page names', async ({ id, breaks, sabotage }) => {
+  test.each(RECIPE_BUGS)('$id is caught by the seed that the page names', async ({ id, breaks, injection }) => {
     const [, seed, invariant] =
       zoo.split(`| \`${id}\` | ${breaks} | general | `)[1]?.match(/^(\d+) \| ([^|]+) \|/) ?? [];
-    expect(seed, 'the mistake has a row').toBeDefined();
-    expect((await runSeed(Number(seed), sabotage)).violation?.invariant).toBe(invariant);
+    expect(seed, 'the bug has a row').toBeDefined();
+    expect((await play(recipesScenario(injection), Number(seed))).violation?.rule).toBe(invariant);
   });
 });

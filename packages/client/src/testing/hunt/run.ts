@@ -1,5 +1,7 @@
+import type { ProgramTypes, Scenario } from '@polder/testing';
+import { clientScenario } from './environment.ts';
 import { election, lock, registry, transact, value, type Workload, watch } from './workloads.ts';
-import { type BugInjection, InvariantViolation, World } from './world.ts';
+import { type BugInjection, World } from './world.ts';
 
 /** How long each seed has faults. */
 const FAULTS_MS = 20_000;
@@ -12,39 +14,25 @@ const WORKLOADS: Readonly<Record<string, Workload>> = { lock, election, registry
  */
 const WORKLOADS_PER_SEED = 2;
 
-export interface Outcome {
-  readonly hash: string;
-  /** Null if every invariant held. */
-  readonly violation: { readonly invariant: string; readonly message: string } | null;
+/** Creates the scenario that runs the recipes under faults. */
+export function recipesScenario(injection: BugInjection = {}): Scenario<ProgramTypes> {
+  return clientScenario('client recipes', 'No crash', (environment) => runWorkloads(new World(environment, injection)));
 }
 
-/** Runs the recipes of one seed. The same seed gives the same hash. */
-export async function runSeed(seed: number, sabotage: BugInjection = {}): Promise<Outcome> {
-  const world = new World(seed, sabotage);
-  const open = new Set(Object.keys(WORKLOADS));
-  while (open.size > WORKLOADS_PER_SEED) open.delete([...open][Math.floor(world.randomBelow(open.size))] as string);
-  const work = [...open].map(async (name) => {
-    await WORKLOADS[name]?.(world);
-    open.delete(name);
-  });
-  const end = async (): Promise<void> => {
-    await world.clock.sleep(FAULTS_MS);
-    world.endFaults();
-    await world.clock.sleep(END_MS);
-    world.violate(
-      'Liveness',
-      `without faults for ${END_MS / 60_000} minutes, these still wait: ${[...open].join(', ')}`,
-    );
-  };
-  void end();
-  try {
-    await Promise.race([Promise.all(work), world.violation]);
-    return { hash: world.hash, violation: null };
-  } catch (error) {
-    const invariant = error instanceof InvariantViolation ? error.invariant : 'No unexpected error';
-    const message = error instanceof InvariantViolation ? error.message : ((error as Error).stack ?? String(error));
-    return { hash: world.hash, violation: { invariant, message } };
-  } finally {
-    world.clock.stop();
+async function runWorkloads(world: World): Promise<void> {
+  const running = new Set(Object.keys(WORKLOADS));
+  while (running.size > WORKLOADS_PER_SEED) {
+    running.delete([...running][Math.floor(world.randomBelow(running.size))] as string);
   }
+  world.clock.after(FAULTS_MS, () => world.endFaults());
+  world.clock.after(FAULTS_MS + END_MS, () => {
+    const names = [...running].join(', ');
+    world.violate('Liveness', `${END_MS / 60_000} minutes after the last fault, these workloads still wait: ${names}`);
+  });
+  await Promise.all(
+    [...running].map(async (name) => {
+      await WORKLOADS[name]?.(world);
+      running.delete(name);
+    }),
+  );
 }

@@ -3,9 +3,9 @@
 import { withRecipes } from '../../recipes/index.ts';
 import type { BasicStore, Change, Store } from '../../store/types.ts';
 import type { Clock } from '../../support/clock.ts';
-import { VirtualClock } from '../virtual-clock.ts';
 import { type Fault, type VirtualProcess, VirtualServer } from '../virtual-server.ts';
 import { VirtualConnection } from './connection.ts';
+import type { Environment, HostClock } from './environment.ts';
 
 const PROCESSES = 3;
 const FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lateEffect'];
@@ -26,12 +26,12 @@ export interface BugInjection {
 }
 
 /** Adds the recipes to a process's calls, with the injected bug. */
-export function storeWithBug(given: BasicStore, process: VirtualProcess, sabotage: BugInjection): Store {
+export function storeWithBug(given: BasicStore, process: VirtualProcess, injection: BugInjection): Store {
   const { clock } = process;
-  const changed = sabotage.basic?.(given, process);
+  const changed = injection.basic?.(given, process);
   const basic = changed === undefined ? given : { ...withRecipes(given, clock), ...changed };
   const store = withRecipes(basic, clock);
-  return { ...store, ...sabotage.store?.(store, basic, clock) };
+  return { ...store, ...injection.store?.(store, basic, clock) };
 }
 
 export interface Client {
@@ -40,41 +40,28 @@ export interface Client {
   readonly clock: Clock;
 }
 
-/** A violated invariant. */
-export class InvariantViolation extends Error {
-  readonly invariant: string;
-
-  constructor(invariant: string, message: string) {
-    super(message);
-    this.invariant = invariant;
-  }
-}
-
 export class World {
-  readonly clock: VirtualClock;
+  readonly clock: HostClock;
   readonly clients: readonly Client[];
   /** Creation revisions of keys whose lease an operator has revoked. Their owners learn it a moment later. */
   readonly revoked = new Set<number>();
-  /** Rejects with the first violation. */
-  readonly violation: Promise<never>;
+  readonly #environment: Environment;
   readonly #server: VirtualServer;
   readonly #listeners: ((change: Change) => void)[] = [];
   readonly #faultsEnded = Promise.withResolvers<void>();
-  readonly #violation = Promise.withResolvers<never>();
   #haveFaultsEnded = false;
   /** Until then there is no leader. */
   #electedMs = 0;
 
-  constructor(seed: number, sabotage: BugInjection) {
-    this.clock = new VirtualClock(seed);
+  constructor(environment: Environment, injection: BugInjection) {
+    this.#environment = environment;
+    this.clock = environment.clock;
     this.#server = new VirtualServer(this.clock);
-    this.violation = this.#violation.promise;
-    this.violation.catch(() => undefined);
     const processes = Array.from({ length: PROCESSES }, () => this.#server.connect());
     const connections = processes.map((process) => new VirtualConnection(process));
     this.clients = processes.map((process, at) => ({
       clock: process.clock,
-      store: storeWithBug((connections[at] as VirtualConnection).store(), process, sabotage),
+      store: storeWithBug((connections[at] as VirtualConnection).store(), process, injection),
     }));
     for (const [at, process] of processes.entries()) {
       process.maxLatencyMs = LATENCY_MS;
@@ -104,18 +91,13 @@ export class World {
     return this.#server.revision;
   }
 
-  /** A hash of the run so far: every command and when it was executed. */
-  get hash(): string {
-    return this.#server.hash.toString(16).padStart(8, '0');
-  }
-
   /** Reports every change of the store, immediately and in order. */
   onChange(listener: (change: Change) => void): void {
     this.#listeners.push(listener);
   }
 
   violate(invariant: string, message: string): void {
-    this.#violation.reject(new InvariantViolation(invariant, message));
+    this.#environment.violate(invariant, message);
   }
 
   /** Returns a random number below `max`. */

@@ -1,5 +1,5 @@
 /**
- * Generates the README of the zoo from the rules and the known mistakes: npm run commands. Seeds and broken guarantees are
+ * Generates the README of the zoo from the rules and the injected bugs: npm run commands. Seeds and broken guarantees are
  * kept from the page, unless a new run of the zoo is given (then also change MEASURED):
  *
  *   npx polder zoo --json > zoo.json
@@ -15,12 +15,12 @@ import { tableOf } from '@polder/test-support/markdown';
 import { names, root, text, titles, walk } from '@polder/test-support/tree';
 import { expect, test } from 'vitest';
 import { PITFALLS } from '../../../../../test/repository/pitfalls.ts';
-import { MISTAKES } from './mistakes.ts';
-import { QUEUE_MISTAKES } from './queue/mistakes.ts';
+import { RECIPE_BUGS } from './bugs.ts';
+import { QUEUE_BUGS } from './queue/bugs.ts';
 
 const PAGE = 'packages/core/src/verification/protocols/zoo/README.md';
 const MEASURED = '2026-12-22';
-/** What the page calls the ways to catch a mistake. */
+/** What the page calls the ways to catch a bug. */
 const NAMES = { general: 'general', directed: 'directed', seed: 'own system' };
 const ids = PITFALLS.flatMap(({ rules }) => Object.keys(rules));
 
@@ -30,7 +30,7 @@ interface Result {
   readonly rule: string;
 }
 
-/** Returns the seeds and the broken guarantee of each mistake: what the given run has found, or else what the page says. */
+/** Returns the seeds and the broken guarantee of each bug: what the given run has found, or else what the page says. */
 function results(): Map<string, string[]> {
   const file = process.env['POLDER_ZOO'];
   const listed = [...text(PAGE).matchAll(/^\| `([\w-]+)` \|.*\| (\d+) \| ([^|]+) \|$/gm)];
@@ -54,16 +54,16 @@ function rows(): string[][] {
       [`**${title}**`],
       ...Object.entries(rules).flatMap(([id, rule]) => [[`**${id}**`, rule], ...breaking(id)]),
     ]),
-    ['**Mistakes without a rule**'],
+    ['**Bugs without a rule**'],
     ...breaking(undefined),
-    ['**Mistakes of clients**'],
-    ...MISTAKES.map((mistake) => row(mistake, NAMES.general)),
-    ['**Mistakes of the job queue**'],
-    ...QUEUE_MISTAKES.map((mistake) => row(mistake, NAMES.general)),
+    ['**Bugs of clients**'],
+    ...RECIPE_BUGS.map((bug) => row(bug, NAMES.general)),
+    ['**Bugs of the job queue**'],
+    ...QUEUE_BUGS.map((bug) => row(bug, NAMES.general)),
   ];
 }
 
-test('the rules of each family are numbered without a gap, and mistakes name only rules that exist', () => {
+test('the rules of each family are numbered without a gap, and bugs name only rules that exist', () => {
   for (const own of PITFALLS.map(({ rules }) => Object.keys(rules))) {
     expect(own).toEqual(own.map((_, index) => `${own[0]?.[0]}${index + 1}`));
   }
@@ -76,13 +76,13 @@ test.each(PITFALLS)('each rule of $title is named by the title of a test', ({ te
   expect(Object.keys(rules).filter((id) => !all.some((title) => names(title, id)))).toEqual([]);
 });
 
-test(`${PAGE} has every rule and every known mistake (if not, run: npm run commands)`, async () => {
+test(`${PAGE} has every rule and every injected bug (if not, run: npm run commands)`, async () => {
   const count = (type: keyof typeof NAMES) => BUGS.filter(({ caughtBy }) => caughtBy.type === type).length;
   const real = BUGS.length - count('seed');
   const share = `${Math.round((100 * count('general')) / real)} %`;
-  const page = `# The zoo: rules and known mistakes
+  const page = `# The zoo: rules and injected bugs
 
-The zoo holds ${BUGS.length} known mistakes in Raft, Multi-Paxos, PBFT, the log, the store and the registers. \`polder zoo\` switches each one on in a
+The zoo holds ${BUGS.length} injected bugs in Raft, Multi-Paxos, PBFT, the log, the store and the registers. \`polder zoo\` switches each one on in a
 simulated cluster, and runs seeds until a guarantee breaks. A simulator that finds known bugs deserves more trust when it finds none.
 
 \`\`\`
@@ -93,42 +93,41 @@ npx polder zoo --trials 5                     # with other seeds; gives medians
 
 All ${BUGS.length} are caught:
 
-| caught by | mistakes | meaning |
+| caught by | bugs | meaning |
 |---|---|---|
-| general | ${count('general')} | The search of \`polder hunt\`, which is the same for all mistakes of a protocol, finds it within 1,000 seeds |
-| directed | ${count('directed')} | Chance seldom finds it, so a schedule was written for it. \`polder zoo --bug\` prints the reason |
+| general | ${count('general')} | The search of \`polder hunt\`, which is the same for all bugs of a protocol, finds it within 1,000 seeds |
+| directed | ${count('directed')} | Random search seldom finds it, so a schedule was written for it. \`polder zoo --bug\` prints the reason |
 | own system | ${count('seed')} | It is in a small example store or a small example Raft, not in the code of real members |
 
-So the general searches catch ${share} of the ${real} mistakes in the code of real members. **The searches were tuned on these mistakes**, so this
+So the general searches catch ${share} of the ${real} bugs in the code of real members. **The searches were tuned on these bugs**, so this
 figure does not say how many unknown bugs they would find. For Raft and Multi-Paxos the zoo runs the search's first edition, which has no large values,
 hanging disks or repairs.
 
-Two mistakes are not in the zoo, because no schedule is known in which they do harm: a late "durable" that counts for an entry that was
+Two bugs are not in the zoo, because no schedule is known in which they do harm: a late "durable" that counts for an entry that was
 replaced (R19; disk writes finish in order), and an acknowledgement of an earlier term that counts.
 
-The ${MISTAKES.length} mistakes of clients are counted separately. They are in programs that use \`@polder/client\`, or in a client with other rules.
-Real clients had most of them. They have a command of their own:
+The ${RECIPE_BUGS.length} bugs of clients are counted separately. They are in programs that use \`@polder/client\`, or in a client with other rules.
+Real clients had most of them. \`npm run hunt:client\` runs \`polder hunt\` on the client's scenarios:
 
 \`\`\`
-npm run hunt:client -- --mistake client-lock-without-held --seeds 1000
+POLDER_BUG=client-lock-without-held npm run hunt:client -- --seeds 1000
 \`\`\`
 
-So are the ${QUEUE_MISTAKES.length} mistakes of the job queue, which cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
+So are the ${QUEUE_BUGS.length} bugs of the job queue, which cover each invariant of [its specification](../../../../../client/src/queue/SPEC.md). The queue's
 search uses its public API, with 1 to 20 workers and a model of what their programs can know. Each seed has a backlog, a fault phase and a
-quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. A mistake may break other invariants
+quiet phase, in which liveness and fairness are checked, and enables a random subset of the features and faults. A bug may break other invariants
 in earlier seeds, and each change of the queue changes its seeds.
 
 \`\`\`
-npm run hunt:client -- --queue --seeds 1000          # the queue as it is
-npm run hunt:client -- --queue --seeds 1 --from 7    # one seed, with its trace
-npm run hunt:client -- --mistake client-lost-job-is-finished --seeds 1000
+npm run hunt:client -- --export queue --seeds 1000   # without injected bugs
+POLDER_BUG=client-lost-job-is-finished npm run hunt:client -- --seeds 1000
 \`\`\`
 
-## Rules and mistakes
+## Rules and bugs
 
-Each rule is followed by the mistakes that break it. For each rule there is a test with its id in the title, and comments in the code say
+Each rule is followed by the bugs that break it. For each rule there is a test with its id in the title, and comments in the code say
 "zoo rule R1". *Seeds* is how many were tried, from seed 1 (${MEASURED}); other seeds give other numbers. \`npm run commands\` generates this
-page from [the rules](../../../../../../test/repository/pitfalls.ts) and the mistakes.
+page from [the rules](../../../../../../test/repository/pitfalls.ts) and the bugs.
 
 ${tableOf(['id', 'the rule, or what the broken code does', 'caught by', 'seeds', 'broken guarantee'], rows())}
 `;

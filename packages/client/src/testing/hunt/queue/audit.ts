@@ -86,12 +86,12 @@ export class Auditor {
 
   /** Call it before the first worker starts. `queueMetrics` reads the system's clock, so this asks the class behind it. */
   async checkReadyAge(): Promise<void> {
-    const { observer, scenario, nowMs } = this.#simulation;
+    const { observer, settings, nowMs } = this.#simulation;
     const oldest = this.#model.jobs.find(({ isStored, plan }) => isStored === 'yes' && plan.afterMs === 0);
     if (oldest === undefined) return;
     const control = new QueueControl(observer, new QueueKeys(QUEUE_NAME), new SortKeyGenerator(observer.clock));
     const { readyForMs } = await control.counts();
-    const [minMs, maxMs] = [nowMs - oldest.createdMs - scenario.maxSkewMs, nowMs + scenario.maxSkewMs];
+    const [minMs, maxMs] = [nowMs - oldest.createdMs - settings.maxSkewMs, nowMs + settings.maxSkewMs];
     if (readyForMs !== null && readyForMs >= minMs && readyForMs <= maxMs) return;
     throw new Violation(
       'Q11',

@@ -1,6 +1,6 @@
 /** Injects the faults of the network, of processes and of the server during the fault phase. */
 import type { Fault } from '../../virtual-server.ts';
-import type { FaultType } from './scenario.ts';
+import type { FaultType } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
 const REQUEST_FAULTS: readonly Fault[] = ['refused', 'lostAnswer', 'lostAnswer', 'lateEffect', 'lateEffect', 'silence'];
@@ -24,7 +24,7 @@ export class FaultInjector {
   /** Disturbs the processes that exist and those that are spawned later, until `end` is called. */
   constructor(simulation: Simulation) {
     this.#simulation = simulation;
-    this.#faultEveryMs = Math.min(MAX_FAULT_EVERY_MS, simulation.scenario.faultPhaseMs / 3);
+    this.#faultEveryMs = Math.min(MAX_FAULT_EVERY_MS, simulation.settings.faultPhaseMs / 3);
     this.#requestFaultRate = this.#has('requests') ? simulation.random.pick([0.03, 0.1, 0.25]) : 0;
     for (const process of simulation.processes) this.#attach(process);
     simulation.onSpawn = (process) => this.#attach(process);
@@ -33,19 +33,19 @@ export class FaultInjector {
 
   /** Ends the faults. Resolves when `calls` and the faults' effects are over, and the leases that they doomed have expired. */
   async end(calls: Promise<unknown>): Promise<void> {
-    const { clock, scenario } = this.#simulation;
+    const { clock, settings } = this.#simulation;
     this.#ended.abort();
     this.#simulation.onSpawn = () => undefined;
     this.#simulation.log('no more faults are injected');
     await calls;
     do await clock.sleep(POLL_MS);
     while (this.#disturbed.some(({ host }) => host.isImpaired && !host.isKilled));
-    await clock.sleep(RECOVERY_MS + scenario.ttlMs);
+    await clock.sleep(RECOVERY_MS + settings.ttlMs);
     for (const process of this.#disturbed) if (!process.host.isKilled) process.troubledUntilMs = this.#simulation.nowMs;
   }
 
   #has(type: FaultType): boolean {
-    return this.#simulation.scenario.faults.includes(type);
+    return this.#simulation.settings.faults.includes(type);
   }
 
   #attach(process: ClientProcess): void {
@@ -71,10 +71,10 @@ export class FaultInjector {
 
   async #disturb(process: ClientProcess): Promise<void> {
     const simulation = this.#simulation;
-    const { random, scenario } = simulation;
+    const { random, settings } = simulation;
     const { host, name } = process;
     while ((await this.#wait(2 * this.#faultEveryMs)) && !host.isKilled) {
-      const type = random.pick(scenario.faults);
+      const type = random.pick(settings.faults);
       if (type === 'pauses') {
         const ms = random.between(1, MAX_FAULT_MS);
         simulation.log(`${name} is paused for ${ms} ms`);
@@ -87,14 +87,14 @@ export class FaultInjector {
         host.heal();
         process.connection?.break();
       } else if (type === 'latency') {
-        const isSlow = host.maxLatencyMs !== scenario.maxLatencyMs;
-        host.maxLatencyMs = isSlow ? scenario.maxLatencyMs : random.between(100, MAX_LATENCY_MS);
+        const isSlow = host.maxLatencyMs !== settings.maxLatencyMs;
+        host.maxLatencyMs = isSlow ? settings.maxLatencyMs : random.between(100, MAX_LATENCY_MS);
         simulation.log(`messages of ${name} take up to ${host.maxLatencyMs} ms`);
       } else if (type === 'revocations') {
         this.#revokeLease(process);
       }
     }
-    host.maxLatencyMs = scenario.maxLatencyMs;
+    host.maxLatencyMs = settings.maxLatencyMs;
   }
 
   #revokeLease(process: ClientProcess): void {

@@ -1,6 +1,6 @@
 /** What the programs of a run can know about their jobs. Where an outcome is unknown, the model allows both. */
 import type { Job, JobEnd, Lease, Priority } from '../../../store/types.ts';
-import type { Group } from './scenario.ts';
+import type { Group } from './settings.ts';
 import { type ClientProcess, type Simulation, Violation } from './simulation.ts';
 
 export type Knowledge = 'no' | 'maybe' | 'yes';

@@ -2,7 +2,7 @@
 import type { ClientError } from '../../../support/error.ts';
 import type { Auditor, ListedJob } from './audit.ts';
 import type { Model, ModelJob } from './model.ts';
-import type { Feature } from './scenario.ts';
+import type { Feature } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
 /** Longest time between two calls. */
@@ -49,7 +49,7 @@ export class Operator {
     const actions = all.filter(([feature]) => simulation.has(feature)).map(([, action]) => action);
     for (;;) {
       await this.#process.clock.sleep(
-        random.between(1, Math.min(MAX_IDLE_MS, 2 * simulation.scenario.addEveryMs)),
+        random.between(1, Math.min(MAX_IDLE_MS, 2 * simulation.settings.addEveryMs)),
         stop,
       );
       if (stop.aborted) return;
@@ -205,7 +205,7 @@ export class Operator {
     await this.#setPaused(this.#simulation.random.pick([this.#process, this.#simulation.observer]), true);
     if (model.isPaused === 'yes') {
       for (const [job, { state }] of await this.#auditor.snapshot()) job.isHeldBack = state === 'waiting';
-      await clock.sleep(this.#simulation.scenario.maxLatencyMs);
+      await clock.sleep(this.#simulation.settings.maxLatencyMs);
       await this.#auditor.snapshot();
     }
     await clock.sleep(this.#simulation.random.pick([20, 300, MAX_PAUSE_MS]), stop);

@@ -4,7 +4,7 @@ import type { Condition, Operation } from '../../../store/operations.ts';
 import type { AddOptions } from '../../../store/types.ts';
 import type { ClientError } from '../../../support/error.ts';
 import type { JobPlan, Model, ModelJob } from './model.ts';
-import { type Group, HOUR_MS, oddName, PRIORITIES } from './scenario.ts';
+import { type Group, HOUR_MS, oddName, PRIORITIES } from './settings.ts';
 import type { ClientProcess, Simulation } from './simulation.ts';
 
 const ODD_CARGO: readonly unknown[] = [
@@ -33,9 +33,9 @@ export class Producer {
 
   /** Adds jobs at random times until `stop` is aborted. */
   async run(stop: AbortSignal): Promise<void> {
-    const { random, scenario } = this.#simulation;
+    const { random, settings } = this.#simulation;
     for (;;) {
-      await this.#process.clock.sleep(random.between(1, 2 * scenario.addEveryMs), stop);
+      await this.#process.clock.sleep(random.between(1, 2 * settings.addEveryMs), stop);
       if (stop.aborted) return;
       if (this.#simulation.uses('addAll', 0.25)) await this.addAll(random.between(2, MAX_BATCH));
       else if (this.#simulation.uses('transactions', 0.3))
@@ -185,9 +185,9 @@ export class Producer {
   }
 
   #createBatch(count: number, call: string): ModelJob[] {
-    const { random, scenario } = this.#simulation;
+    const { random, settings } = this.#simulation;
     const burst =
-      scenario.groups.length > 0 && random.chance(scenario.burstShare) ? random.pick(scenario.groups) : undefined;
+      settings.groups.length > 0 && random.chance(settings.burstShare) ? random.pick(settings.groups) : undefined;
     const jobs = Array.from({ length: count }, () => this.#createJob(call, this.#createPlan(burst)));
     for (const job of jobs) job.batch = jobs;
     return jobs;
@@ -202,9 +202,9 @@ export class Producer {
 
   #createPlan(burst?: Group): JobPlan {
     const simulation = this.#simulation;
-    const { random, scenario } = simulation;
-    const isKeyed = scenario.groups.length > 0 && random.chance(scenario.keyedShare);
-    const group = burst ?? (isKeyed ? random.pick(scenario.groups) : null);
+    const { random, settings } = simulation;
+    const isKeyed = settings.groups.length > 0 && random.chance(settings.keyedShare);
+    const group = burst ?? (isKeyed ? random.pick(settings.groups) : null);
     const serial = this.#model.jobs.length;
     const shortDelayMs = simulation.uses('delays', 0.25) ? random.between(1, 4_000) : 0;
     return {

@@ -4,7 +4,7 @@
  */
 import type { Auditor, Snapshot } from './audit.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
-import type { Group } from './scenario.ts';
+import type { Group } from './settings.ts';
 import type { Simulation } from './simulation.ts';
 
 const SAMPLE_MS = 200;
@@ -53,7 +53,7 @@ export class ProgressChecker {
     this.#auditor = auditor;
   }
 
-  /** Runs until the clock is stopped. */
+  /** Runs until the run ends. */
   async run(): Promise<never> {
     const simulation = this.#simulation;
     for (;;) {
@@ -110,7 +110,7 @@ export class ProgressChecker {
   /** Returns the groups that have started more jobs than this share of Q9's bound. */
   #findBusyGroups(share: number): BusyGroup[] {
     const workers = this.#model.workers.filter(({ state }) => state === 'working' || state === 'stopping').length;
-    return this.#simulation.scenario.groups.flatMap((group) => {
+    return this.#simulation.settings.groups.flatMap((group) => {
       const starts = Math.floor(share * (3 * Math.max(...group.limits) + 2 * workers + 4)) + 1;
       const times = this.#model.jobsOf(group).flatMap(({ attempts }) => attempts[0]?.startedMs ?? []);
       const sinceMs = times.sort((a, b) => a - b).at(-starts);
@@ -124,7 +124,7 @@ export class ProgressChecker {
     const ownStarts =
       own === null ? [] : this.#model.jobsOf(own).map(({ attempts }) => attempts.at(-1)?.startedMs ?? 0);
     // A clock that is ahead sorts a job behind those that others add during the difference.
-    const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.scenario.maxSkewMs;
+    const fromMs = Math.max(sinceMs, claimedMs, ...ownStarts) + 2 * this.#simulation.settings.maxSkewMs;
     return busyGroups.find(
       (busy) => busy.group !== own && busy.group.priority === plan.priority && busy.sinceMs > fromMs,
     );
@@ -135,10 +135,10 @@ export class ProgressChecker {
    * claimed a job, so any worker that was lost in the job's lifetime counts.
    */
   #findQuarantined(snapshot: Snapshot): ReadonlySet<ModelJob> {
-    const { scenario, nowMs } = this.#simulation;
+    const { settings, nowMs } = this.#simulation;
     const lostMs = Math.max(...this.#model.workers.map(({ process, killedMs }) => killedMs ?? process.troubledUntilMs));
     const crashed = [...snapshot].filter(([job, { state }]) => state !== 'failed' && job.createdMs <= lostMs);
-    const last = crashed.filter(([, { charged }]) => charged >= scenario.attempts - 1);
+    const last = crashed.filter(([, { charged }]) => charged >= settings.attempts - 1);
     const hasRunLong = ({ endedMs, startedMs }: Attempt): boolean => endedMs === null && startedMs < nowMs - ALONE_MS;
     this.#isolations.push({ atMs: nowMs, jobs: last.filter(([job]) => !job.attempts.some(hasRunLong)).length });
     const held = last.length === 0 ? [] : [...last, ...crashed.filter(([, { charged }]) => charged > 0)];
@@ -178,7 +178,7 @@ export class ProgressChecker {
     };
     const isAdmitted = (job: ModelJob): boolean => job.group === null || (job.attempts.length > 0 && !job.isMoved);
     for (const job of due) if (isAdmitted(job)) note(job, [job]);
-    for (const group of this.#simulation.scenario.groups) {
+    for (const group of this.#simulation.settings.groups) {
       const queued = this.#model.jobsOf(group).filter((job) => this.#dueSince.has(job) && !isAdmitted(job));
       if (queued.length > 0 && this.#hasRoom(group)) note(group, queued);
     }

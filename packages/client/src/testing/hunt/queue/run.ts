@@ -1,4 +1,6 @@
-/** Runs one seed of the job queue's search: a backlog, a fault phase, a quiet phase, and an audit of what remains. */
+/** One run of the job queue's search: a backlog, a fault phase, a quiet phase, and an audit of what remains. */
+import type { ProgramTypes, Scenario } from '@polder/testing';
+import { clientScenario } from '../environment.ts';
 import type { BugInjection } from '../world.ts';
 import { Auditor } from './audit.ts';
 import { FaultInjector } from './faults.ts';
@@ -7,9 +9,8 @@ import { Operator } from './operator.ts';
 import { Producer } from './producer.ts';
 import { ProgressChecker } from './progress.ts';
 import { SafetyChecker } from './safety.ts';
-import type { Scenario } from './scenario.ts';
-import { type Invariant, Simulation, Violation } from './simulation.ts';
-import { describe, WorkerPool } from './workers.ts';
+import { Simulation, Violation } from './simulation.ts';
+import { WorkerPool } from './workers.ts';
 
 /** Longest time between two replacements of a worker. */
 const MAX_REPLACE_MS = 4_000;
@@ -23,42 +24,12 @@ const MAX_STALL_MS = 90_000;
 /** A backstop for livelocks: more writes than this for each job and each attempt cannot be useful. */
 const MAX_WRITES_PER_EVENT = 30;
 
-export interface QueueOutcome {
-  /** Covers every write and its time. */
-  readonly hash: string;
-  readonly scenario: Scenario;
-  /** null: every invariant held. */
-  readonly violation: { readonly invariant: Invariant; readonly message: string } | null;
-  /** Returns the run's events. After a violation, it leaves out the jobs that have nothing to do with it. */
-  readonly trace: () => readonly string[];
-}
-
-/** The same seed gives the same outcome. Runs must not overlap, because each one intercepts the process's warnings and uncaught errors. */
-export async function runQueueSeed(seed: number, sabotage: BugInjection = {}): Promise<QueueOutcome> {
-  const simulation = new Simulation(seed, sabotage);
-  const onUncaught = (error: unknown): void => simulation.violate('Q10', `Uncaught error: ${describe(error)}`);
-  const emitWarning = process.emitWarning.bind(process);
-  process.emitWarning = () => undefined;
-  process.on('unhandledRejection', onUncaught).on('uncaughtException', onUncaught);
-  let violation: Violation | null = null;
-  try {
-    await Promise.race([simulation.failure, new Run(simulation).run()]);
-  } catch (error) {
-    violation = error instanceof Violation ? error : new Violation('Q10', `Unexpected error: ${describe(error)}`, null);
-    simulation.fail(violation);
-  }
-  const hash = simulation.server.hash.toString(16).padStart(8, '0');
-  simulation.clock.stop();
-  await new Promise(setImmediate);
-  process.off('unhandledRejection', onUncaught).off('uncaughtException', onUncaught);
-  process.emitWarning = emitWarning;
-  const subject = violation?.subject ?? null;
-  return {
-    hash,
-    scenario: simulation.scenario,
-    violation: violation && { invariant: violation.invariant, message: violation.message },
-    trace: () => simulation.traceOf(subject),
-  };
+/** Creates the scenario that checks the job queue against its specification. */
+export function queueScenario(injection: BugInjection = {}): Scenario<ProgramTypes> {
+  return clientScenario('job queue', 'Q10', (environment) => {
+    const simulation = new Simulation(environment, injection);
+    return new Run(simulation).run().catch((error: unknown) => simulation.fail(error));
+  });
 }
 
 class Run {
@@ -77,28 +48,28 @@ class Run {
     this.#safety = new SafetyChecker(simulation, model);
     this.#auditor = new Auditor(simulation, model, this.#safety);
     this.#pool = new WorkerPool(simulation, model, this.#safety);
-    this.#producers = Array.from({ length: simulation.scenario.producers }, () => new Producer(simulation, model));
+    this.#producers = Array.from({ length: simulation.settings.producers }, () => new Producer(simulation, model));
     this.#operator = new Operator(simulation, model, this.#auditor);
   }
 
   async run(): Promise<void> {
     const simulation = this.#simulation;
-    const { scenario, clock, random } = simulation;
-    const isBacklogLate = scenario.backlogAgeMs === 0 && scenario.faults.length > 0;
-    if (scenario.backlog > 0 && !isBacklogLate) {
-      for (let part = 0; part < scenario.backlogParts; part++) {
-        await random.pick(this.#producers).addAll(Math.ceil(scenario.backlog / scenario.backlogParts));
-        await clock.sleep(scenario.backlogAgeMs / scenario.backlogParts);
+    const { settings, clock, random } = simulation;
+    const isBacklogLate = settings.backlogAgeMs === 0 && settings.faults.length > 0;
+    if (settings.backlog > 0 && !isBacklogLate) {
+      for (let part = 0; part < settings.backlogParts; part++) {
+        await random.pick(this.#producers).addAll(Math.ceil(settings.backlog / settings.backlogParts));
+        await clock.sleep(settings.backlogAgeMs / settings.backlogParts);
       }
       await this.#auditor.checkGauges();
       await this.#auditor.checkReadyAge();
     }
-    for (const concurrency of scenario.workers) this.#pool.start(concurrency);
-    if (scenario.faults.length > 0) await this.#runFaultPhase(isBacklogLate ? scenario.backlog : 0);
+    for (const concurrency of settings.workers) this.#pool.start(concurrency);
+    if (settings.faults.length > 0) await this.#runFaultPhase(isBacklogLate ? settings.backlog : 0);
     simulation.log('the quiet phase begins');
     const progress = new ProgressChecker(simulation, this.#model, this.#auditor);
-    if (scenario.rateLimit === undefined) simulation.background(progress.run());
-    await this.#act(scenario.quietPhaseMs);
+    if (settings.rateLimit === undefined) simulation.background(progress.run());
+    await this.#act(settings.quietPhaseMs);
     await this.#auditor.checkGauges();
     await this.#drain();
     this.#safety.checkOrder();
@@ -111,10 +82,10 @@ class Run {
     const faults = new FaultInjector(this.#simulation);
     const acting = Promise.all([
       this.#producers[0]?.addAll(backlog),
-      this.#act(this.#simulation.scenario.faultPhaseMs),
+      this.#act(this.#simulation.settings.faultPhaseMs),
     ]);
     this.#simulation.background(acting);
-    await this.#simulation.clock.sleep(this.#simulation.scenario.faultPhaseMs);
+    await this.#simulation.clock.sleep(this.#simulation.settings.faultPhaseMs);
     await faults.end(acting);
     await this.#operator.settlePause();
     await this.#auditor.snapshot();
@@ -136,7 +107,7 @@ class Run {
     const { random, clock } = simulation;
     const ways = (['stops', 'closes', 'kills'] as const).filter((way) => simulation.has(way));
     while (ways.length > 0) {
-      await clock.sleep(random.between(1, Math.min(MAX_REPLACE_MS, 10 * simulation.scenario.addEveryMs)), stop);
+      await clock.sleep(random.between(1, Math.min(MAX_REPLACE_MS, 10 * simulation.settings.addEveryMs)), stop);
       if (stop.aborted) return;
       // A rolling deployment replaces all workers, oldest first.
       const { working } = this.#pool;
@@ -154,7 +125,7 @@ class Run {
   /** Resolves when all jobs are over, and the workers have had time to clean up. */
   async #drain(): Promise<void> {
     const simulation = this.#simulation;
-    const { clock, scenario } = simulation;
+    const { clock, settings } = simulation;
     const model = this.#model;
     for (let progressMs = simulation.nowMs; ; await clock.sleep(POLL_MS)) {
       const attempts = model.workers.flatMap((worker) => worker.attempts);
@@ -171,7 +142,7 @@ class Run {
       const pending = [...(await this.#auditor.snapshot()).keys()].filter(({ isPending }) => isPending);
       const [first] = pending;
       if (first === undefined) return clock.sleep(CLEANUP_MS);
-      const slowestMs = clock.wallMs() - scenario.maxSkewMs;
+      const slowestMs = clock.wallMs() - settings.maxSkewMs;
       const dueInMs = Math.max(...pending.map(({ latestDueMs }) => latestDueMs)) - slowestMs;
       if (dueInMs > MAX_IDLE_MS && simulation.nowMs > progressMs + 3_000) {
         await this.#skip(dueInMs);
@@ -193,6 +164,6 @@ class Run {
     simulation.clock.jump(ms);
     // Timers that the jump has passed fire now.
     await simulation.clock.sleep(1);
-    this.#pool.start(simulation.random.pick(simulation.scenario.workers));
+    this.#pool.start(simulation.random.pick(simulation.settings.workers));
   }
 }

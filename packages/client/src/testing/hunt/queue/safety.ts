@@ -28,7 +28,7 @@ export class SafetyChecker {
     if (job.isHeldBack) this.#violate('Q7', job, 'was claimed while the queue was paused');
     const previous = job.attempts.findLast(({ isZombie }) => !isZombie);
     if (previous !== undefined) this.#checkSuccession(previous, attempt);
-    if (handle.attempt > this.#simulation.scenario.attempts) this.#violate('Q3', job, 'starts more often than allowed');
+    if (handle.attempt > this.#simulation.settings.attempts) this.#violate('Q3', job, 'starts more often than allowed');
     this.#checkCharges(job, handle.attempt - 1);
     this.#checkDue(job, previous);
     this.#checkLimit(job);
@@ -52,7 +52,7 @@ export class SafetyChecker {
   /** Call it when a job is first listed as failed. */
   checkDeadLetter(job: ModelJob): void {
     if (job.attempts.some(({ isFinal }) => isFinal)) return;
-    this.#checkCharges(job, this.#simulation.scenario.attempts);
+    this.#checkCharges(job, this.#simulation.settings.attempts);
     if (job.attempts.length === 0 && this.#model.lostIncarnations().length < 2) {
       this.#violate('Q3', job, 'has failed without having run, although at most one worker was lost');
     }
@@ -63,7 +63,7 @@ export class SafetyChecker {
    * the jobs that were added or started before it hold slots, unless they are over.
    */
   checkOrder(): void {
-    for (const group of this.#simulation.scenario.groups) {
+    for (const group of this.#simulation.settings.groups) {
       const spans = this.#model.jobsOf(group).flatMap((job) => {
         const starts = job.attempts.filter(({ isZombie }) => !isZombie).map(({ sequence }) => sequence);
         return starts.length === 0 ? [] : [{ job, first: starts[0] as number, last: starts.at(-1) as number }];
@@ -136,7 +136,7 @@ export class SafetyChecker {
 
   /** A pause or a slow response may separate a start from its permit, so only undisturbed attempts count. */
   #checkRate(attempt: Attempt): void {
-    const { rateLimit } = this.#simulation.scenario;
+    const { rateLimit } = this.#simulation.settings;
     if (rateLimit === undefined || !isUndisturbed(attempt)) return;
     const { limit, per } = rateLimit;
     const isRecent = (other: Attempt): boolean => other.startedMs > attempt.startedMs - per && isUndisturbed(other);

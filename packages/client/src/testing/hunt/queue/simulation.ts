@@ -3,14 +3,16 @@
 import type { BasicStore, Lease, Queue, Store } from '../../../store/types.ts';
 import type { Clock } from '../../../support/clock.ts';
 import { embeddedStore } from '../../../transport/in-process/in-process.ts';
-import { VirtualClock } from '../../virtual-clock.ts';
 import { type VirtualProcess, VirtualServer } from '../../virtual-server.ts';
 import { VirtualConnection } from '../connection.ts';
+import { describeError, type Environment, type HostClock } from '../environment.ts';
 import { type BugInjection, storeWithBug } from '../world.ts';
 import { Random } from './random.ts';
-import { createScenario, type Feature, type Scenario } from './scenario.ts';
+import { drawSettings, type Feature, type Settings } from './settings.ts';
 
 export const QUEUE_NAME = 'mail';
+/** Number of trace lines in the message of a violation. */
+const TRACE_TAIL = 20;
 
 /** The invariants of `queue/SPEC.md`. */
 export type Invariant = `Q${1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9 | 10 | 11 | 12}`;
@@ -50,8 +52,8 @@ export class ClientProcess {
   constructor(
     name: string,
     host: VirtualProcess,
-    options: Pick<Scenario, 'usesGrpc' | 'rateLimit'>,
-    sabotage: BugInjection,
+    options: Pick<Settings, 'usesGrpc' | 'rateLimit'>,
+    injection: BugInjection,
   ) {
     this.name = name;
     this.host = host;
@@ -64,7 +66,7 @@ export class ClientProcess {
       if (terms.isRenewed !== false) this.leases.push(lease);
       return lease;
     };
-    this.store = storeWithBug(basic, host, sabotage);
+    this.store = storeWithBug(basic, host, injection);
     this.queue = this.store.queue(QUEUE_NAME, { rateLimit: options.rateLimit });
   }
 
@@ -74,31 +76,32 @@ export class ClientProcess {
 }
 
 export class Simulation {
-  readonly clock: VirtualClock;
+  readonly clock: HostClock;
   readonly random: Random;
-  readonly scenario: Scenario;
+  readonly settings: Settings;
   readonly server: VirtualServer;
   /** Has no latency, skew or faults. No time passes during its calls, so several of them see one state of the store. */
   readonly observer: ClientProcess;
   readonly processes: ClientProcess[] = [];
   /** Called with each new process, before it makes a call. */
   onSpawn: (process: ClientProcess) => void = () => undefined;
-  readonly #sabotage: BugInjection;
-  readonly #failure = Promise.withResolvers<never>();
+  readonly #injection: BugInjection;
+  readonly #environment: Environment;
   readonly #trace: { readonly atMs: number; readonly text: string; readonly subject: Subject | null }[] = [];
-  #hasFailed = false;
 
-  constructor(seed: number, sabotage: BugInjection) {
-    this.clock = new VirtualClock(seed);
+  constructor(environment: Environment, injection: BugInjection) {
+    this.#environment = environment;
+    this.clock = environment.clock;
     this.random = new Random(this.clock);
-    this.scenario = createScenario(this.random);
+    this.settings = drawSettings(this.random);
+    environment.log(JSON.stringify(this.settings));
     this.server = new VirtualServer(this.clock);
-    this.#sabotage = sabotage;
+    this.#injection = injection;
     this.observer = new ClientProcess(
       'observer',
       this.server.connect(),
-      { ...this.scenario, usesGrpc: false },
-      sabotage,
+      { ...this.settings, usesGrpc: false },
+      injection,
     );
   }
 
@@ -106,26 +109,21 @@ export class Simulation {
     return this.clock.monotonicMs();
   }
 
-  /** Rejects with the first violation or unexpected error. */
-  get failure(): Promise<never> {
-    return this.#failure.promise;
-  }
-
   has(feature: Feature): boolean {
-    return this.scenario.features.includes(feature);
+    return this.settings.features.includes(feature);
   }
 
-  /** Returns true with this probability, if the scenario has the feature. */
+  /** Returns true with this probability, if the settings have the feature. */
   uses(feature: Feature, probability: number): boolean {
     return this.has(feature) && this.random.chance(probability);
   }
 
   spawn(role: string): ClientProcess {
-    const { maxLatencyMs, maxSkewMs } = this.scenario;
+    const { maxLatencyMs, maxSkewMs } = this.settings;
     const host = this.server.connect();
     host.maxLatencyMs = maxLatencyMs;
     host.skewMs = this.random.between(-maxSkewMs, maxSkewMs);
-    const process = new ClientProcess(`${role}${this.processes.length}`, host, this.scenario, this.#sabotage);
+    const process = new ClientProcess(`${role}${this.processes.length}`, host, this.settings, this.#injection);
     this.processes.push(process);
     if (host.skewMs !== 0) this.log(`the clock of ${process.name} is off by ${host.skewMs} ms`);
     this.onSpawn(process);
@@ -138,20 +136,22 @@ export class Simulation {
   }
 
   log(text: string, subject: Subject | null = null): void {
-    if (!this.#hasFailed) this.#trace.push({ atMs: this.nowMs, text, subject });
+    this.#trace.push({ atMs: this.nowMs, text, subject });
+    this.#environment.log(text);
   }
 
+  /** Ends the run. The message is followed by the last events that concern the subject. */
   violate(invariant: Invariant, message: string, subject: Subject | null = null): void {
-    this.fail(new Violation(invariant, message, subject));
+    this.#environment.violate(invariant, [message, ...this.#formatTrace(subject).slice(-TRACE_TAIL)].join('\n'));
   }
 
   fail(error: unknown): void {
-    this.#hasFailed = true;
-    this.#failure.reject(error);
+    if (error instanceof Violation) this.violate(error.invariant, error.message, error.subject);
+    else this.violate('Q10', `Unexpected error: ${describeError(error)}`);
   }
 
-  /** Returns the trace up to the first violation. With a subject, it leaves out the jobs outside the subject's group. */
-  traceOf(subject: Subject | null): string[] {
+  /** With a subject, leaves out the jobs outside the subject's group. */
+  #formatTrace(subject: Subject | null): string[] {
     const isRelated = (other: Subject | null): boolean =>
       subject === null ||
       other === null ||

@@ -1,6 +1,7 @@
 /** Starts, stops and kills the workers of a run, and plays the function that they call for each job. */
 import { put } from '../../../store/operations.ts';
 import type { Job, JobEnd } from '../../../store/types.ts';
+import { describeError } from '../environment.ts';
 import type { Attempt, Model, ModelJob, ModelWorker } from './model.ts';
 import { Producer } from './producer.ts';
 import type { SafetyChecker } from './safety.ts';
@@ -105,12 +106,12 @@ export class WorkerPool {
     process.host.kill();
     process.troubledUntilMs = Number.POSITIVE_INFINITY;
     for (const attempt of worker.attempts) this.#end(attempt, 'killed');
-    this.#model.excuseFor(this.#simulation.scenario.ttlMs + EXPIRY_MARGIN_MS);
+    this.#model.excuseFor(this.#simulation.settings.ttlMs + EXPIRY_MARGIN_MS);
   }
 
   async #work(worker: ModelWorker, signal: AbortSignal): Promise<void> {
     const simulation = this.#simulation;
-    const { attempts, ttlMs, timeoutMs } = simulation.scenario;
+    const { attempts, ttlMs, timeoutMs } = simulation.settings;
     const { name, queue } = worker.process;
     const errors = new Map<unknown, Attempt>();
     try {
@@ -124,7 +125,7 @@ export class WorkerPool {
         onEnd: (end) => this.#onEnd(worker, end),
       });
     } catch (error) {
-      if (worker.state !== 'killed') simulation.violate('Q10', `${name} ends with an error: ${describe(error)}`);
+      if (worker.state !== 'killed') simulation.violate('Q10', `${name} ends with an error: ${describeError(error)}`);
     }
     if (worker.state === 'killed') return;
     if (worker.state === 'working') simulation.violate('Q10', `${name} ends, although nobody stopped it.`);
@@ -196,7 +197,7 @@ export class WorkerPool {
     const { random } = simulation;
     const { job, handle } = attempt;
     const { clock, store } = attempt.worker.process;
-    const ms = random.between(0, simulation.uses('slowJobs', 0.12) ? MAX_SLOW_JOB_MS : simulation.scenario.maxJobMs);
+    const ms = random.between(0, simulation.uses('slowJobs', 0.12) ? MAX_SLOW_JOB_MS : simulation.settings.maxJobMs);
     if (simulation.uses('progress', 0.2)) simulation.background(handle.report({ ms }));
     if (simulation.uses('signals', 0.7)) {
       attempt.hasUsedSignal = true;
@@ -292,8 +293,4 @@ export class WorkerPool {
       job.isPending = false;
     }
   }
-}
-
-export function describe(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : typeof error;
 }

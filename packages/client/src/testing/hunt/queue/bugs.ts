@@ -8,11 +8,11 @@ import { QueueKeys } from '../../../queue/keys.ts';
 import { formatTime, sortKeyOf, timeOf } from '../../../queue/sort-keys.ts';
 import { type Condition, comparisonsOf, type Operation, put, type Step } from '../../../store/operations.ts';
 import type { Lease, Queue, RangeResult, Store, WorkOptions } from '../../../store/types.ts';
-import { ALWAYS, type Mistake } from '../mistakes.ts';
+import { ALWAYS, type ClientBug } from '../bugs.ts';
 import type { BugInjection } from '../world.ts';
 import { type Invariant, QUEUE_NAME } from './simulation.ts';
 
-export interface QueueMistake extends Mistake {
+export interface QueueBug extends ClientBug {
   /** The invariant with which the search must catch the bug. */
   readonly invariant: Invariant;
 }
@@ -20,20 +20,20 @@ export interface QueueMistake extends Mistake {
 const KEYS = new QueueKeys(QUEUE_NAME);
 const SPEC = 'queue/SPEC.md';
 
-export const QUEUE_MISTAKES: readonly QueueMistake[] = [
+export const QUEUE_BUGS: readonly QueueBug[] = [
   {
     id: 'queue-add-is-not-idempotent',
     invariant: 'Q1',
     breaks: 'an add whose response was lost is retried without its dedup key, and stores the job again',
     source: SPEC,
-    sabotage: withoutConditionsOn(KEYS.adds),
+    injection: withoutConditionsOn(KEYS.adds),
   },
   {
     id: 'queue-claims-expire-with-their-worker',
     invariant: 'Q1',
     breaks: "a claim list is attached to its worker's lease, so nobody can rescue its jobs",
     source: SPEC,
-    sabotage: rewritingWrites(({ type, key, value }) => {
+    injection: rewritingWrites(({ type, key, value }) => {
       if (type !== 'put' || !isClaimList(key)) return undefined;
       return [put(key, value, { lease: { id: BigInt(`0x${workerOf(KEYS.claims, key)}`) } as Lease })];
     }),
@@ -43,16 +43,16 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
     invariant: 'Q2',
     breaks: 'a worker that has lost its job finishes it, although another one may do so too',
     source: 'OptimalBits/bull#308, taskforcesh/bullmq#596',
-    sabotage: replacingMethods((queue) => ({
+    injection: replacingMethods((queue) => ({
       work: (perform, options) => queue.work((job) => perform(overlay(job, { held: ALWAYS })), options),
     })),
   },
   {
     id: 'queue-prefetched-jobs-are-charged',
     invariant: 'Q3',
-    breaks: 'a claim announces all its jobs, so the loss of a worker charges those that it had only prefetched',
+    breaks: 'a claim marks all its jobs as started, so a worker crash costs prefetched jobs an attempt',
     source: SPEC,
-    sabotage: rewritingWrites(({ type, key, value }) =>
+    injection: rewritingWrites(({ type, key, value }) =>
       type === 'put' && isClaimList(key) ? [put(key, value.replaceAll('},0]', '},1]'))] : undefined,
     ),
   },
@@ -61,14 +61,14 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
     invariant: 'Q4',
     breaks: 'a job counts as done when it returns early because the store is closing',
     source: SPEC,
-    sabotage: { store: completingInterruptedJobs },
+    injection: { store: completingInterruptedJobs },
   },
   {
     id: 'queue-backlog-is-read-backwards',
     invariant: 'Q5',
-    breaks: "the admission goes through a page of a group's backlog from its end",
+    breaks: "admission reads each page of a group's backlog in reverse order",
     source: SPEC,
-    sabotage: rewritingReads((found) =>
+    injection: rewritingReads((found) =>
       found.entries[0]?.key.startsWith(KEYS.backlog) === true
         ? { ...found, entries: found.entries.toReversed() }
         : found,
@@ -77,9 +77,9 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
   {
     id: 'queue-wake-up-frees-a-slot',
     invariant: 'Q6',
-    breaks: 'each wake-up of a group counts as the end of one of its jobs, also that of an add',
+    breaks: 'every wake-up of a group frees a slot, even one caused by an add',
     source: SPEC,
-    sabotage: rewritingWrites(({ type, key, value }) =>
+    injection: rewritingWrites(({ type, key, value }) =>
       type === 'put' && key.startsWith(KEYS.wakeups)
         ? [put(key, value.replace('"released":0', '"released":1'))]
         : undefined,
@@ -90,14 +90,14 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
     invariant: 'Q7',
     breaks: 'a worker trusts its watch to tell it of a pause, and claims without that condition',
     source: SPEC,
-    sabotage: withoutConditionsOn(KEYS.paused),
+    injection: withoutConditionsOn(KEYS.paused),
   },
   {
     id: 'queue-retry-is-not-delayed',
     invariant: 'Q7',
     breaks: 'a failed job is ready again immediately, whatever the option `retry` returns',
     source: SPEC,
-    sabotage: replacingMethods((queue) => ({
+    injection: replacingMethods((queue) => ({
       work: (perform, options) =>
         queue.work(perform, { ...options, retry: (...input) => (options?.retry?.(...input) === null ? null : 0) }),
     })),
@@ -107,7 +107,7 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
     invariant: 'Q8',
     breaks: 'a job joins a group that has room, and nobody is asked to admit it',
     source: SPEC,
-    sabotage: rewritingWrites(({ key, value }) =>
+    injection: rewritingWrites(({ key, value }) =>
       key.startsWith(KEYS.wakeups) && value.endsWith('"released":0}') ? [] : undefined,
     ),
   },
@@ -116,21 +116,21 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
     invariant: 'Q9',
     breaks: 'an admitted job is sorted by the time of its add, so a group with an old backlog starves the others',
     source: SPEC,
-    sabotage: keepingAges(),
+    injection: keepingAges(),
   },
   {
     id: 'queue-callback-ends-the-worker',
     invariant: 'Q10',
     breaks: 'an error of the option `retry` ends the worker',
     source: SPEC,
-    sabotage: replacingMethods((queue) => ({ work: (...input) => workUntilRetryThrows(queue, ...input) })),
+    injection: replacingMethods((queue) => ({ work: (...input) => workUntilRetryThrows(queue, ...input) })),
   },
   {
     id: 'queue-backlogs-are-not-counted',
     invariant: 'Q11',
     breaks: '`status` leaves out the jobs that wait for a slot of their group',
     source: SPEC,
-    sabotage: rewritingReads((found) =>
+    injection: rewritingReads((found) =>
       found.entries[0]?.key.startsWith(KEYS.backlog) === true ? { ...found, count: 0 } : found,
     ),
   },
@@ -139,7 +139,7 @@ export const QUEUE_MISTAKES: readonly QueueMistake[] = [
     invariant: 'Q12',
     breaks: 'the last error of a job stays in the store when the job is over',
     source: SPEC,
-    sabotage: rewritingWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
+    injection: rewritingWrites(({ type, key }) => (type === 'delete' && key.startsWith(KEYS.errors) ? [] : undefined)),
   },
 ];
 
@@ -245,7 +245,7 @@ function overlay<T extends object>(target: T, changes: Partial<T>): T {
   });
 }
 
-/** Jobs get a signal that the worker does not know of. */
+/** Gives handlers a separate `AbortSignal`, so the worker treats an interrupted job as completed. */
 function completingInterruptedJobs(store: Store): Partial<Store> {
   const closing = new AbortController();
   const { signal } = closing;

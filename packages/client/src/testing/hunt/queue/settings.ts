@@ -46,7 +46,7 @@ export interface Group {
   readonly priority: Priority | null;
 }
 
-export interface Scenario {
+export interface Settings {
   readonly features: readonly Feature[];
   /** Empty: the run has no fault phase. */
   readonly faults: readonly FaultType[];
@@ -105,11 +105,11 @@ export function oddName(number: number): string {
   return `${ODD_NAMES[number % ODD_NAMES.length]}${number < ODD_NAMES.length ? '' : number}`;
 }
 
-export function createScenario(random: Random): Scenario {
+export function drawSettings(random: Random): Settings {
   const features = [...random.subset(FEATURES, random.pick([0.15, 0.4, 0.7])), ...random.subset(RARE_FEATURES, 0.06)];
   const faults = random.chance(0.6) ? random.subset(FAULTS, random.pick([0.3, 0.7])) : [];
   const workerCount = random.chance(0.08) ? random.between(6, 20) : random.between(1, 4);
-  const scenario: Scenario = {
+  const settings: Settings = {
     features,
     faults,
     faultPhaseMs: faults.length === 0 ? 0 : random.between(2_000, 10_000),
@@ -135,34 +135,34 @@ export function createScenario(random: Random): Scenario {
     addEveryMs: random.pick([700, 2_000, 4_000]),
   };
   const shape = random.between(1, 100);
-  if (shape <= 10) return withLongBacklog(random, scenario);
+  if (shape <= 10) return withLongBacklog(random, settings);
   // Races need calls that overlap. Such a run is short, to keep it cheap.
   if (shape <= 30) {
-    const groups = scenario.groups.slice(0, 2);
+    const groups = settings.groups.slice(0, 2);
     return {
-      ...scenario,
+      ...settings,
       groups,
       addEveryMs: 80,
-      faultPhaseMs: Math.min(scenario.faultPhaseMs, 1_000),
+      faultPhaseMs: Math.min(settings.faultPhaseMs, 1_000),
       quietPhaseMs: 600,
       maxJobMs: 20,
     };
   }
-  return scenario;
+  return settings;
 }
 
 /** Fairness, high limits and full batches show only with many jobs. The rest of such a run is short, to keep it cheap. */
-function withLongBacklog(random: Random, scenario: Scenario): Scenario {
+function withLongBacklog(random: Random, settings: Settings): Settings {
   const short = {
-    ...scenario,
-    features: scenario.features.filter((feature) => !['slowJobs', 'crashingJobs', 'delays'].includes(feature)),
-    faultPhaseMs: Math.min(scenario.faultPhaseMs, 2_000),
+    ...settings,
+    features: settings.features.filter((feature) => !['slowJobs', 'crashingJobs', 'delays'].includes(feature)),
+    faultPhaseMs: Math.min(settings.faultPhaseMs, 2_000),
     quietPhaseMs: 2_000,
     addEveryMs: 4_000,
     maxJobMs: 50,
     rateLimit: undefined,
   };
-  const fewWorkers = scenario.workers.slice(0, 2);
+  const fewWorkers = settings.workers.slice(0, 2);
   const wideWorkers = [random.pick([50, 150]), ...fewWorkers.slice(1)];
   const wideGroups = [{ key: 'wide', limits: [random.pick([50, 100])], priority: 'normal' } as const];
   const shape = random.between(1, 100);
@@ -175,12 +175,12 @@ function withLongBacklog(random: Random, scenario: Scenario): Scenario {
       maxJobMs: random.pick([50, 300]),
     };
     // The fault phase would use the backlog up before fairness is checked.
-    const faults = random.chance(0.7) ? [] : scenario.faults;
+    const faults = random.chance(0.7) ? [] : settings.faults;
     return { ...short, ...bursts, groups, faults, workers: fewWorkers.map((concurrency) => Math.min(concurrency, 4)) };
   }
   if (shape <= 85) return { ...short, groups: wideGroups, workers: wideWorkers, backlog: random.between(150, 300) };
   if (shape <= 97) {
-    const groups = createGroups(random, scenario.features, random.between(50, 200));
+    const groups = createGroups(random, settings.features, random.between(50, 200));
     return { ...short, groups, workers: wideWorkers, backlog: random.between(150, 300) };
   }
   // So many keys in one folder are read in other ways than a few.

@@ -11,13 +11,13 @@ import { ClientError } from '../../support/error.ts';
 import type { VirtualProcess } from '../virtual-server.ts';
 import type { BugInjection } from './world.ts';
 
-export interface Mistake {
+export interface ClientBug {
   readonly id: string;
   /** What the broken code does, in one sentence. */
   readonly breaks: string;
   /** Where a client had it, or where the rule is described. */
   readonly source: string;
-  readonly sabotage: BugInjection;
+  readonly injection: BugInjection;
 }
 
 /** A condition that always holds. */
@@ -25,12 +25,12 @@ export const ALWAYS = key('no such key').isAbsent();
 const NEVER = new AbortController().signal;
 const TTL_MS = 5_000;
 
-export const MISTAKES: readonly Mistake[] = [
+export const RECIPE_BUGS: readonly ClientBug[] = [
   {
     id: 'client-lock-without-held',
     breaks: 'a program writes under a lock without the condition that it still has it',
     source: 'bsm/redislock#93, wolph/portalocker#146',
-    sabotage: {
+    injection: {
       store: (store) => ({ lock: async (...input) => placeWith(await store.lock(...input), { held: ALWAYS }) }),
     },
   },
@@ -39,19 +39,19 @@ export const MISTAKES: readonly Mistake[] = [
     breaks:
       'a program continues a watch after the revision of the last change that it saw, although more changes of it follow',
     source: 'docs/CLIENT.md, `isLast`',
-    sabotage: { store: (store) => ({ watch: (...input) => eachAsLast(store.watch(...input)) }) },
+    injection: { store: (store) => ({ watch: (...input) => eachAsLast(store.watch(...input)) }) },
   },
   {
     id: 'client-release-deletes-any-key',
     breaks: 'a release deletes the first key of the lock, which may be that of the next holder',
     source: 'Redis, "Distributed Locks": the random value',
-    sabotage: { store: (store, basic) => ({ lock: (...input) => releasingFirst(basic, store, input) }) },
+    injection: { store: (store, basic) => ({ lock: (...input) => releasingFirst(basic, store, input) }) },
   },
   {
     id: 'client-lock-on-an-expired-lease',
     breaks: 'a waiter takes the lock when nobody is before it, although its own key has expired with its lease',
     source: 'etcd-io/etcd#9921',
-    sabotage: {
+    injection: {
       store: (_, basic, clock) => ({ lock: async (name) => naivePlace(basic, clock, name, isNobodyBefore) }),
     },
   },
@@ -59,7 +59,7 @@ export const MISTAKES: readonly Mistake[] = [
     id: 'client-candidate-without-a-key',
     breaks: 'a candidate whose lease has expired waits on, although it has no key that could become the first',
     source: 'etcd-io/etcd#21128',
-    sabotage: {
+    injection: {
       store: (_, basic, clock) => ({
         lead: async (name, work) => {
           const term = await naivePlace(basic, clock, name, isFirst);
@@ -73,13 +73,13 @@ export const MISTAKES: readonly Mistake[] = [
     id: 'client-lease-counts-from-the-answer',
     breaks: 'a lease counts from the answer to a keep-alive, not from when it was sent',
     source: 'Gray and Cheriton, "Leases", 1989, section 2',
-    sabotage: { basic: (store, process) => ({ lease: (options) => lateLease(store, process, options) }) },
+    injection: { basic: (store, process) => ({ lease: (options) => lateLease(store, process, options) }) },
   },
   {
     id: 'client-lease-not-renewed',
     breaks: 'a lock is silently lost when its lease time is over, because nobody renews the lease',
     source: 'shubhamranjan/dotnet-etcd#321',
-    sabotage: {
+    injection: {
       basic: (store) => ({
         lease: async (options) => leaseWith(await store.lease({ ...options, isRenewed: false }), { lost: NEVER }),
       }),
@@ -89,25 +89,25 @@ export const MISTAKES: readonly Mistake[] = [
     id: 'client-one-lease-for-all-locks',
     breaks: 'two locks of one process share a lease and so a key, and both succeed',
     source: 'etcd-io/etcd#11364, shubhamranjan/dotnet-etcd#201',
-    sabotage: { basic: (store) => ({ lease: sharedLease(store) }) },
+    injection: { basic: (store) => ({ lease: sharedLease(store) }) },
   },
   {
     id: 'client-repeats-conditional-writes',
     breaks: 'a conditional write is repeated after a lost answer, and then reports a failure although it was applied',
     source: 'etcd-io/etcd#18424, etcd-io/jetcd#1444',
-    sabotage: { basic: (store) => ({ txn: (...input) => store.txn(...input).catch(() => store.txn(...input)) }) },
+    injection: { basic: (store) => ({ txn: (...input) => store.txn(...input).catch(() => store.txn(...input)) }) },
   },
   {
     id: 'client-watch-skips-compacted-changes',
     breaks: 'a watch continues after a compaction without saying that it missed changes',
     source: 'etcd-io/etcd#8668, kragniz/python-etcd3#134',
-    sabotage: { basic: (store) => ({ watch: (...input) => skippingCompacted(store, ...input) }) },
+    injection: { basic: (store) => ({ watch: (...input) => skippingCompacted(store, ...input) }) },
   },
   {
     id: 'client-dead-services-remain',
     breaks: 'after a reconnect, the present services are added to the known ones, and those that have gone remain',
     source: 'ai-dynamo/dynamo#11144',
-    sabotage: { store: (_, basic) => ({ follow: (...input) => neverForgetting(basic, ...input) }) },
+    injection: { store: (_, basic) => ({ follow: (...input) => neverForgetting(basic, ...input) }) },
   },
 ];
 

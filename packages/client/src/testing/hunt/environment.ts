@@ -1,0 +1,115 @@
+/**
+ * Connects the client's searches to `@polder/testing`, which supplies the seeds, virtual time, randomness and reports.
+ * The server and all client processes run on one simulated host, because the checkers read the state of all of them.
+ */
+import { counted, type Host, type ProgramTypes, programs, type Scenario, scenario, seconds } from '@polder/testing';
+import { START_WALL_MS, sleepOn, type TimerClock } from '../virtual-clock.ts';
+
+const FINISHED = 'the workload has finished';
+/** A backstop for a workload that hangs outside its own liveness checks. */
+const MAX_RUN_US = seconds(24 * 3_600);
+
+/** What a workload uses of the simulator. */
+export interface Environment {
+  readonly clock: HostClock;
+  /** Adds a line to the run's story. */
+  log(text: string): void;
+  /** Ends the run with a violation. Only the first one counts. */
+  violate(invariant: string, message: string): void;
+}
+
+/** Creates a scenario that runs `workload` once per seed. An uncaught error violates `errorInvariant`. */
+export function clientScenario(
+  name: string,
+  errorInvariant: string,
+  workload: (environment: Environment) => Promise<void>,
+): Scenario<ProgramTypes> {
+  const start = (host: Host) => {
+    const violate = (invariant: string, message: string): void => host.fail(message, invariant);
+    const log = (text: string): void => host.here()?.({ type: 'print', data: `${text}\n` });
+    const onError = (error: unknown): true => {
+      violate(errorInvariant, `Unexpected error: ${describeError(error)}`);
+      return true;
+    };
+    const end = muteWarnings();
+    workload({ clock: new HostClock(host), log, violate }).then(() => host.mark(FINISHED), onError);
+    return { onFrame: () => {}, onOperation: () => {}, onError, end };
+  };
+  const replicas = programs({ name, members: 1, onlyPromises: true, whereOf: () => null, start });
+  return scenario({ name, replicas, faultPhaseUs: 0 }).eventually(FINISHED, {
+    withinUs: MAX_RUN_US,
+    holds: counted(FINISHED),
+  });
+}
+
+export function describeError(error: unknown): string {
+  return error instanceof Error ? (error.stack ?? error.message) : typeof error;
+}
+
+/** Workers emit a warning for each callback that throws, as workloads do on purpose. Returns a function that unmutes. */
+function muteWarnings(): () => void {
+  const original = Object.getOwnPropertyDescriptors(process).emitWarning;
+  process.emitWarning = () => {};
+  return () => void Object.defineProperty(process, 'emitWarning', original);
+}
+
+interface Timer {
+  readonly dueMs: number;
+  readonly wake: () => void;
+  cancel: () => void;
+}
+
+/** The client's `Clock` on a simulated host. */
+export class HostClock implements TimerClock {
+  readonly #host: Host;
+  readonly #startUs: number;
+  readonly #timers = new Set<Timer>();
+  #skippedMs = 0;
+
+  constructor(host: Host) {
+    this.#host = host;
+    this.#startUs = host.nowUs();
+  }
+
+  monotonicMs(): number {
+    return Math.round((this.#host.nowUs() - this.#startUs) / 1_000) + this.#skippedMs;
+  }
+
+  wallMs(): number {
+    return START_WALL_MS + this.monotonicMs();
+  }
+
+  random(): number {
+    return this.#host.draw(2 ** 32) / 2 ** 32;
+  }
+
+  sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    return sleepOn(this, ms, signal);
+  }
+
+  after(ms: number, wake: () => void): () => void {
+    const timer = { dueMs: this.monotonicMs() + Math.max(1, Math.trunc(ms)), wake, cancel: () => {} };
+    this.#timers.add(timer);
+    this.#schedule(timer);
+    return () => {
+      this.#timers.delete(timer);
+      timer.cancel();
+    };
+  }
+
+  /** Skips this much time. Timers that fall due meanwhile fire afterwards, so periodic tasks run only once. */
+  jump(ms: number): void {
+    this.#skippedMs += ms;
+    for (const timer of this.#timers) {
+      timer.cancel();
+      this.#schedule(timer);
+    }
+  }
+
+  #schedule(timer: Timer): void {
+    timer.cancel = this.#host.setTimer(1_000 * Math.max(0, timer.dueMs - this.monotonicMs()), () => {
+      this.#timers.delete(timer);
+      timer.wake();
+    });
+  }
+}
