@@ -93,8 +93,10 @@ describe.skipIf(path === null)('a real cluster in the lab', () => {
     await call('kv/put', { key: base64('shop/greeting'), value: base64('<b>hello</b>') });
     const page = await open();
     const leader = page.getByRole('button', { name: /^Replica ., leader/ });
-    const first = (await leader.getAttribute('aria-label'))?.charAt('Replica '.length) ?? '';
+    await leader.waitFor();
     await expectAccessible(page);
+    // Read after the slow accessibility check, during which the leader may change.
+    const first = (await leader.getAttribute('aria-label'))?.charAt('Replica '.length) ?? '';
     await page.getByRole('button', { name: `Stop ${first}` }).click();
     await page.getByRole('button', { name: `Replica ${first}, stopped` }).waitFor();
     await leader.waitFor();

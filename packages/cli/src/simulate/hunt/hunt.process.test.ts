@@ -114,7 +114,7 @@ test('shrinking has a limit of time, and `replay --shrink` goes on from there', 
   const { out } = await hunt('plain', '--shrink-for 1ms');
   expect(out).toContain('not yet minimal');
   const again = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
-  expect(again.out).toContain('shrunk to a minimal trace');
+  expect(again.out).toContain('shrunk.trace.json: minimal');
 });
 
 test('several threads leave only the files of the lowest seed', async () => {
