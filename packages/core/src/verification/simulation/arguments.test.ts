@@ -3,10 +3,10 @@ import * as simulation from '../index.ts';
 
 const { cluster, crash, kv, linearizable, partition, raft, scenario, seconds, swarm } = simulation;
 
-/** An argument that only a program without types can pass. */
+/** Casts an invalid argument that only untyped JavaScript could pass. */
 const wrong = (value?: unknown) => value as never;
 
-describe('a wrong argument is rejected with a correct call', () => {
+describe('an invalid argument is rejected with a usage example', () => {
   const three = cluster(3);
   const base = scenario({ replicas: raft(3) });
   const calls: [problem: string, call: () => unknown][] = [
@@ -65,7 +65,7 @@ describe('a wrong argument is rejected with a correct call', () => {
 });
 
 describe('a partition', () => {
-  function hashAfter(cut: (five: simulation.SimulatedCluster) => void): string {
+  function hashAfterCut(cut: (five: simulation.SimulatedCluster) => void): string {
     const five = cluster(5);
     cut(five);
     five.run(seconds(1));
@@ -73,9 +73,9 @@ describe('a partition', () => {
   }
 
   it('of one group cuts it off from all other members', () => {
-    const hash = hashAfter((five) => five.partition([1, 2]));
-    expect(hash).toBe(hashAfter((five) => five.partition([1, 2], [3, 4, 5])));
-    expect(hash).not.toBe(hashAfter(() => {}));
+    const hash = hashAfterCut((five) => five.partition([1, 2]));
+    expect(hash).toBe(hashAfterCut((five) => five.partition([1, 2], [3, 4, 5])));
+    expect(hash).not.toBe(hashAfterCut(() => {}));
   });
 
   it('into three groups leaves no majority', () => {
@@ -87,7 +87,7 @@ describe('a partition', () => {
     expect(five.leader()).toBe(0);
   });
 
-  it.each([1, 2, 3, 4, 5, 6])('that seed %i chooses has two sides, and only the larger has a leader', (seed) => {
+  it.each([1, 2, 3, 4, 5, 6])('chosen by seed %i has two sides, and only the larger has a leader', (seed) => {
     const five = cluster(5, { seed });
     five.run(seconds(1));
     const groups = five.partitionRandomly();

@@ -5,8 +5,8 @@ import { describeCallback, describeCrash } from './errors.ts';
 
 type Word = { readonly type: 'word'; readonly text: string };
 
-/** Fails in the callback that an operation names. */
-class Clumsy implements Participant<Word> {
+/** Throws in `onMessage` or `onStored`, depending on the operation. */
+class ThrowingParticipant implements Participant<Word> {
   state = {};
   readonly #self: Self<Word>;
 
@@ -30,12 +30,12 @@ class Clumsy implements Participant<Word> {
   }
 }
 
-function sentenceAfter(f: string, prepare: (simulation: Simulation<never>) => void = () => {}): string {
+function runAndGetErrorMessage(f: string, prepare: (simulation: Simulation<never>) => void = () => {}): string {
   const protocol = participants<Word>({
     name: 'clumsy',
     members: 2,
     messages: ['word'],
-    create: (self) => new Clumsy(self),
+    create: (self) => new ThrowingParticipant(self),
   });
   const simulation = new Simulation({ protocol, seed: 1 });
   simulation.run(10_000);
@@ -51,14 +51,14 @@ function sentenceAfter(f: string, prepare: (simulation: Simulation<never>) => vo
 
 describe('an exception in a callback', () => {
   it('is reported with its file and line, the callback and its arguments', () => {
-    expect(sentenceAfter('tell')).toMatch(
+    expect(runAndGetErrorMessage('tell')).toMatch(
       /^No crash: member 2: TypeError: nothing there at describe-crash\.test\.ts:\d+:\d+, in onMessage\(1, \{"type":"word","text":"boo"\}\)$/,
     );
   });
 
   it('in onStored is not treated as a disk failure, which a damaged disk would excuse', () => {
-    const sentence = sentenceAfter('store', (simulation) => simulation.excuse(1));
-    expect(sentence).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
+    const message = runAndGetErrorMessage('store', (simulation) => simulation.excuse(1));
+    expect(message).toMatch(/^No crash: member 1: TypeError: nothing stored at .*, in onStored\("x"\)$/);
   });
 
   it("names the user's line if a function of this package threw", () => {

@@ -9,8 +9,8 @@ import type { Timeline } from './timeline.ts';
 
 const SEED = 4;
 
-/** Raft that loses one of this many messages by its own random numbers, which no seed controls. */
-function dicing(oneIn: number) {
+/** Returns a Raft scenario that drops one in `oneIn` messages using `Math.random`, which no seed controls. */
+function nondeterministicRaft(oneIn: number) {
   return generalRaft({
     sabotage: {
       ...noSabotage(),
@@ -24,8 +24,8 @@ function dicing(oneIn: number) {
   });
 }
 
-/** Steps of both runs side by side, until they differ: slow, and plainly right. */
-function firstByWalking(a: Timeline<never>, b: Timeline<never>): Step | undefined {
+/** Reference implementation: compares both runs step by step and returns the first step that differs. */
+function findDivergenceLinearly(a: Timeline<never>, b: Timeline<never>): Step | undefined {
   for (let event = 1; ; event++) {
     const [stepsA, stepsB] = [a.stepsAt(event), b.stepsAt(event)];
     const differing = stepsA.find((step, i) => JSON.stringify(step) !== JSON.stringify(stepsB[i]));
@@ -33,8 +33,8 @@ function firstByWalking(a: Timeline<never>, b: Timeline<never>): Step | undefine
   }
 }
 
-/** Of plain numbers: event i has hash i, until `from`. */
-function strand(length: number, from: number): Strand {
+/** Returns a fake run in which event i has hash i. From event `from` on, the hashes differ. */
+function fakeRun(length: number, from: number): Strand {
   const hashAt = (event: number): number => Math.min(event, length) + (Math.min(event, length) >= from ? 0.5 : 0);
   const step = (event: number): Step => ({
     ...{ timeUs: event, sequence: event, member: 1, kind: 'wake', from: 0, frameKind: '', draws: 0, events: event },
@@ -50,30 +50,30 @@ describe('the first divergence of two runs', () => {
     expect(firstDivergence(generalRaft().timeline(SEED), generalRaft().timeline(SEED))).toBeNull();
   });
 
-  it.each([1, 2, 3])('is found if a process draws random numbers outside the world (dice %i)', (dice) => {
+  it.each([1, 2, 3])('is found if a process uses unseeded randomness (variant %i)', (dice) => {
     let n = 0;
     vi.spyOn(Math, 'random').mockImplementation(() => draw(dice, 0, 0, n++) / 2 ** 32);
-    const [a, b] = [dicing(1_000).timeline(SEED), dicing(1_000).timeline(SEED)];
+    const [a, b] = [nondeterministicRaft(1_000).timeline(SEED), nondeterministicRaft(1_000).timeline(SEED)];
     for (const timeline of [a, b]) timeline.end();
     const found = firstDivergence(a, b);
     if (found === null) throw new Error('these runs differ');
     expect(found.event).toBeGreaterThan(10);
     expect(a.hashAt(found.event - 1)).toBe(b.hashAt(found.event - 1));
     expect(a.hashAt(found.event)).not.toBe(b.hashAt(found.event));
-    expect(found.a).toEqual(firstByWalking(a as never, b as never));
+    expect(found.a).toEqual(findDivergenceLinearly(a as never, b as never));
     expect(found.sentence).toContain(`at event ${found.event} they differ in `);
     expect(found.sentence).toContain(`${found.a?.timeUs} µs, member ${found.a?.member}`);
   });
 
-  it('is at the right event, wherever the runs part', () => {
+  it('is at the right event, wherever the runs diverge', () => {
     for (const from of [1, 2, 1_023, 1_024, 1_025, 5_000, 9_999, 10_000]) {
-      expect(firstDivergence(strand(10_000, Infinity), strand(10_000, from))?.event).toBe(from);
+      expect(firstDivergence(fakeRun(10_000, Infinity), fakeRun(10_000, from))?.event).toBe(from);
     }
-    expect(firstDivergence(strand(10_000, 10_001), strand(10_000, Infinity))).toBeNull();
+    expect(firstDivergence(fakeRun(10_000, 10_001), fakeRun(10_000, Infinity))).toBeNull();
   });
 
   it('is after the end of the shorter run if only that one ends', () => {
-    const found = firstDivergence(strand(3_000, Infinity), strand(2_500, Infinity));
+    const found = firstDivergence(fakeRun(3_000, Infinity), fakeRun(2_500, Infinity));
     expect(found).toMatchObject({ event: 2_501, a: { events: 2_501 }, b: null });
     expect(found?.sentence).toContain('the second run is over');
   });

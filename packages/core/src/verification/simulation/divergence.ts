@@ -6,9 +6,7 @@ import type { Step } from './step-log.ts';
 export interface Strand {
   /** Returns the rolling hash after this event, or the last hash if the run is shorter. 0 at event 0. */
   hashAt(event: number): number;
-  /**
-   * Returns what happened after the previous event, up to this one. After the last event, returns what came after it.
-   */
+  /** Returns the steps after the previous event, up to this one. Past the last event, returns the remaining steps. */
   stepsAt(event: number): readonly Step[];
   reaches(event: number): boolean;
 }
@@ -50,7 +48,7 @@ export function firstDivergence(a: Strand, b: Strand): Divergence | null {
     if (a.hashAt(middle) === b.hashAt(middle)) low = middle;
     else high = middle;
   }
-  return describe(high, a.stepsAt(high), b.stepsAt(high));
+  return describeDivergence(high, a.stepsAt(high), b.stepsAt(high));
 }
 
 /**
@@ -68,7 +66,7 @@ export function divergentStretch(
   return null;
 }
 
-function describe(event: number, stepsA: readonly Step[], stepsB: readonly Step[]): Divergence {
+function describeDivergence(event: number, stepsA: readonly Step[], stepsB: readonly Step[]): Divergence {
   let i = 0;
   while (i < stepsA.length && stepsA[i]?.fingerprint === stepsB[i]?.fingerprint) i++;
   const a = stepsA[i] ?? null;

@@ -48,21 +48,22 @@ export function isPromise(value: unknown): boolean {
 }
 
 /**
- * Throws if a value would not survive a JSON round trip. `name` is the root of the path, and `who` describes the use.
+ * Throws if a value would not survive a JSON round trip. `name` is the root of the reported path. `usage` says who uses
+ * the value, such as "Member 1 sends".
  */
-export function requirePlainJson(value: unknown, name: string, who: string): void {
+export function requirePlainJson(value: unknown, name: string, usage: string): void {
   const found = findNonJson(value);
   if (found === null) return;
   const path = name + found.path.slice(0, PATH_MAX).join('') + (found.path.length > PATH_MAX ? ' …' : '');
-  const why = `${who} it, but it would not survive JSON serialization`;
+  const why = `${usage} it, but it would not survive JSON serialization`;
   throw new ScenarioError('NotPlainJson', `${path}: ${found.what}. ${why}: use ${found.instead}`);
 }
 
 function describeValue(value: unknown): string {
   if (isPromise(value)) return 'a promise';
-  const odd = findNonJson(value);
-  if (odd !== null && odd.path.length === 0) return odd.what;
-  const text = odd === null ? JSON.stringify(value) : 'an object';
+  const invalidPart = findNonJson(value);
+  if (invalidPart !== null && invalidPart.path.length === 0) return invalidPart.what;
+  const text = invalidPart === null ? JSON.stringify(value) : 'an object';
   return text.length > 80 ? `${text.slice(0, 80)} …` : text;
 }
 
@@ -99,24 +100,24 @@ function findNonJsonInObject(value: object, depth: number): NonJsonPart | null {
   if (Array.isArray(value)) {
     for (let i = 0; i < value.length; i++) {
       const found = findNonJson(value[i], depth + 1);
-      if (found !== null) return within(`[${i}]`, found);
+      if (found !== null) return prependPath(`[${i}]`, found);
     }
     return null;
   }
   const prototype: unknown = Object.getPrototypeOf(value);
-  // Not compared with `Object.prototype`, because test runners have several.
+  // Not compared with `Object.prototype`, because test runners use several realms.
   if (prototype !== null && Object.getPrototypeOf(prototype) !== null) {
     const name = value.constructor?.name || 'class instance';
-    return nonJson(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, INSTEAD[name] ?? 'a plain object');
+    return nonJson(/^[AEIOU]/.test(name) ? `an ${name}` : `a ${name}`, REPLACEMENTS[name] ?? 'a plain object');
   }
   for (const name of Object.keys(value)) {
     const found = findNonJson((value as Readonly<Record<string, unknown>>)[name], depth + 1);
-    if (found !== null) return within(`.${name}`, found);
+    if (found !== null) return prependPath(`.${name}`, found);
   }
   return null;
 }
 
-const INSTEAD: Readonly<Record<string, string>> = {
+const REPLACEMENTS: Readonly<Record<string, string>> = {
   Map: 'a plain object or a list of pairs',
   Set: 'a list',
   Date: 'its number of milliseconds',
@@ -126,7 +127,7 @@ function nonJson(what: string, instead: string): NonJsonPart {
   return { path: [], what, instead };
 }
 
-function within(name: string, found: NonJsonPart): NonJsonPart {
+function prependPath(name: string, found: NonJsonPart): NonJsonPart {
   found.path.unshift(name);
   return found;
 }
@@ -156,16 +157,16 @@ export function describeCallback({ name, args }: Extract<Activity, { type: 'call
 /**
  * Returns the first stack frame outside this package, because users call functions of this package that throw. Bugs in
  * Polder's own protocols have no such frame, so it falls back to the top one. Directories are left out, because traces
- * store the sentence and must not depend on the machine.
+ * store the message and must not depend on the machine.
  */
 function findUserLocation(stack: string, ownStack: string): string | null {
   const locations = parseStack(stack);
   const here = parseStack(ownStack)[0]?.file ?? '';
   const root = here.slice(0, Math.max(0, here.lastIndexOf('/verification/simulation/')));
-  const foreign = locations.find(
+  const userFrame = locations.find(
     ({ file }) => !file.startsWith('node:') && (root === '' || !file.startsWith(`${root}/`)),
   );
-  const location = foreign ?? locations[0];
+  const location = userFrame ?? locations[0];
   return location === undefined
     ? null
     : `${location.file.slice(location.file.lastIndexOf('/') + 1)}:${location.position}`;
@@ -175,11 +176,11 @@ function parseStack(stack: string): { readonly file: string; readonly position: 
   return stack.split('\n').flatMap((line) => {
     // V8 writes `at name (file:1:2)` or `at file:1:2`, other engines `name@file:1:2`.
     const [, file, position] = /^(?:\s*at (?:.*\()?|[^@]*@)(.+?):(\d+:\d+)\)?$/.exec(line) ?? [];
-    return file === undefined || position === undefined ? [] : [{ file: plainPath(file), position }];
+    return file === undefined || position === undefined ? [] : [{ file: normalizePath(file), position }];
   });
 }
 
 /** Normalizes a file URL. Also drops the query that test runners append, which differs from run to run. */
-function plainPath(file: string): string {
+function normalizePath(file: string): string {
   return file.replace(/^file:\/\/|\?[^/]*$/g, '').replaceAll('\\', '/');
 }

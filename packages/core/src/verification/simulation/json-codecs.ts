@@ -6,7 +6,7 @@ import type { Json } from './protocol.ts';
 export { json };
 
 /** Returns a deep copy. */
-export function copyOf<Value>(value: Value): Value {
+export function deepCopy<Value>(value: Value): Value {
   return typeof value === 'object' && value !== null ? JSON.parse(JSON.stringify(value)) : value;
 }
 
@@ -30,7 +30,7 @@ export function jsonSet<T>(): Codec<Set<T>> {
  * Summarizes the named fields of a message. Arrays become their length. Empty arrays, false flags and zeros are
  * omitted.
  */
-export function shortMessage(message: object, fields: readonly string[]): Json {
+export function summarizeMessage(message: object, fields: readonly string[]): Json {
   const values = message as { readonly [name: string]: unknown };
   const short: { [name: string]: Json } = {};
   for (const field of fields) {

@@ -6,7 +6,7 @@ import { type DiskSpeed, MemberWorld, type SharedWorld } from './world/member-wo
 import { CONCERN } from './world/random-streams.ts';
 
 type TurnEvent = Extract<WorldEvent, { type: 'turn' }>;
-type Arrived = Exclude<WorldEvent, { type: 'timer' | 'turn' }>;
+type ProcessEvent = Exclude<WorldEvent, { type: 'timer' | 'turn' }>;
 
 /** Options of a simulated member. */
 export interface MemberOptions<Types extends ProtocolTypes> {
@@ -22,7 +22,7 @@ export interface MemberOptions<Types extends ProtocolTypes> {
   readonly isTold?: () => boolean;
 }
 
-/** A member of a simulation: a process that may crash and restart, on a world whose disk remains. */
+/** A member of a simulation: a process that may crash and restart, and a `MemberWorld` whose disk survives crashes. */
 export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   readonly world: MemberWorld;
   readonly #options: MemberOptions<Types>;
@@ -30,10 +30,10 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   #directory: number;
   #paused = false;
   #turnQueued = false;
-  /** Events that wait for the next turn. */
-  #arrived: Arrived[] = [];
+  /** Events queued for the next turn, in which the process handles them as one batch. */
+  #inbox: ProcessEvent[] = [];
   /** Events that reached the member while it was paused, in order. */
-  #backlog: (Arrived | TurnEvent)[] = [];
+  #backlog: (ProcessEvent | TurnEvent)[] = [];
 
   constructor(options: MemberOptions<Types>) {
     super();
@@ -70,7 +70,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   start(): void {
     this.#process = this.#newProcess();
     this.#process.start();
-    this.#wantTurn();
+    this.#scheduleTurn();
   }
 
   crash(power: boolean): void {
@@ -78,7 +78,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#turnQueued = false;
     this.#paused = false;
     this.#backlog = [];
-    this.#arrived = [];
+    this.#inbox = [];
     this.world.crash(power);
     this.#options.run.onCrashed(this.id, power);
   }
@@ -112,7 +112,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
   control(command: Control): void {
     assert(this.#process !== null, 'only a live member takes a command');
     this.#process.onControl(command);
-    this.#turn(this.#process);
+    this.#runTurn(this.#process);
   }
 
   /** Returns false if the event was stale for the member's current incarnation. */
@@ -128,10 +128,10 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
       this.#backlog.push(event);
     } else if (event.type === 'turn') {
       this.#turnQueued = false;
-      this.#turn(this.#process);
+      this.#runTurn(this.#process);
     } else {
-      this.#arrived.push(event);
-      this.#wantTurn();
+      this.#inbox.push(event);
+      this.#scheduleTurn();
     }
     return true;
   }
@@ -141,20 +141,20 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
     this.#directory = field(varint, this.#directory);
     this.#paused = field(bool, this.#paused);
     this.#turnQueued = field(bool, this.#turnQueued);
-    this.#arrived = field(list(eventCodec), this.#arrived) as Arrived[];
-    this.#backlog = field(list(eventCodec), this.#backlog) as (Arrived | TurnEvent)[];
+    this.#inbox = field(list(eventCodec), this.#inbox) as ProcessEvent[];
+    this.#backlog = field(list(eventCodec), this.#backlog) as (ProcessEvent | TurnEvent)[];
     this.#process = field(orNull(part(() => this.#newProcess())), this.#process);
   }
 
   /** Hands all waiting events to the process in one batch, so that the process can be saved between two events. */
-  #turn(process: Process<Types['status']>): void {
-    const arrived = this.#arrived;
-    this.#arrived = [];
-    for (const event of arrived) this.#handOver(process, event);
+  #runTurn(process: Process<Types['status']>): void {
+    const arrived = this.#inbox;
+    this.#inbox = [];
+    for (const event of arrived) this.#dispatch(process, event);
     process.turn();
   }
 
-  #handOver(process: Process<Types['status']>, event: Arrived): void {
+  #dispatch(process: Process<Types['status']>, event: ProcessEvent): void {
     switch (event.type) {
       case 'frame':
         return process.onFrame(event.from, event.frame);
@@ -176,7 +176,7 @@ export class SimulatedMember<Types extends ProtocolTypes> extends Archived {
    * Schedules a turn slightly later, so that events which arrive close together form one batch, as in a real event
    * loop.
    */
-  #wantTurn(): void {
+  #scheduleTurn(): void {
     if (this.#turnQueued || this.#process === null) return;
     this.#turnQueued = true;
     const { shared } = this.#options;

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import * as simulation from '../index.ts';
 import { generalPbft, pbft, pbftStore, raft, Scenario, scenario } from '../index.ts';
 
-const BOTH = expect.objectContaining({ code: 'InvalidArgument', message: expect.stringContaining('deprecated alias') });
+const ALIAS_CONFLICT = expect.objectContaining({ code: 'InvalidArgument', message: expect.stringContaining('deprecated alias') });
 
 test('troubleUs is an alias of faultPhaseUs, also where a scenario has a default of its own', () => {
   for (const options of [{ faultPhaseUs: 50_000 }, { troubleUs: 50_000 }]) {
@@ -15,17 +15,17 @@ test('troubleUs is an alias of faultPhaseUs, also where a scenario has a default
       }
     }
   }
-  expect(() => scenario({ replicas: raft(3), faultPhaseUs: 1, troubleUs: 1 })).toThrow(BOTH);
+  expect(() => scenario({ replicas: raft(3), faultPhaseUs: 1, troubleUs: 1 })).toThrow(ALIAS_CONFLICT);
 });
 
 test('liars and plot are aliases of byzantine and collusionSeed', () => {
-  const hashOf = (options: simulation.PbftSimulationOptions): string => generalPbft(options).record(2).hash;
-  const hash = hashOf({ byzantine: [1], collusionSeed: 9 });
-  expect(hashOf({ liars: [1], plot: 9 })).toBe(hash);
-  expect(hashOf({ byzantine: [], collusionSeed: 9 })).not.toBe(hash);
+  const runAndHash = (options: simulation.PbftSimulationOptions): string => generalPbft(options).record(2).hash;
+  const hash = runAndHash({ byzantine: [1], collusionSeed: 9 });
+  expect(runAndHash({ liars: [1], plot: 9 })).toBe(hash);
+  expect(runAndHash({ byzantine: [], collusionSeed: 9 })).not.toBe(hash);
   expect([pbft(4, { liars: [] }).damagedMembers, pbftStore(4, { liars: [1] }).damagedMembers]).toEqual([1, 0]);
-  expect(() => pbft(4, { byzantine: [], liars: [] })).toThrow(BOTH);
-  expect(() => pbftStore(4, { collusionSeed: 1, plot: 1 })).toThrow(BOTH);
+  expect(() => pbft(4, { byzantine: [], liars: [] })).toThrow(ALIAS_CONFLICT);
+  expect(() => pbftStore(4, { collusionSeed: 1, plot: 1 })).toThrow(ALIAS_CONFLICT);
 });
 
 test('the deprecated exports are aliases of the current ones', () => {

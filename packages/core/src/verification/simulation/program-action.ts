@@ -9,7 +9,7 @@ export interface SourceLine {
   readonly code: string;
 }
 
-/** An action as a process reports it. The actions of a run are numbered; -1 means none. */
+/** An action as a process reports it. The actions of a run have sequential IDs (`number`); -1 means no action. */
 export interface ActionReport {
   /** What stories call the member, such as `member 4 (redis)`. */
   readonly name: string;
@@ -17,15 +17,15 @@ export interface ActionReport {
   /** The line that caused the action, and its callers. Empty if only packages were on the stack. */
   readonly lines: readonly SourceLine[];
   readonly number: number;
-  /** The previous action of the same task. */
+  /** The ID of the previous action of the same task. */
   readonly after: number;
-  /** The action that sent what this one receives. */
+  /** The ID of the action that sent the data which this action receives. */
   readonly sent: number;
   /** Whether it sends a message whose arrival will be reported. */
   readonly isFollowed: boolean;
-  /** The ID of the client's request for which it is done. */
+  /** The ID of the client request that this action serves. */
   readonly operation: number;
-  /** Whether the code of the client did it, and not the program. */
+  /** Whether the client's code performed the action, rather than the program under test. */
   readonly byClient: boolean;
 }
 
@@ -102,9 +102,9 @@ export type ProgramAction<Data = string> =
       readonly target: string;
       readonly data: Data;
       readonly result?: string;
-      /** What it was about to do when its process ended, such as `sync shop.db-wal`. */
+      /** The step that the process's death interrupted, such as `sync shop.db-wal`. */
       readonly cutBefore?: string;
       readonly error?: string;
     }
-  /** The program has reached a situation that it has marked. */
+  /** The program has reached a named coverage point. */
   | { readonly type: 'mark'; readonly name: string };

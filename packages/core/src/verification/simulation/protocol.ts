@@ -18,9 +18,9 @@ export interface Process<Status> {
   start(): void;
   onFrame(from: number, frame: Uint8Array): void;
   onDisk(token: number, result: DiskResult): void;
-  /** Called when the wake-up that the process asked for is due. */
+  /** Called when the wake-up that the process requested is due. */
   onWake(): void;
-  /** Called when a client sends a request. The process answers through `environment.answer`, never before `turn`. */
+  /** Called when a client sends a request. The process responds through `environment.answer`, never before `turn`. */
   onRequest(id: number, request: Uint8Array): void;
   /** Called with an operator's command. The process ignores commands that its protocol does not know. */
   onControl(command: Control): void;
@@ -60,7 +60,7 @@ export interface Environment<Outcome> {
   /** The contents of the disk, for synchronous calls. */
   readonly files?: SimulatedDisk;
   readonly answer: (id: number, outcome: Outcome) => void;
-  /** Stops the process for good, with the reason. An error with the name `Finished` says that its work is done. */
+  /** Stops the process with a fatal error. An error named `Finished` means a normal exit. */
   readonly stop: (error: Error) => void;
   /** Called before each activity, and with null when a callback has returned. */
   readonly onActivity?: (activity: Activity | null) => void;
@@ -81,7 +81,7 @@ export type Completion = 'ok' | 'fail' | 'info';
 export interface Answer {
   readonly completion: Completion;
   readonly value: Json;
-  /** With `fail`: the member that the client should ask instead, or 0 if it is not known. */
+  /** With `fail`: the member to which the client is redirected, or 0 if it is not known. */
   readonly ask?: number;
 }
 
@@ -108,7 +108,7 @@ export interface MemberStatus {
 export interface Readable<Status> {
   /** Returns the content of a frame, without its kind. */
   readonly message: (frame: Uint8Array) => Json;
-  /** Returns what matters of a member's state. */
+  /** Returns the parts of a member's state that reports show. */
   readonly state: (status: Status) => Json;
 }
 
@@ -116,11 +116,13 @@ export interface Readable<Status> {
 export interface Protocol<Types extends ProtocolTypes> {
   readonly name: string;
   readonly members: number;
-  /** Only the first so many members receive client operations. The others only serve members. Default: all. */
+  /**
+   * Number of members, counted from member 1, that receive client operations. The others are backends. Default: all.
+   */
   readonly askedMembers?: number;
-  /** Members that the drawn faults never stop, pause or damage. Their links still break. Default: none. */
+  /** Members that random faults never stop, pause or damage. Their links can still break. Default: none. */
   readonly reliable?: readonly number[];
-  /** Sentences for the search summary about bugs that no search with this protocol can find. Default: none. */
+  /** Notes for the search summary about bugs that no search with this protocol can find. Default: none. */
   readonly blindSpots?: readonly string[];
   /** How many members may have their disks damaged in one run; default: a minority. */
   readonly damagedMembers?: number;
@@ -130,8 +132,8 @@ export interface Protocol<Types extends ProtocolTypes> {
   readonly encodeRequest: (request: Types['request']) => Uint8Array;
   readonly answerOf: (outcome: Types['outcome']) => Answer;
   /**
-   * Returns what a member receives when a bit of a frame has flipped, or null when the damage is noticed and the frame
-   * lost. Default: what the checksum of the real transport does.
+   * Returns what a member receives when a bit of a frame has flipped, or null when the corruption is detected and the
+   * frame dropped. Default: what the checksum of the real transport does.
    */
   readonly damage?: (frame: Uint8Array, word: number) => Uint8Array | null;
   /**
@@ -175,9 +177,7 @@ export interface RunContext {
   readonly violated: (rule: string, sentence: string, details?: ViolationDetails) => void;
 }
 
-/**
- * The facts of a violation as fields, so that programs need not parse its sentence. Each rule sets those that apply.
- */
+/** The facts of a violation as fields, so that programs need not parse its message. Each rule sets those that apply. */
 export interface ViolationDetails {
   /** The members that violate the rule. */
   readonly members?: readonly number[];
@@ -193,11 +193,11 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   /** Returns the outcome for a client whose member died while the client waited. */
   lost(request: Uint8Array): Types['outcome'];
   onAnswered(outcome: Types['outcome']): void;
-  /** Whether a member that stopped by itself was right to do so; default: no. */
+  /** Whether the member is allowed to stop itself with this error; default: no. */
   mayStop?(member: number, error: Error): boolean;
   /**
-   * Called when a member has stopped by itself. Returns whether it starts again as another member, on its disk or on an
-   * empty one, and without the frames that were on their way. Default: null, it stays down.
+   * Called when a member has stopped by itself. Returns how it restarts as a new member: with its disk (`restart`) or
+   * an empty one (`wipe`). Frames in flight to it are dropped. Default: null, it stays down.
    */
   recover?(member: number, error: Error): 'restart' | 'wipe' | null;
   /**
@@ -211,9 +211,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   onCrashed(member: number, power?: boolean): void;
   /** Called with a frame that reaches a member which is down. Default: the frame is lost. */
   onUnreceived?(member: number, from: number, frame: Uint8Array): void;
-  /**
-   * Called when a member's disk has lost all or some of its contents, so that nobody may expect the member to remember.
-   */
+  /** Called when a member's disk has lost all or some of its contents, so invariants must no longer rely on them. */
   onWiped(member: number): void;
   /** Called before each fault and each repair in a scenario's run. */
   onFault?(fault: Fault): void;
@@ -223,9 +221,7 @@ export interface ProtocolRun<Types extends ProtocolTypes> {
   counts(): Readonly<Record<string, number>>;
   /** Counts the HTTP responses that clients got, by route and status. */
   responses?(): ResponseCounts | undefined;
-  /**
-   * Returns null if the running members are idle and agree, else what is missing. Asked after the faults have ended.
-   */
+  /** Returns null if the running members are idle and agree, else what is missing. Called after the fault phase. */
   settled(members: readonly Types['status'][], stateOf: (id: number) => Uint8Array | null): string | null;
   /** Returns a member's replicated state as bytes, or null if there is nothing to compare. */
   stateOf(process: Process<Types['status']>): Uint8Array | null;

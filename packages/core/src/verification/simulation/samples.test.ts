@@ -31,7 +31,7 @@ describe('under random faults', () => {
 });
 
 describe('the zoo', () => {
-  /** By the first seed that shows it. */
+  /** Each bug is listed with the first seed that exposes it. */
   it.each([
     ['r2-forgets-its-vote', 2],
     ['r7-acknowledges-one-too-many', 1],
@@ -41,7 +41,7 @@ describe('the zoo', () => {
     ['b7-executes-repeats', 1],
     ['g1-half-is-a-majority', 2],
     ['s5-seed-reads-count-only-holders', 34],
-  ])('has %s, which is caught', (id, from) => {
+  ])('catches %s', (id, from) => {
     const bug = BUGS.find((each) => each.id === id);
     if (bug === undefined) throw new Error(`no bug is called ${id}`);
     expect(detect(bug, { from, seeds: 40 }).caught).toBe(true);

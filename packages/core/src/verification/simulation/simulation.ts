@@ -33,7 +33,7 @@ import type { Codec } from '../../consensus/replica.ts';
 import { MEMBER_COUNT, MICROSECONDS, PROTOCOL } from './argument-kinds.ts';
 import { describeCallback, describeCrash, ScenarioError, Violation } from './errors.ts';
 import type { Ending } from './faults/fault.ts';
-import { betweenGroups, randomSplit } from './faults/partitions.ts';
+import { linksBetweenGroups, randomSplit } from './faults/partitions.ts';
 import { SimulatedMember } from './member.ts';
 import type { Activity, Control, Protocol, ProtocolRun, ProtocolTypes } from './protocol.ts';
 import { EVENT_KINDS, EventQueue, type QueuedEvent } from './world/event-queue.ts';
@@ -80,7 +80,7 @@ export interface Observer extends NetworkObserver {
   /** Called before an event happens, while the time is still that of the previous one. */
   onEvent(queued: QueuedEvent): void;
   onActivity(member: number, activity: Activity | null): void;
-  /** Called just before a member crashes, and with `isOver` just after. */
+  /** Called just before a member crashes, and again just after with `isOver` set. */
   onCrash?(member: number, isOver: boolean): void;
 }
 
@@ -88,12 +88,12 @@ type Callback = Extract<Activity, { type: 'callback' }>;
 
 const DISK_SPEED: DiskSpeed = { minLatencyUs: 20, maxLatencyUs: 400 };
 const OPTIONS = openFields({ protocol: PROTOCOL, seed: INTEGER }, 'protocol', 'seed');
-const WEATHER = openFields(
+const CONDITIONS = openFields(
   Object.fromEntries(Object.keys(NORMAL_NETWORK).map((name) => [name, ANYTHING])),
   ...Object.keys(NORMAL_NETWORK),
 );
-/** Far more than members ever have in flight, unless each message leads to several others. */
-const QUEUED_MAX = 200_000;
+/** Limit on queued events. Only message amplification, where each message causes several others, exceeds it. */
+const MAX_QUEUED = 200_000;
 
 /**
  * A shared-memory step counter, by which a watchdog thread detects hangs. It has a global name, because the scenario
@@ -101,13 +101,13 @@ const QUEUED_MAX = 200_000;
  */
 const STEP_COUNTER = Symbol.for('polder.pulse');
 
-interface Asked {
+interface PendingRequest {
   readonly member: number;
   readonly request: Uint8Array;
 }
 
-const ASKED = record<Asked>({ member: varint, request: bytes });
-const STOPPED: Codec<Error> = {
+const PENDING_REQUEST = record<PendingRequest>({ member: varint, request: bytes });
+const ERROR_CODEC: Codec<Error> = {
   encode: (writer, { message }) => writer.string(message),
   decode: (reader) => new Error(reader.string()),
 };
@@ -120,7 +120,7 @@ export class Simulation<Types extends ProtocolTypes> {
   readonly network: SimulatedNetwork;
   /** Random numbers for the world and the members. */
   readonly random: RandomStreams;
-  /** Random numbers for clients and faults. A replay does not draw them. */
+  /** Random numbers for clients and faults. A replay does not use them. */
   readonly decisions: RandomStreams;
   readonly ids: readonly number[];
   /** Called after each event. Not part of the saved state. */
@@ -138,14 +138,14 @@ export class Simulation<Types extends ProtocolTypes> {
   #stopped = new Map<number, Error>();
   /** Members whose disk a fault has damaged. They may stop or refuse to start. */
   #excused = new Set<number>();
-  readonly #pulse = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
+  readonly #stepCounter = (globalThis as { readonly [STEP_COUNTER]?: Int32Array })[STEP_COUNTER] ?? null;
   #nowUs = 0;
   #steps = 0;
   #events = 0;
   #turns = 0;
   #lastId = 0;
   /** Requests without an outcome, by ID. */
-  #asked = new Map<number, Asked>();
+  #pending = new Map<number, PendingRequest>();
 
   constructor(options: SimulationOptions<Types>) {
     const usage = 'new Simulation({ protocol: raft(5), seed: 1 })';
@@ -238,7 +238,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   /** Whether a member has accepted this request and neither answered it nor crashed since. */
   isOpen(id: number): boolean {
-    return this.#asked.has(id);
+    return this.#pending.has(id);
   }
 
   /** Sets the observer. Not part of the saved state. */
@@ -263,13 +263,13 @@ export class Simulation<Types extends ProtocolTypes> {
   step(): boolean {
     const queued = this.#queue.pop();
     if (queued === null) return false;
-    if (this.#queue.size > QUEUED_MAX) this.#refuseToContinue();
+    if (this.#queue.size > MAX_QUEUED) this.#throwEndlessRun();
     const { timeUs, sequence, event } = queued;
     assert(timeUs >= this.#nowUs, 'virtual time never goes back');
     this.#observer?.onEvent(queued);
     this.#nowUs = timeUs;
     this.#steps++;
-    if (this.#pulse !== null) this.#pulse[0] = this.#steps;
+    if (this.#stepCounter !== null) this.#stepCounter[0] = this.#steps;
     if (event.type === 'timer') {
       this.#actors[event.owner]?.onTimer(event.token);
       this.trace?.(queued);
@@ -277,7 +277,7 @@ export class Simulation<Types extends ProtocolTypes> {
     }
     try {
       if (this.member(event.member).handle(event) && event.type !== 'turn') this.#events++;
-      if (this.#stopped.size > 0 && this.member(event.member).alive) this.#endIfStopped(event.member);
+      if (this.#stopped.size > 0 && this.member(event.member).alive) this.#crashIfStopped(event.member);
     } catch (error) {
       if (error instanceof Violation || error instanceof ScenarioError) throw error;
       const what = describeCrash(error, this.present.callback);
@@ -295,8 +295,8 @@ export class Simulation<Types extends ProtocolTypes> {
     return true;
   }
 
-  /** A stopped process is gone, with every request that it had received. */
-  #endIfStopped(id: number): void {
+  /** Treats a stopped process as crashed: its pending requests are lost. */
+  #crashIfStopped(id: number): void {
     const error = this.#stopped.get(id);
     if (error === undefined) return;
     this.crash(id);
@@ -307,13 +307,13 @@ export class Simulation<Types extends ProtocolTypes> {
     this.restart(id);
   }
 
-  #refuseToContinue(): never {
+  #throwEndlessRun(): never {
     const atMs = this.#nowUs / 1_000;
     let next = this.#queue.pop();
     while (next !== null && next.event.type !== 'frame') next = this.#queue.pop();
     const frameKind = next?.event.type === 'frame' ? this.protocol.kindOf(next.event.frame) : -1;
     const example = `such as "${this.protocol.frameKinds[frameKind] ?? 'timer'}"`;
-    const what = `seed ${this.seed} does not end: at ${atMs} ms more than ${QUEUED_MAX} events are waiting, ${example}`;
+    const what = `seed ${this.seed} does not end: at ${atMs} ms more than ${MAX_QUEUED} events are waiting, ${example}`;
     throw new PolderError('EndlessRun', `${what}; do members answer each message with several others?`);
   }
 
@@ -357,13 +357,13 @@ export class Simulation<Types extends ProtocolTypes> {
     if (!this.member(member).alive) return 0;
     const id = ++this.#lastId;
     const bytes = this.protocol.encodeRequest(request);
-    this.#asked.set(id, { member, request: bytes });
+    this.#pending.set(id, { member, request: bytes });
     const { epoch } = this.member(member).world;
     this.#queue.push(this.#nowUs, { type: 'request', member, epoch, id, request: bytes });
     return id;
   }
 
-  // ── Faults. Each may be asked for at any time, and does nothing where it makes no sense ─────────────────────────
+  // ── Faults. Each may be injected at any time, and is a no-op where it does not apply ────────────────────────────
 
   /** Cuts all links between the groups, in both directions. A single group is cut off from all other members. */
   partition(...groups: readonly (readonly number[])[]): void {
@@ -373,7 +373,7 @@ export class Simulation<Types extends ProtocolTypes> {
       'groups',
       'simulation.partition([1, 2], [3, 4, 5])',
     );
-    for (const [from, to] of betweenGroups(groups, this.ids)) this.network.block(from, to);
+    for (const [from, to] of linksBetweenGroups(groups, this.ids)) this.network.block(from, to);
   }
 
   /** Splits the members into two groups that the seed chooses, cuts the links between them, and returns the groups. */
@@ -396,7 +396,7 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   setWeather(weather: NetworkConditions): void {
-    checkArgument(WEATHER, weather, 'weather', 'simulation.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })');
+    checkArgument(CONDITIONS, weather, 'weather', 'simulation.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })');
     this.network.setWeather(weather);
   }
 
@@ -418,8 +418,8 @@ export class Simulation<Types extends ProtocolTypes> {
     this.#observer?.onCrash?.(id, false);
     this.member(id).crash(power);
     this.#observer?.onCrash?.(id, true);
-    for (const [asked, { member, request }] of [...this.#asked]) {
-      if (member === id) this.#finish(asked, this.protocolRun.lost(request));
+    for (const [requestId, { member, request }] of [...this.#pending]) {
+      if (member === id) this.#finish(requestId, this.protocolRun.lost(request));
     }
   }
 
@@ -486,10 +486,7 @@ export class Simulation<Types extends ProtocolTypes> {
 
   // ── Actors ─────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  /**
-   * Adds an actor and returns its number, which owns its timers. Before `load`, attach the same actors in the same
-   * order.
-   */
+  /** Adds an actor and returns the owner ID for its timers. Before `load`, attach the same actors in the same order. */
   attach(actor: Actor<Types['outcome']>): number {
     checkArgument(
       objectWith('an actor', 'onOutcome'),
@@ -543,9 +540,9 @@ export class Simulation<Types extends ProtocolTypes> {
     const members = this.ids.map((id) => this.member(id));
     const parts = [this.#hash, this.random, this.decisions, this.#queue, this.network, ...members];
     for (const each of parts) archivePart(field, each);
-    this.#asked = field(map(varint, ASKED), this.#asked);
+    this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
     this.#excused = field(sortedSet, this.#excused);
-    this.#stopped = field(map(varint, STOPPED), this.#stopped);
+    this.#stopped = field(map(varint, ERROR_CODEC), this.#stopped);
     for (const each of [this.protocolRun, ...this.#actors]) archivePart(field, each);
   }
 
@@ -563,7 +560,7 @@ export class Simulation<Types extends ProtocolTypes> {
       shared,
       diskSpeed,
       run: this.protocolRun,
-      onAnswered: (asked, outcome) => this.#onAnswered(asked, outcome),
+      onAnswered: (requestId, outcome) => this.#onAnswered(requestId, outcome),
       onStopped: (error) => this.#onStopped(id, error),
       onActivity: (activity) => this.#onActivity(id, activity),
       isTold: () => this.#observer !== null,
@@ -572,12 +569,12 @@ export class Simulation<Types extends ProtocolTypes> {
 
   #onAnswered(id: number, outcome: Types['outcome']): void {
     this.protocolRun.onAnswered(outcome);
-    // A request whose outcome was reported as unknown may still be answered. Nobody waits for that answer.
-    if (this.#asked.has(id)) this.#finish(id, outcome);
+    // A request that was reported as lost may still get a response, which is ignored.
+    if (this.#pending.has(id)) this.#finish(id, outcome);
   }
 
   #finish(id: number, outcome: Types['outcome']): void {
-    this.#asked.delete(id);
+    this.#pending.delete(id);
     for (const actor of this.#actors) actor.onOutcome(id, outcome);
   }
 

@@ -62,8 +62,8 @@ export class StepLog {
       this.#values = grown;
     }
     const from = event.type === 'frame' ? event.from : 0;
-    const who = (EVENT_KINDS[event.type] * MEMBERS + event.member) * MEMBERS + from;
-    this.#values.set([timeUs, sequence, who * FRAME_KINDS + frameKind, draws, events, fingerprint], start);
+    const packedIds = (EVENT_KINDS[event.type] * MEMBERS + event.member) * MEMBERS + from;
+    this.#values.set([timeUs, sequence, packedIds * FRAME_KINDS + frameKind, draws, events, fingerprint], start);
     this.#length++;
   }
 
@@ -74,15 +74,15 @@ export class StepLog {
   at(index: number): Step {
     const packed = this.#value(index, 2);
     const frameKind = packed % FRAME_KINDS;
-    const who = Math.floor(packed / FRAME_KINDS);
-    const kind = defined(KINDS.get(Math.floor(who / (MEMBERS * MEMBERS))), 'a logged step is of a known kind');
+    const packedIds = Math.floor(packed / FRAME_KINDS);
+    const kind = defined(KINDS.get(Math.floor(packedIds / (MEMBERS * MEMBERS))), 'a logged step is of a known kind');
     assert(kind !== 'timer', 'timers are not logged');
     return {
       timeUs: this.#value(index, 0),
       sequence: this.#value(index, 1),
-      member: Math.floor(who / MEMBERS) % MEMBERS,
+      member: Math.floor(packedIds / MEMBERS) % MEMBERS,
       kind,
-      from: who % MEMBERS,
+      from: packedIds % MEMBERS,
       frameKind: kind === 'frame' ? (this.#frameKinds[frameKind] ?? '') : '',
       draws: this.#value(index, 3),
       events: this.#value(index, 4),

@@ -21,11 +21,11 @@ import { hashOf } from './world/rolling-hash.ts';
 
 type Ping = { readonly type: 'ping'; readonly round: number };
 
-/** Members that count pings; with a `leak`, they also count where no checkpoint looks. */
+/** Members that count pings. With `leak`, their behaviour depends on a counter that checkpoints do not save. */
 function pings(leak = false): Scenario<ParticipantTypes> {
   class Member implements Participant<Ping> {
     state = { round: 0 };
-    #outside = 0;
+    #unsavedCount = 0;
     readonly #self: Self<Ping>;
 
     constructor(self: Self<Ping>) {
@@ -37,9 +37,9 @@ function pings(leak = false): Scenario<ParticipantTypes> {
     }
 
     onMessage(from: number, { round }: Ping): void {
-      this.#outside++;
+      this.#unsavedCount++;
       if (round % 2 === 0) this.#self.send(from, { type: 'ping', round: round + 1 });
-      if (leak && this.#outside % 10 === 0) this.#self.broadcast({ type: 'ping', round: 1 });
+      if (leak && this.#unsavedCount % 10 === 0) this.#self.broadcast({ type: 'ping', round: 1 });
     }
 
     onOperation(id: number): void {
@@ -68,8 +68,8 @@ function pings(leak = false): Scenario<ParticipantTypes> {
 
 const CRASH: Fault = { type: 'crash', member: 1, power: true };
 
-/** Right after each of these events, and at the end, what a run that is never loaded would save and report. */
-function straight(spec: Scenario<never>['spec'], seed: number, events: readonly number[]) {
+/** Runs without checkpoints. Returns the hash of the saved state right after each of `events`, and the final report. */
+function runUninterrupted(spec: Scenario<never>['spec'], seed: number, events: readonly number[]) {
   const run = new Run(spec, seed, { record: true });
   const saved = new Map<number, string>();
   let at = -1;
@@ -86,14 +86,14 @@ describe('a timeline', () => {
     ['Raft', generalRaft(), [8]],
     ['Paxos', generalPaxos(), [3]],
     ['participants', pings(), [1, 2]],
-  ] as const)('is at any event exactly what a run is that goes straight there (%s)', (_, scenario, seeds) => {
+  ] as const)('matches an uninterrupted run at every event that it seeks to (%s)', (_, scenario, seeds) => {
     for (const seed of seeds) {
       const { spec } = scenario as unknown as Scenario<never>;
       const { events } = new Run(spec, seed).play();
-      const places = new RandomStreams(seed);
-      const visits = Array.from({ length: 8 }, () => places.below(CONCERN.plan, 0, events));
+      const random = new RandomStreams(seed);
+      const visits = Array.from({ length: 8 }, () => random.below(CONCERN.plan, 0, events));
       visits.push(0, events - 1, 1, events);
-      const { saved, report } = straight(spec, seed, visits);
+      const { saved, report } = runUninterrupted(spec, seed, visits);
       const timeline = new Timeline(() => new Run(spec, seed, { record: true }), { checkpointEvents: 500 });
       for (const event of visits) {
         expect(timeline.seek(event)).toBe(event);
@@ -108,9 +108,9 @@ describe('a timeline', () => {
   });
 
   it('ends with the same violation as the run, even after going back', () => {
-    const never = generalRaft().always({ name: 'Two', holds: ({ operations }) => operations.ok < 200 || 'too many' });
-    const { violation, events } = never.record(4);
-    const timeline = never.timeline(4);
+    const failing = generalRaft().always({ name: 'Two', holds: ({ operations }) => operations.ok < 200 || 'too many' });
+    const { violation, events } = failing.record(4);
+    const timeline = failing.timeline(4);
     expect(violation).toMatchObject({ rule: 'Two' });
     expect(timeline.end().violation).toEqual(violation);
     timeline.seek(100);
@@ -119,7 +119,7 @@ describe('a timeline', () => {
     expect(timeline.run.report().violation).toEqual(violation);
   });
 
-  it('knows the hash of every event, which equals that in reports', () => {
+  it('has the hash of every event, equal to the hashes in reports', () => {
     const { hashes, events } = generalRaft().record(4);
     const timeline = generalRaft().timeline(4);
     for (const [i, hash] of hashes.entries()) {
@@ -132,16 +132,16 @@ describe('a timeline', () => {
   });
 
   it('stays within its memory limit, and still goes to the exact event', () => {
-    const roomy = generalRaft().timeline(4);
-    roomy.end();
+    const unlimited = generalRaft().timeline(4);
+    unlimited.end();
     const memoryBytesMax = 2_000_000;
-    const tight = generalRaft().timeline(4, { checkpointEvents: 100, memoryBytesMax });
-    tight.end();
-    expect(tight.memoryBytes).toBeLessThanOrEqual(memoryBytesMax);
-    expect(tight.memoryBytes).toBeGreaterThan(memoryBytesMax / 4);
+    const limited = generalRaft().timeline(4, { checkpointEvents: 100, memoryBytesMax });
+    limited.end();
+    expect(limited.memoryBytes).toBeLessThanOrEqual(memoryBytesMax);
+    expect(limited.memoryBytes).toBeGreaterThan(memoryBytesMax / 4);
     for (const event of [6_789, 777, 3_333]) {
-      for (const timeline of [roomy, tight]) timeline.seek(event);
-      expect(hashOf(tight.run.save())).toBe(hashOf(roomy.run.save()));
+      for (const timeline of [unlimited, limited]) timeline.seek(event);
+      expect(hashOf(limited.run.save())).toBe(hashOf(unlimited.run.save()));
     }
   });
 
@@ -154,7 +154,7 @@ describe('a timeline', () => {
     expect(timeline.end()).toEqual(generalRaft().replay(recorded.trace));
   });
 
-  it('reports a process that keeps something outside its checkpoints', () => {
+  it('reports a process that keeps state outside its checkpoints', () => {
     const timeline = pings(true).timeline(1, { checkpointEvents: 25 });
     timeline.end();
     const seekAll = (): void => {
@@ -206,7 +206,7 @@ describe('a fork', () => {
     expect(fork.end()).toEqual(end);
   });
 
-  it('forgets the future that a change has replaced', () => {
+  it('discards the events after a change', () => {
     const paths = [[1_900, 1_200], [1_200]].map((before) => {
       const timeline = generalRaft().timeline(5);
       if (before.length > 1) timeline.end();

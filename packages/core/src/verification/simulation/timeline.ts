@@ -17,7 +17,7 @@ import type { QueuedEvent } from './world/event-queue.ts';
 
 /** Options of a timeline. */
 export interface TimelineOptions {
-  /** Number of events between two checkpoints while memory lasts. Default: 1,000. */
+  /** Initial number of events between checkpoints. It doubles when memory runs out. Default: 1,000. */
   readonly checkpointEvents?: number;
   /**
    * Maximum memory for all checkpoints, in bytes. When it is exceeded, every other checkpoint is dropped. Default: 64
@@ -31,7 +31,7 @@ interface Checkpoint {
   /** How many steps had been logged. */
   readonly steps: number;
   readonly bytes: Uint8Array;
-  /** Whether it marks the beginning or a change, which running again would not reproduce. */
+  /** Whether the checkpoint is never dropped: it holds the start or a change, which a rerun would not reproduce. */
   readonly pinned: boolean;
 }
 
@@ -41,7 +41,7 @@ const MEMORY_BYTES_MAX = 64 * 1024 * 1024;
 
 /** A run that supports seeking in both directions, forking and changes. */
 export class Timeline<Types extends ProtocolTypes> implements Strand {
-  readonly #begin: () => Run<Types>;
+  readonly #createRun: () => Run<Types>;
   readonly #memoryBytesMax: number;
   #spacing: number;
   #run: Run<Types>;
@@ -51,24 +51,24 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
    * A checkpoint shortly before the event to which the timeline last went back, because users often go back several
    * times in a row.
    */
-  #near: Checkpoint | null = null;
+  #recentCheckpoint: Checkpoint | null = null;
   /** How many logged steps come before the current position. */
   #steps = 0;
   /** Whether nothing has happened since the current event. */
-  #exact = true;
+  #isAtEvent = true;
 
-  /** `begin` creates the run, the same one each time: `() => new Run(spec, seed)`. */
+  /** `begin` must create the same run each time, such as `() => new Run(spec, seed)`. */
   constructor(begin: () => Run<Types>, options: TimelineOptions = {}) {
     checkArgument(FUNCTION, begin, 'begin', 'scenario.timeline(7)');
-    this.#begin = begin;
+    this.#createRun = begin;
     this.#memoryBytesMax = options.memoryBytesMax ?? MEMORY_BYTES_MAX;
     this.#spacing = options.checkpointEvents ?? CHECKPOINT_EVENTS;
     assert(this.#spacing >= 1, 'checkpoints are at least one event apart');
     this.#run = begin();
     assert(this.#run.simulation.steps === 0, 'a timeline begins with a run in which nothing has happened');
     this.#log = new StepLog(this.#run.simulation.protocol.frameKinds);
-    this.#checkpoints = [this.#checkpoint(true)];
-    this.#watch();
+    this.#checkpoints = [this.#takeCheckpoint(true)];
+    this.#traceSteps();
   }
 
   /** The run at the timeline's present position. Read it until the next `seek`, and alter it only through `change`. */
@@ -81,7 +81,7 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     return this.#run.simulation.events;
   }
 
-  /** Number of events that are known, because the timeline has been there. `seek` is quick within them. */
+  /** Number of events that the timeline has already run. `seek` is fast within them. */
   get known(): number {
     return this.#log.events;
   }
@@ -97,17 +97,17 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
    */
   seek(event: number): number {
     checkArgument(NON_NEGATIVE, event, 'event', 'timeline.seek(500)');
-    const nearest = this.#nearest(event);
-    const behind = event < this.event || (event === this.event && !this.#exact);
+    const nearest = this.#findCheckpoint(event);
+    const behind = event < this.event || (event === this.event && !this.#isAtEvent);
     if (behind || nearest.event > this.event) this.#load(nearest);
     const stopBefore = behind && event - this.event > 2 * NEAR_EVENTS ? event - NEAR_EVENTS : 0;
     while (this.event < event && this.#step()) {
-      if (this.event === stopBefore && this.#near?.event !== stopBefore) this.#near = this.#checkpoint(false);
+      if (this.event === stopBefore && this.#recentCheckpoint?.event !== stopBefore) this.#recentCheckpoint = this.#takeCheckpoint(false);
     }
     return this.event;
   }
 
-  /** Goes to the end of the run, where the history is judged. */
+  /** Runs to the end, where the history is checked. */
   end(): RunReport {
     this.seek(Number.MAX_SAFE_INTEGER);
     return this.#run.report();
@@ -128,19 +128,19 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     alter(this.#run);
     this.#checkpoints = this.#checkpoints.filter(({ event }) => event === 0 || event < this.event);
     if (this.event === 0) this.#checkpoints = [];
-    this.#near = null;
+    this.#recentCheckpoint = null;
     this.#log = this.#log.copy(this.#steps);
-    this.#checkpoints.push(this.#checkpoint(true));
-    this.#thin();
+    this.#checkpoints.push(this.#takeCheckpoint(true));
+    this.#thinCheckpoints();
   }
 
   /** Returns an independent timeline with the same past, at the same event. Changes to one do not affect the other. */
   fork(): Timeline<Types> {
-    const fork = new Timeline(this.#begin, { memoryBytesMax: this.#memoryBytesMax, checkpointEvents: this.#spacing });
+    const fork = new Timeline(this.#createRun, { memoryBytesMax: this.#memoryBytesMax, checkpointEvents: this.#spacing });
     fork.#log = this.#log.copy(this.#log.length);
     fork.#checkpoints = [...this.#checkpoints];
-    fork.#load(this.#checkpoint(false));
-    fork.#exact = this.#exact;
+    fork.#load(this.#takeCheckpoint(false));
+    fork.#isAtEvent = this.#isAtEvent;
     return fork;
   }
 
@@ -149,13 +149,13 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
    * necessary.
    */
   hashAt(event: number): number {
-    this.#learn(event);
+    this.#runAheadTo(event);
     return this.#log.fingerprint(this.#log.indexOf(event));
   }
 
   /** Returns what happened after the previous event, up to and including this one. Runs ahead if necessary. */
   stepsAt(event: number): readonly Step[] {
-    this.#learn(event);
+    this.#runAheadTo(event);
     const steps: Step[] = [];
     const last = this.#log.indexOf(event);
     for (let i = this.#log.indexOf(event - 1) + 1; i <= last; i++) steps.push(this.#log.at(i));
@@ -164,18 +164,18 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
 
   /** Whether the run has at least this many events. */
   reaches(event: number): boolean {
-    this.#learn(event);
+    this.#runAheadTo(event);
     return this.#log.events >= event;
   }
 
-  #nearest(event: number): Checkpoint {
-    const kept = this.#checkpoints.findLast((checkpoint) => checkpoint.event <= event);
-    const nearest = defined(kept, 'the beginning is a checkpoint');
-    const near = this.#near;
+  #findCheckpoint(event: number): Checkpoint {
+    const latest = this.#checkpoints.findLast((checkpoint) => checkpoint.event <= event);
+    const nearest = defined(latest, 'the beginning is a checkpoint');
+    const near = this.#recentCheckpoint;
     return near !== null && near.event <= event && near.event > nearest.event ? near : nearest;
   }
 
-  #learn(event: number): void {
+  #runAheadTo(event: number): void {
     if (event <= this.#log.events) return;
     if (this.#steps < this.#log.length || !this.#run.over) this.seek(event);
   }
@@ -183,26 +183,26 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
   /** Does one step of the run. Returns false if the run is over. */
   #step(): boolean {
     const { event } = this;
-    // This part is known to have no violation.
+    // Steps that are already in the log have no violation, so their checks are skipped.
     this.#run.judging = this.#steps === this.#log.length;
     const continues = this.#run.step();
-    this.#exact = this.event !== event;
+    this.#isAtEvent = this.event !== event;
     const last = defined(this.#checkpoints.at(-1), 'the beginning is a checkpoint');
-    if (this.#exact && this.event > last.event && this.event % this.#spacing === 0) {
-      this.#checkpoints.push(this.#checkpoint(false));
-      this.#thin();
+    if (this.#isAtEvent && this.event > last.event && this.event % this.#spacing === 0) {
+      this.#checkpoints.push(this.#takeCheckpoint(false));
+      this.#thinCheckpoints();
     }
     return continues;
   }
 
-  #watch(): void {
+  #traceSteps(): void {
     this.#run.simulation.trace = (queued) => {
-      if (queued.event.type !== 'timer') this.#note(queued);
+      if (queued.event.type !== 'timer') this.#logStep(queued);
     };
   }
 
-  /** Logs a new step, or compares a repeated one with the log. */
-  #note(queued: QueuedEvent): void {
+  /** Logs a new step, or compares a replayed one with the log. */
+  #logStep(queued: QueuedEvent): void {
     const { protocol, random, events, fingerprint } = this.#run.simulation;
     const index = this.#steps++;
     if (index === this.#log.length) {
@@ -215,20 +215,20 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     }
   }
 
-  #checkpoint(pinned: boolean): Checkpoint {
+  #takeCheckpoint(pinned: boolean): Checkpoint {
     return { event: this.event, steps: this.#steps, bytes: this.#run.save(), pinned };
   }
 
   #load({ steps, bytes }: Checkpoint): void {
-    this.#run = this.#begin();
+    this.#run = this.#createRun();
     this.#run.load(bytes);
     this.#steps = steps;
-    this.#exact = true;
-    this.#watch();
+    this.#isAtEvent = true;
+    this.#traceSteps();
   }
 
-  /** Drops checkpoints until they fit into memory. The rest stays evenly spaced, at twice the distance. */
-  #thin(): void {
+  /** Drops checkpoints until they fit into memory. The rest stay evenly spaced, at twice the distance. */
+  #thinCheckpoints(): void {
     while (this.memoryBytes > this.#memoryBytesMax && this.#checkpoints.some(({ pinned }) => !pinned)) {
       this.#spacing *= 2;
       this.#checkpoints = this.#checkpoints.filter(({ event, pinned }) => pinned || event % this.#spacing === 0);

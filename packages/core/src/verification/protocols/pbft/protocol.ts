@@ -4,7 +4,7 @@ import { type ByteReader, type ByteWriter, equalBytes, text } from '../../../bas
 import type { Archived } from '../../../consensus/codecs.ts';
 import { PBFT_RULES, type Request } from '../../../consensus/pbft/index.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
-import { shortMessage } from '../../simulation/json-codecs.ts';
+import { summarizeMessage } from '../../simulation/json-codecs.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import type {
   Environment,
@@ -169,7 +169,7 @@ export function contentOf(message: ReturnType<typeof decoded>): Json {
     case 'reply':
       return { view: message.view, result: text(message.result) };
     default:
-      return shortMessage(message, FIELDS);
+      return summarizeMessage(message, FIELDS);
   }
 }
 

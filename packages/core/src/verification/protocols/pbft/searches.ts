@@ -2,7 +2,7 @@
 
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
-import { anyOf, type FaultSource, type PlannedStep, source } from '../../simulation/faults/source.ts';
+import { pickRandom, type FaultSource, type PlannedStep, source } from '../../simulation/faults/source.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { consistent, linearizable } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';
@@ -104,7 +104,7 @@ function allFaults(...more: readonly FaultSource[]): Swarm {
 export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
   return source('closed connections', 2, (scene, draw) => {
     const leader = scene.leader();
-    const peer = leader !== 0 && draw(4) > 0 ? leader : anyOf(scene.ids, draw);
+    const peer = leader !== 0 && draw(4) > 0 ? leader : pickRandom(scene.ids, draw);
     const command = { type: 'unreachable', peer };
     const hints = scene.ids
       .filter((member) => member !== peer && draw(8) > 0)

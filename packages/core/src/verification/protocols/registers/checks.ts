@@ -9,7 +9,7 @@ import {
   type Operation,
   pairOperations,
 } from '../../checkers/index.ts';
-import { atEnd, type Check, type Judgement } from '../../simulation/search/check.ts';
+import { checkAtEnd, type Check, type Judgement } from '../../simulation/search/check.ts';
 import { type Asked, DELETED, SIBLINGS } from './workload.ts';
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
@@ -65,7 +65,7 @@ function readsOf(prefix: string, keys: readonly string[], { v, more }: RangeAnsw
  * a lower level, count as operations that begin and never return. So a strong read may see them or not.
  */
 export function strongLinearizable(initial: InitialValues = new Map()): Check {
-  return atEnd('Linearizability of strong operations', (history) => {
+  return checkAtEnd('Linearizability of strong operations', (history) => {
     const operations = answersIn(history);
     const seen = new Set(
       operations
@@ -110,7 +110,7 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
  * happen in their order. All other writes may happen at any time after they begin.
  */
 export function causalSessions(initial: InitialValues = new Map()): Check {
-  return atEnd('Causal consistency', (history) => {
+  return checkAtEnd('Causal consistency', (history) => {
     const recorded = answersIn(history)
       .filter(({ operation }) => !operation.key.startsWith(DELETED))
       .flatMap(({ operation, asked, level, v }, i) => {
@@ -146,7 +146,7 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
 
 /** Checks that keys from the initial data which nobody deletes always have a value, at every level. */
 export function beginsWith(initial: InitialValues): Check {
-  return atEnd('Initial data', (history) => {
+  return checkAtEnd('Initial data', (history) => {
     const kept = (key: string) => initial.has(key) && !key.startsWith(DELETED);
     const missed = answersIn(history).find(
       ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && kept(key) && v === null,
@@ -161,7 +161,7 @@ export function beginsWith(initial: InitialValues): Check {
  * someone has written.
  */
 export function honestAnswers(initial: InitialValues = new Map()): Check {
-  return atEnd('Honest answers', (history) => {
+  return checkAtEnd('Honest answers', (history) => {
     const operations = answersIn(history);
     const begun = new Map([...initial].map(([key, value]) => [nameOf(key, value), Number.NEGATIVE_INFINITY]));
     for (const { operation, v } of operations) {

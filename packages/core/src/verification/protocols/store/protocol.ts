@@ -14,7 +14,7 @@ import { decodeFrame } from '../../../driver/frame.ts';
 import { decodeKvRequest, type KvRequest, type KvResult, type RequestOp } from '../../../kv/index.ts';
 import { checkProtocolArguments } from '../../simulation/argument-kinds.ts';
 import type { Fault } from '../../simulation/faults/fault.ts';
-import { jsonMap, shortMessage } from '../../simulation/json-codecs.ts';
+import { jsonMap, summarizeMessage } from '../../simulation/json-codecs.ts';
 import type {
   Environment,
   Json,
@@ -299,7 +299,7 @@ function readableStore<Message extends object>(
   return {
     message: (frame) => {
       const { message } = decodeFrame(codec, frame);
-      const short = shortMessage(message, fields);
+      const short = summarizeMessage(message, fields);
       const entries = 'entries' in message ? (message.entries as readonly Entry[]) : [];
       return entries.length === 0 ? short : { entries: entriesOf(entries), ...(short as object) };
     },

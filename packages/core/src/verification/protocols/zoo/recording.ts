@@ -2,7 +2,7 @@
 
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
-import { type StoryEvent, type StoryMessage, type StoryStep, stateChanges } from '../../simulation/story/step.ts';
+import { type StoryEvent, type StoryMessage, type StoryStep, diffStates } from '../../simulation/story/step.ts';
 
 /** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
 export class Recording {
@@ -24,7 +24,7 @@ export class Recording {
   addState(atUs: number, member: number, state: Json, cause: number): void {
     const before = this.#states.get(member);
     this.#states.set(member, state);
-    const changes = before === undefined ? [] : stateChanges(before, state);
+    const changes = before === undefined ? [] : diffStates(before, state);
     if (changes.length > 0) this.add(atUs, member, { type: 'changed', changes }, cause);
   }
 

@@ -2,7 +2,7 @@
 import { text } from '../../../base/bytes.ts';
 import type { HistoryEvent } from '../../checkers/index.ts';
 import type { Fault } from '../../simulation/faults/index.ts';
-import { betweenGroups } from '../../simulation/faults/partitions.ts';
+import { linksBetweenGroups } from '../../simulation/faults/partitions.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import { StoryRecorder } from '../../simulation/story/recorder.ts';
 import type { Intent } from '../../simulation/workloads/index.ts';
@@ -63,7 +63,7 @@ function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after
   intercept(cluster, 'heal', () => ({ type: 'heal' }));
   intercept(cluster, 'blockOneWay', (from, to) => ({ type: 'partition', shape: 'one-way', links: [[from, to]] }));
   intercept(cluster, 'partition', (...groups: readonly (readonly number[])[]) => {
-    const links = betweenGroups(groups, cluster.ids);
+    const links = linksBetweenGroups(groups, cluster.ids);
     return { type: 'partition', shape: 'split', links };
   });
   for (const member of cluster.ids) {

@@ -25,7 +25,7 @@ export interface DamageSoFar {
 }
 
 /** Whether a fault stays within the budget. */
-export function withinBudget(budget: FaultBudget, { damaged, complete }: DamageSoFar, fault: Fault): boolean {
+export function isWithinBudget(budget: FaultBudget, { damaged, complete }: DamageSoFar, fault: Fault): boolean {
   if (fault.type === 'clock') return Math.abs(fault.driftPpm) <= budget.driftPpm;
   if (FAULTS[fault.type].costs === 'nothing' || !('member' in fault)) return true;
   return complete && (damaged.has(fault.member) || damaged.size < budget.damagedMembers);

@@ -12,8 +12,8 @@ const MS = 1_000;
 
 type Message = { readonly type: 'often' } | { readonly type: 'rarely' };
 
-/** Members that store and send with each operation. Member 3 rarely sends something else, and sometimes leads. */
-function busy(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
+/** Members that store and send on each operation. Member 3 occasionally sends a rare message. Leadership alternates. */
+function busyScenario(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
   const create = (self: Self<Message>): Participant<Message> & { readonly state: { asked: number } } => ({
     state: { asked: 0 },
     onStart: () => {},
@@ -39,8 +39,8 @@ function busy(...faults: readonly FaultSource[]): Scenario<ParticipantTypes> {
     .faults(...faults);
 }
 
-/** Crashes the member at each such moment. */
-function atEach(moment: CrashPoint): FaultSource {
+/** Crashes a member whenever it reaches this crash point. */
+function crashAtEach(moment: CrashPoint): FaultSource {
   const steps = [
     { afterUs: 0, act: { type: 'crash', member: 0, power: true } },
     { afterUs: 2 * MS, act: { type: 'restart', member: 0 } },
@@ -48,8 +48,8 @@ function atEach(moment: CrashPoint): FaultSource {
   return source(moment, 1, () => now({ type: 'await', moment, steps }));
 }
 
-/** Returns what was true of the members that crashed, one moment before. */
-function crashesOf(faults: FaultSource, seeds = 10): { readonly unsaved: number; readonly leads: boolean }[] {
+/** Returns the state of each crashed member just before its crash. */
+function collectCrashes(faults: FaultSource, seeds = 10): { readonly unsaved: number; readonly leads: boolean }[] {
   const crashes: { unsaved: number; leads: boolean }[] = [];
   for (let seed = 1; seed <= seeds; seed++) {
     const onFault = (_: number, fault: Fault): void => {
@@ -57,41 +57,41 @@ function crashesOf(faults: FaultSource, seeds = 10): { readonly unsaved: number;
       const member = run.simulation.member(fault.member);
       if (member.alive) crashes.push({ unsaved: member.world.unsaved, leads: member.status()?.leads === true });
     };
-    const run: Run<ParticipantTypes> = new Run(busy(faults).spec, seed, { onFault });
+    const run: Run<ParticipantTypes> = new Run(busyScenario(faults).spec, seed, { onFault });
     run.play();
   }
   return crashes;
 }
 
-describe('a fault that waits for a moment', () => {
+describe('a fault that waits for a crash point', () => {
   it.each<[CrashPoint, (crash: { readonly unsaved: number; readonly leads: boolean }) => boolean]>([
     ['sent', ({ unsaved }) => unsaved > 0],
     ['stored', ({ unsaved }) => unsaved > 0],
     ['answered', ({ unsaved }) => unsaved > 0],
     ['elected', ({ leads }) => leads],
-  ])('happens when a member has just %s', (moment, isRight) => {
-    const crashes = crashesOf(atEach(moment));
+  ])('strikes at the crash point "%s"', (moment, isExpected) => {
+    const crashes = collectCrashes(crashAtEach(moment));
     expect(crashes.length).toBeGreaterThan(10);
-    expect(crashes.every(isRight)).toBe(true);
+    expect(crashes.every(isExpected)).toBe(true);
   });
 
-  it('happens when a member has just restarted', () => {
-    let soon = 0;
+  it('strikes when a member has just restarted', () => {
+    let earlyCrashes = 0;
     for (let seed = 1; seed <= 10; seed++) {
-      const { faultTimes } = busy(crash({ aimed: false }), atEach('restarted')).record(seed);
+      const { faultTimes } = busyScenario(crash({ aimed: false }), crashAtEach('restarted')).record(seed);
       const startedAtUs = new Map<number, number>();
       for (const { atUs, fault } of faultTimes) {
         if (fault.type === 'restart') startedAtUs.set(fault.member, atUs);
-        if (fault.type === 'crash' && atUs - (startedAtUs.get(fault.member) ?? 0) < MS) soon++;
+        if (fault.type === 'crash' && atUs - (startedAtUs.get(fault.member) ?? 0) < MS) earlyCrashes++;
       }
     }
-    expect(soon).toBeGreaterThan(10);
+    expect(earlyCrashes).toBeGreaterThan(10);
   });
 
-  it('meets rare messages as well as frequent ones', () => {
+  it('hits rare messages as well as frequent ones', () => {
     let rare = 0;
     for (let seed = 1; seed <= 20; seed++) {
-      const run = new Run(busy(crash()).spec, seed, {
+      const run = new Run(busyScenario(crash()).spec, seed, {
         onFault: (atUs, fault) => {
           if (fault.type === 'crash' && fault.member === 3 && rareAtUs === atUs - 1) rare++;
         },
@@ -108,9 +108,9 @@ describe('a fault that waits for a moment', () => {
 });
 
 describe('crashes and blackouts of participants', () => {
-  it('often happen while data is not durable, unless they should not be aimed', () => {
+  it('often strike while data is not durable, unless `aimed` is false', () => {
     const share = (faults: FaultSource): number => {
-      const crashes = crashesOf(faults);
+      const crashes = collectCrashes(faults);
       return crashes.filter(({ unsaved }) => unsaved > 0).length / crashes.length;
     };
     expect(share(crash())).toBeGreaterThan(0.3);
@@ -120,11 +120,11 @@ describe('crashes and blackouts of participants', () => {
 
   it('are reproduced by a trace, and by a run that continues from its saved bytes', () => {
     for (let seed = 1; seed <= 5; seed++) {
-      const tried = busy(crash(), blackout());
-      const { trace, hashes, hash } = tried.record(seed);
+      const underTest = busyScenario(crash(), blackout());
+      const { trace, hashes, hash } = underTest.record(seed);
       if (trace === null) throw new Error('a recorded run has a trace');
-      expect(tried.replay(trace).hashes, `seed ${seed}`).toEqual(hashes);
-      const [first, second] = [new Run(tried.spec, seed), new Run(tried.spec, seed)];
+      expect(underTest.replay(trace).hashes, `seed ${seed}`).toEqual(hashes);
+      const [first, second] = [new Run(underTest.spec, seed), new Run(underTest.spec, seed)];
       for (let i = 0; i < 700 * seed; i++) first.step();
       second.load(first.save());
       expect(second.play().hash, `seed ${seed}`).toBe(hash);

@@ -6,12 +6,12 @@ import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Simulation } from '../simulation.ts';
-import { between } from './partitions.ts';
+import { linksBetween } from './partitions.ts';
 import type { CrashPoint, PlannedStep } from './source.ts';
 
-const OTHERS = ['stored', 'answered', 'elected', 'restarted'] as const satisfies readonly CrashPoint[];
+const NON_SEND_POINTS = ['stored', 'answered', 'elected', 'restarted'] as const satisfies readonly CrashPoint[];
 
-interface Awaited {
+interface PendingPlan {
   readonly moment: CrashPoint;
   /** With `sent`: the kind of message. */
   readonly kind: number;
@@ -30,18 +30,18 @@ interface MemberSnapshot {
 export class CrashPoints<Types extends ProtocolTypes> extends Archived {
   readonly #simulation: Simulation<Types>;
   readonly #begin: (steps: readonly PlannedStep[]) => void;
-  #awaited: Awaited[] = [];
-  #looks: MemberSnapshot[];
+  #pending: PendingPlan[] = [];
+  #snapshots: MemberSnapshot[];
   /** The last receiver of each kind of message that was sent in this turn. */
   readonly #sent = new Map<number, number>();
-  #answered = false;
+  #hasResponded = false;
 
   /** `begin` is called with the steps whose crash point has been reached. */
   constructor(simulation: Simulation<Types>, begin: (steps: readonly PlannedStep[]) => void) {
     super();
     this.#simulation = simulation;
     this.#begin = begin;
-    this.#looks = simulation.ids.map((id) => this.#look(id));
+    this.#snapshots = simulation.ids.map((id) => this.#takeSnapshot(id));
   }
 
   /**
@@ -50,73 +50,73 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
    */
   await(wanted: CrashPoint | 'any', steps: readonly PlannedStep[], draw: (bound: number) => number): void {
     const kinds = this.#simulation.protocol.frameKinds.map((_, kind) => ({ moment: 'sent' as const, kind }));
-    const others = wanted === 'any' && draw(2) === 0 ? [] : OTHERS.map((moment) => ({ moment, kind: 0 }));
+    const others = wanted === 'any' && draw(2) === 0 ? [] : NON_SEND_POINTS.map((moment) => ({ moment, kind: 0 }));
     const free = [...kinds, ...others].filter(
       ({ moment, kind }) =>
         (wanted === 'any' || wanted === moment) &&
-        !this.#awaited.some((each) => each.moment === moment && each.kind === kind),
+        !this.#pending.some((each) => each.moment === moment && each.kind === kind),
     );
     const chosen = free[draw(Math.max(1, free.length))];
     if (chosen === undefined) return;
-    if (this.#awaited.length === 0) this.#looks = this.#simulation.ids.map((id) => this.#look(id));
-    this.#awaited.push({ ...chosen, steps });
-    this.#connect();
+    if (this.#pending.length === 0) this.#snapshots = this.#simulation.ids.map((id) => this.#takeSnapshot(id));
+    this.#pending.push({ ...chosen, steps });
+    this.#updateHooks();
   }
 
   stop(): void {
-    this.#awaited = [];
-    this.#connect();
+    this.#pending = [];
+    this.#updateHooks();
   }
 
   onOutcome(outcome: Types['outcome']): void {
-    if (this.#awaited.length === 0) return;
-    this.#answered ||= this.#simulation.protocol.answerOf(outcome).completion === 'ok';
+    if (this.#pending.length === 0) return;
+    this.#hasResponded ||= this.#simulation.protocol.answerOf(outcome).completion === 'ok';
   }
 
   archive(field: Archive): void {
-    this.#awaited = field(json(), this.#awaited);
-    this.#looks = field(json(), this.#looks);
-    this.#connect();
+    this.#pending = field(json(), this.#pending);
+    this.#snapshots = field(json(), this.#snapshots);
+    this.#updateHooks();
   }
 
-  #connect(): void {
-    const isWaiting = this.#awaited.length > 0;
+  #updateHooks(): void {
+    const isWaiting = this.#pending.length > 0;
     this.#simulation.onTurn = isWaiting ? (member) => this.#onTurn(member) : null;
     this.#simulation.network.onKind = isWaiting ? (kind, to) => this.#sent.set(kind, to) : null;
   }
 
   #onTurn(member: number): void {
-    const before = this.#looks[member - 1] as MemberSnapshot;
-    const after = this.#look(member);
-    this.#looks[member - 1] = after;
-    const has: { readonly [moment in CrashPoint]: boolean } = {
+    const before = this.#snapshots[member - 1] as MemberSnapshot;
+    const after = this.#takeSnapshot(member);
+    this.#snapshots[member - 1] = after;
+    const reached: { readonly [moment in CrashPoint]: boolean } = {
       sent: after.unsaved > 0 && this.#sent.size > 0,
       stored: after.unsaved > 0 && after.unsaved < before.unsaved,
-      answered: this.#answered,
+      answered: this.#hasResponded,
       elected: after.leads && !before.leads,
       restarted: after.incarnation !== before.incarnation,
     };
-    const come = this.#awaited.find(({ moment, kind }) => has[moment] && (moment !== 'sent' || this.#sent.has(kind)));
-    const peer = come?.moment === 'sent' ? (this.#sent.get(come.kind) ?? 0) : 0;
+    const triggered = this.#pending.find(({ moment, kind }) => reached[moment] && (moment !== 'sent' || this.#sent.has(kind)));
+    const peer = triggered?.moment === 'sent' ? (this.#sent.get(triggered.kind) ?? 0) : 0;
     this.#sent.clear();
-    this.#answered = false;
-    if (come === undefined) return;
-    this.#awaited = this.#awaited.filter((each) => each !== come);
-    this.#connect();
-    this.#begin(come.steps.map((step) => ({ ...step, ...this.#planned(step, member, peer) })));
+    this.#hasResponded = false;
+    if (triggered === undefined) return;
+    this.#pending = this.#pending.filter((each) => each !== triggered);
+    this.#updateHooks();
+    this.#begin(triggered.steps.map((step) => ({ ...step, ...this.#resolveStep(step, member, peer) })));
   }
 
-  #planned({ afterUs, act }: PlannedStep, member: number, peer: number): PlannedStep {
+  #resolveStep({ afterUs, act }: PlannedStep, member: number, peer: number): PlannedStep {
     // A replay performs a fault before all other events of its microsecond.
     const later = Math.max(1, afterUs);
     if ('member' in act && act.member === 0) return { afterUs: later, act: { ...act, member } };
     if (act.type !== 'isolatePeer') return { afterUs: later, act };
     if (peer === 0) return { afterUs: later, act: { type: 'isolateLeader' } };
     const others = this.#simulation.ids.filter((id) => id !== peer);
-    return { afterUs: later, act: { type: 'partition', shape: 'isolate', links: between([peer], others) } };
+    return { afterUs: later, act: { type: 'partition', shape: 'isolate', links: linksBetween([peer], others) } };
   }
 
-  #look(id: number): MemberSnapshot {
+  #takeSnapshot(id: number): MemberSnapshot {
     const member = this.#simulation.member(id);
     const incarnation = member.alive ? member.world.epoch : -1;
     return { incarnation, unsaved: member.world.unsaved, leads: member.status()?.leads === true };

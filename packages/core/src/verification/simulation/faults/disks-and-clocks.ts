@@ -1,7 +1,7 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
-import { anyOf, type Draw, type FaultSource, now, type Scene, source } from './source.ts';
+import { pickRandom, type Draw, type FaultSource, now, type Scene, source } from './source.ts';
 
 /**
  * Only files of at least this size rot, and only in their first quarter. A member can tell rot from a torn write only
@@ -24,14 +24,14 @@ export const disk = {
     ];
     return source('disk error', 1, (scene, draw) => {
       const [operation, code] = kinds[draw(kinds.length)] as [DiskOperation['type'], string];
-      return now({ type: 'diskError', member: anyOf(scene.ids, draw), operation, code });
+      return now({ type: 'diskError', member: pickRandom(scene.ids, draw), operation, code });
     });
   },
 
   /** The disk is full for a while. */
   full(): FaultSource {
     return source('disk full', 1, (scene, draw) => {
-      const member = anyOf(scene.ids, draw);
+      const member = pickRandom(scene.ids, draw);
       return [
         { afterUs: 0, act: { type: 'diskFull', member, full: true } },
         { afterUs: draw(scene.paceUs * 10), act: { type: 'diskFull', member, full: false } },
@@ -42,7 +42,7 @@ export const disk = {
   /** One disk, or every disk, is up to 200 times slower for a while, so that writes stay in flight for a long time. */
   slow(): FaultSource {
     return source('disk slow', 1, (scene, draw) => {
-      const slow = draw(2) === 0 ? [anyOf(scene.ids, draw)] : scene.ids;
+      const slow = draw(2) === 0 ? [pickRandom(scene.ids, draw)] : scene.ids;
       const times = 2 + draw(200);
       const untilUs = scene.paceUs + draw(scene.paceUs * 15);
       return slow.flatMap((member) => [
@@ -58,10 +58,11 @@ export const disk = {
    */
   stall(): FaultSource {
     return source('disk stall', 1, (scene, draw) => {
-      // Stalls are long. If they usually overlapped, no majority would be left from which progress could be required.
+      // Stalls are long. If they usually overlapped, no healthy majority would be left and liveness could not be
+      // checked.
       if (scene.ids.some((id) => scene.isStalled?.(id) === true) && draw(OVERLAP_ONE_IN) > 0) return [];
       const leader = scene.leader();
-      const member = leader !== 0 && draw(2) === 0 ? leader : anyOf(scene.ids, draw);
+      const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
       const prefix = draw(3) === 0 && hasStore(scene, member) ? STORE_PREFIX : '';
       return [
         { afterUs: 0, act: { type: 'diskStall', member, stalled: true, prefix } },
@@ -73,7 +74,7 @@ export const disk = {
   /** A bit flips in a record of Polder's store, where only the record's own checksum can detect it. */
   storeRot(): FaultSource {
     return source('store rot', 1, (scene, draw) => {
-      const member = anyOf(scene.ids, draw);
+      const member = pickRandom(scene.ids, draw);
       return hasStore(scene, member) ? now({ type: 'storeRot', member, pick: draw(2 ** 30) }) : [];
     });
   },
@@ -84,7 +85,7 @@ export const disk = {
    */
   lost(): FaultSource {
     return source('disk lost', 1, (scene, draw) => {
-      const member = anyOf(scene.ids, draw);
+      const member = pickRandom(scene.ids, draw);
       if (!scene.ids.every((id) => scene.isReady(id))) return [];
       return [
         { afterUs: 0, act: { type: 'wipe', member } },
@@ -96,8 +97,8 @@ export const disk = {
   /** Bit rot: a durable bit flips. */
   rot(): FaultSource {
     return source('bit rot', 1, (scene, draw) => {
-      const place = pickDurableByte(scene, draw);
-      return place === null ? [] : now({ type: 'rot', ...place, bit: draw(8) });
+      const location = pickDurableByte(scene, draw);
+      return location === null ? [] : now({ type: 'rot', ...location, bit: draw(8) });
     });
   },
 
@@ -109,15 +110,15 @@ export const disk = {
   truncated(): FaultSource {
     return source('lost end', 1, (scene, draw) => {
       const leader = scene.leader();
-      const member = scene.ids.includes(leader) && draw(2) === 0 ? leader : anyOf(scene.ids, draw);
+      const member = scene.ids.includes(leader) && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
       const segments = [...scene.durableSizes(member)].filter(([file]) => segmentNumber(file) !== null);
       const newest = segments.sort(([a], [b]) => (segmentNumber(a) ?? 0) - (segmentNumber(b) ?? 0)).at(-1);
       if (newest === undefined) return [];
       const [file, size] = newest;
-      // The first segment begins with the directories of the peers. A member that has lost these hears nobody and
-      // must be replaced.
-      const most = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
-      const bytes = Math.min(1 + draw(size), most);
+      // The first segment begins with the peers' directory IDs. A member that loses them ignores all peers and must be
+      // replaced.
+      const maxBytes = segmentNumber(file) === 1 ? Math.max(1, size >> 1) : size;
+      const bytes = Math.min(1 + draw(size), maxBytes);
       return now({ type: 'crash', member, power: true }, { type: 'truncate', member, file, bytes });
     });
   },
@@ -125,8 +126,8 @@ export const disk = {
   /** A misdirected write: the next write lands at the wrong offset of its file. */
   misdirect(): FaultSource {
     return source('misdirected write', 1, (scene, draw) => {
-      const place = pickDurableByte(scene, draw);
-      return place === null ? [] : now({ type: 'misdirect', ...place });
+      const location = pickDurableByte(scene, draw);
+      return location === null ? [] : now({ type: 'misdirect', ...location });
     });
   },
 };
@@ -136,7 +137,7 @@ function hasStore(scene: Scene, member: number): boolean {
 }
 
 function pickDurableByte(scene: Scene, draw: Draw): { member: number; file: string; offset: number } | null {
-  const member = anyOf(scene.ids, draw);
+  const member = pickRandom(scene.ids, draw);
   const files = [...scene.durableSizes(member)].filter(([, bytes]) => bytes >= ROT_MIN_BYTES);
   const found = files[draw(Math.max(1, files.length))];
   return found === undefined ? null : { member, file: found[0], offset: draw(found[1] >> 2) };
@@ -148,7 +149,7 @@ export const clock = {
   drift(ppm: number): FaultSource {
     checkArgument(COUNT, ppm, 'ppm', 'clock.drift(500)');
     return source('clock drift', 1, (scene, draw) => {
-      const member = anyOf(scene.ids, draw);
+      const member = pickRandom(scene.ids, draw);
       return now({ type: 'clock', member, driftPpm: draw(2 * ppm + 1) - ppm, stepMs: 0 });
     });
   },
@@ -157,7 +158,7 @@ export const clock = {
   jump(ms: number): FaultSource {
     checkArgument(COUNT, ms, 'ms', 'clock.jump(1000)');
     return source('clock jump', 1, (scene, draw) =>
-      now({ type: 'clock', member: anyOf(scene.ids, draw), driftPpm: 0, stepMs: draw(2 * ms + 1) - ms }),
+      now({ type: 'clock', member: pickRandom(scene.ids, draw), driftPpm: 0, stepMs: draw(2 * ms + 1) - ms }),
     );
   },
 };

@@ -35,18 +35,18 @@ type Values<F extends Fields> = {
 } & { readonly [Name in keyof F as F[Name] extends Optional ? Name : never]?: Value<F[Name]> };
 
 /** The definition of a kind of fault, apart from its fields. */
-interface Row<Own> {
+interface FaultDefinition<Own> {
   /** The assumption that the fault tests. */
   readonly strains: string;
-  /** Whether it uses up the budget for damage (see budget.ts). */
+  /** Whether the fault counts against the damage budget (see budget.ts). */
   readonly costs: 'nothing' | 'damage';
-  /** What drawings show. */
+  /** The category under which drawings show the fault. */
   readonly kind: FaultKind;
-  /** The kind of fault that ends it. Default: none, it is instantaneous. */
+  /** The kind of fault that ends this one. Default: none, it is instantaneous. */
   readonly until?: string;
   /** Other kinds of faults that it ends, on all members. */
   readonly ends?: readonly string[];
-  /** Whether it repairs something and breaks nothing. Default: never. */
+  /** Whether the fault only repairs something. Default: never. */
   readonly repairs?: (fault: Own) => boolean;
   /** Applies the fault now. */
   readonly happens: <Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Own) => void;
@@ -54,18 +54,18 @@ interface Row<Own> {
   readonly sentence: (fault: Own) => string;
 }
 
-function row<const F extends Fields>(fields: F, about: Row<Values<F>>): Row<Values<F>> & { readonly fields: F } {
-  return { ...about, fields };
+function defineFault<const F extends Fields>(fields: F, definition: FaultDefinition<Values<F>>): FaultDefinition<Values<F>> & { readonly fields: F } {
+  return { ...definition, fields };
 }
 
-function integer(from: number, to: number, standard?: number): FaultField<number> {
+function integer(from: number, to: number, defaultValue?: number): FaultField<number> {
   return {
     read: (given) =>
       Number.isSafeInteger(given) && (given as number) >= from && (given as number) <= to
         ? (given as number)
         : undefined,
     text: `an integer from ${from} to ${to}`,
-    ...(standard === undefined ? {} : { default: standard }),
+    ...(defaultValue === undefined ? {} : { default: defaultValue }),
   };
 }
 
@@ -74,13 +74,13 @@ const flag: FaultField<boolean> = {
   text: 'true or false',
 };
 
-function name<Name extends string>(text: string, standard?: Name): FaultField<Name> {
+function name<Name extends string>(text: string, defaultValue?: Name): FaultField<Name> {
   const read = (given: unknown): Name | undefined => (typeof given === 'string' ? (given as Name) : undefined);
-  return { read, text, ...(standard === undefined ? {} : { default: standard }) };
+  return { read, text, ...(defaultValue === undefined ? {} : { default: defaultValue }) };
 }
 
 const MEMBERS_MAX = 1_000;
-const LONGEST_MS = 30 * 24 * 3_600_000;
+const MAX_DURATION_MS = 30 * 24 * 3_600_000;
 
 const member = integer(1, MEMBERS_MAX);
 const file = name<string>('the name of a file');
@@ -116,8 +116,8 @@ function isLinks(given: unknown): given is readonly (readonly [number, number])[
 
 /** The definition of each kind of fault. */
 export const FAULTS = {
-  /** Links that were cut before stay cut. `shape` only informs readers. */
-  partition: row(
+  /** Links that were cut before stay cut. `shape` is only a label. */
+  partition: defineFault(
     { shape: name<Shape>('the shape, for readers', 'one-way'), links },
     {
       strains: 'that members can reach one another',
@@ -131,7 +131,7 @@ export const FAULTS = {
   /**
    * Repairs every link. With `all`, as at the end of the fault phase, also resets network conditions, disks and clocks.
    */
-  heal: row(
+  heal: defineFault(
     { all: { ...flag, isOptional: true } },
     {
       strains: 'nothing: it ends partitions',
@@ -142,7 +142,7 @@ export const FAULTS = {
       sentence: () => 'every link works again',
     },
   ),
-  weather: row(
+  weather: defineFault(
     { weather },
     {
       strains: 'that frames arrive, soon, once, in order and unaltered',
@@ -158,7 +158,7 @@ export const FAULTS = {
    * With `power` the machine is lost: unsynced bytes may be lost or torn, and nothing answers. Otherwise only the
    * process dies, as with `kill -9`, and the kernel of a Node program closes its connections.
    */
-  crash: row(
+  crash: defineFault(
     { member, power: { ...flag, default: false } },
     {
       strains: 'that a process lives on, and that what it wrote reached the disk',
@@ -174,7 +174,7 @@ export const FAULTS = {
    * them. The crash strikes just before the step with this number, in the next event that has that many steps. It
    * therefore stays at its statement when shrinking removes other operations.
    */
-  crashInCall: row(
+  crashInCall: defineFault(
     { member, step: integer(1, 1_000_000), power: { ...flag, default: false } },
     {
       strains: 'that a call which has begun also ends',
@@ -185,7 +185,7 @@ export const FAULTS = {
         `member ${id} will ${power ? 'lose power' : 'be killed'} before step ${step} of the calls of SQLite in one event`,
     },
   ),
-  restart: row(
+  restart: defineFault(
     { member },
     {
       strains: 'nothing: it ends a crash',
@@ -200,8 +200,8 @@ export const FAULTS = {
    * The member gets SIGTERM, and SIGKILL if it still runs after `graceMs`. Then it restarts by itself. A protocol
    * without `stopsGracefully` exits immediately and keeps everything that it has written.
    */
-  terminate: row(
-    { member, graceMs: integer(0, LONGEST_MS, 10_000) },
+  terminate: defineFault(
+    { member, graceMs: integer(0, MAX_DURATION_MS, 10_000) },
     {
       strains: 'that a process which is asked to stop finishes its work first',
       costs: 'nothing',
@@ -212,7 +212,7 @@ export const FAULTS = {
     },
   ),
   /** All members exit simultaneously and restart: gracefully, killed, or by power loss. */
-  restartAll: row(
+  restartAll: defineFault(
     { how },
     {
       strains: 'that somebody runs who knows what was committed',
@@ -227,7 +227,7 @@ export const FAULTS = {
    * A member joins with an empty disk. In a simulation, each such fault advances it by one of three steps: its slot is
    * reserved, it claims the slot, and it becomes a voter.
    */
-  join: row(
+  join: defineFault(
     {},
     {
       strains: 'that every member has the data',
@@ -241,7 +241,7 @@ export const FAULTS = {
     },
   ),
   /** The member dies and loses its disk. `restart` starts it with an empty one. */
-  wipe: row(
+  wipe: defineFault(
     { member },
     {
       strains: 'that a member keeps its disk',
@@ -254,7 +254,7 @@ export const FAULTS = {
       sentence: (fault) => `member ${fault.member} loses its disk`,
     },
   ),
-  pause: row(
+  pause: defineFault(
     { member },
     {
       strains: 'that a process which lives also runs',
@@ -265,7 +265,7 @@ export const FAULTS = {
       sentence: (fault) => `member ${fault.member} is paused`,
     },
   ),
-  resume: row(
+  resume: defineFault(
     { member },
     {
       strains: 'nothing: it ends a pause',
@@ -276,8 +276,8 @@ export const FAULTS = {
       sentence: (fault) => `member ${fault.member} goes on`,
     },
   ),
-  clock: row(
-    { member, driftPpm: integer(-100_000, 100_000, 0), stepMs: integer(-LONGEST_MS, LONGEST_MS, 0) },
+  clock: defineFault(
+    { member, driftPpm: integer(-100_000, 100_000, 0), stepMs: integer(-MAX_DURATION_MS, MAX_DURATION_MS, 0) },
     {
       strains: 'that clocks run at one pace and show one time',
       costs: 'nothing',
@@ -292,8 +292,8 @@ export const FAULTS = {
         `member ${id}'s clock drifts by ${driftPpm} ppm and jumps by ${stepMs} ms`,
     },
   ),
-  // A member with a damaged disk may fail-stop, which is safe (zoo rule R24). So the next three faults excuse it.
-  diskError: row(
+  // A member with a damaged disk may fail-stop, which is safe (zoo rule R24). So these faults allow it to stop.
+  diskError: defineFault(
     {
       member,
       operation: name<DiskOperation['type']>('append, sync, read or another disk operation'),
@@ -310,7 +310,7 @@ export const FAULTS = {
       sentence: (fault) => `member ${fault.member}'s next ${fault.operation} fails with ${fault.code}`,
     },
   ),
-  diskFull: row(
+  diskFull: defineFault(
     { member, full: { ...flag, default: true } },
     {
       strains: 'that there is room on the disk',
@@ -325,7 +325,7 @@ export const FAULTS = {
       sentence: (fault) => `member ${fault.member}'s disk ${fault.full ? 'is full' : 'has room again'}`,
     },
   ),
-  diskSlow: row(
+  diskSlow: defineFault(
     { member, times: integer(1, 10_000) },
     {
       strains: 'that a disk answers soon',
@@ -338,7 +338,7 @@ export const FAULTS = {
     },
   ),
   /** Operations on the files whose names begin with `prefix` do not complete until the stall ends. */
-  diskStall: row(
+  diskStall: defineFault(
     { member, stalled: { ...flag, default: true }, prefix: name<string>('the beginning of the names of files', '') },
     {
       strains: 'that a disk answers at all',
@@ -353,7 +353,7 @@ export const FAULTS = {
     },
   ),
   /** A bit flips in a record of a running member's store. `pick` chooses both. The member must repair it, not stop. */
-  storeRot: row(
+  storeRot: defineFault(
     { member, pick: integer(0, 2 ** 32 - 1, 0) },
     {
       strains: 'that a store returns what was written to it',
@@ -363,7 +363,7 @@ export const FAULTS = {
       sentence: (fault) => `a bit of member ${fault.member}'s store rots`,
     },
   ),
-  rot: row(
+  rot: defineFault(
     { member, file, offset, bit: integer(0, 7) },
     {
       strains: 'that what was synced can be read back',
@@ -378,7 +378,7 @@ export const FAULTS = {
       sentence: (fault) => `a bit of member ${fault.member}'s ${fault.file} rots at byte ${fault.offset}`,
     },
   ),
-  misdirect: row(
+  misdirect: defineFault(
     { member, file, offset },
     {
       strains: 'that a write lands where it was sent',
@@ -392,7 +392,7 @@ export const FAULTS = {
     },
   ),
   /** Removes the last bytes of a file, although they were synced. It only works on a member that is down. */
-  truncate: row(
+  truncate: defineFault(
     { member, file, bytes: integer(0, Number.MAX_SAFE_INTEGER) },
     {
       strains: 'that what was synced is still there at the next start',
@@ -404,7 +404,7 @@ export const FAULTS = {
     },
   ),
   /** An operator's command. It is not a failure, but is scheduled like one. */
-  control: row(
+  control: defineFault(
     { member, command },
     {
       strains: 'nothing: an operator at work',
@@ -424,13 +424,13 @@ export type Fault = {
   readonly [Type in FaultType]: { readonly type: Type } & Values<(typeof FAULTS)[Type]['fields']>;
 }[FaultType];
 
-/** The row of a fault's kind. */
-function rowOf(fault: Fault): Row<Fault> {
+/** Returns the definition of a fault's kind. */
+function getDefinition(fault: Fault): FaultDefinition<Fault> {
   if (!Object.hasOwn(FAULTS, fault?.type)) {
     const usage = "applyFault(simulation, { type: 'crash', member: 1, power: true })";
     checkArgument(oneOf(...Object.keys(FAULTS)), fault?.type, 'fault.type', usage);
   }
-  return FAULTS[fault.type] as Row<never> as Row<Fault>;
+  return FAULTS[fault.type] as FaultDefinition<never> as FaultDefinition<Fault>;
 }
 
 /** Applies a fault now. */
@@ -441,12 +441,12 @@ export function applyFault<Types extends ProtocolTypes>(simulation: Simulation<T
     'simulation',
     "applyFault(simulation, { type: 'heal' })",
   );
-  rowOf(fault).happens(simulation, fault);
+  getDefinition(fault).happens(simulation, fault);
 }
 
 /** Returns a short description of a fault. */
 export function describeFault(fault: Fault): string {
-  return rowOf(fault).sentence(fault);
+  return getDefinition(fault).sentence(fault);
 }
 
 /** Returns the members that a fault names. Empty if it concerns the whole cluster. */
@@ -457,7 +457,7 @@ export function membersOf(fault: Fault): readonly number[] {
 
 /** Whether a fault only repairs something. */
 export function isRepair(fault: Fault): boolean {
-  return rowOf(fault).repairs?.(fault) === true;
+  return getDefinition(fault).repairs?.(fault) === true;
 }
 
 /** `{"type":"transferLeadership","to":2}` becomes `transfer leadership, to 2`. */

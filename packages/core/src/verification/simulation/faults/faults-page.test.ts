@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { clock, disk, network } from './index.ts';
 import * as processes from './processes.ts';
 
-test('docs/SCENARIOS.md has every source of faults', () => {
+test('docs/SCENARIOS.md lists every fault source', () => {
   const groups = Object.entries({ network, disk, clock }).flatMap(([group, sources]) =>
     Object.keys(sources).map((name) => `${group}.${name}`),
   );

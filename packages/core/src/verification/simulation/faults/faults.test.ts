@@ -28,9 +28,11 @@ const weather: fc.Arbitrary<NetworkConditions> = fc.record({
   bytesPerSecond: fc.oneof(fc.constant(0), fc.integer({ min: 1_000, max: 100_000 })),
 });
 const link = fc.tuple(member, member).filter(([from, to]) => from !== to);
-const place = { member, file: fc.constantFrom('values', 'nothing'), offset: fc.nat(2_000) };
+const location = { member, file: fc.constantFrom('values', 'nothing'), offset: fc.nat(2_000) };
 
-/** Each kind of fault, whatever its moment: members that are down are paused, living ones started. */
+/**
+ * A generator for each kind of fault. It ignores member state, so it may pause a crashed member or start a live one.
+ */
 const BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
   partition: fc.record({
     type: fc.constant('partition' as const),
@@ -77,12 +79,12 @@ const BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
     prefix: fc.constantFrom('', 'store-'),
   }),
   storeRot: fc.record({ type: fc.constant('storeRot' as const), member, pick: fc.nat() }),
-  rot: fc.record({ type: fc.constant('rot' as const), ...place, bit: fc.nat(7) }),
-  misdirect: fc.record({ type: fc.constant('misdirect' as const), ...place }),
+  rot: fc.record({ type: fc.constant('rot' as const), ...location, bit: fc.nat(7) }),
+  misdirect: fc.record({ type: fc.constant('misdirect' as const), ...location }),
   truncate: fc.record({
     type: fc.constant('truncate' as const),
     member,
-    file: place.file,
+    file: location.file,
     bytes: fc.integer({ min: 1, max: 2_000 }),
   }),
   control: fc.record({
@@ -93,7 +95,7 @@ const BY_TYPE: { readonly [type in FaultType]: fc.Arbitrary<Fault> } = {
 };
 const fault: fc.Arbitrary<Fault> = fc.oneof(...Object.values(BY_TYPE));
 
-function work(world: RecorderWorld, round: number): void {
+function submitWork(world: RecorderWorld, round: number): void {
   for (const id of world.simulation.ids) {
     world.ask(id, 'tell', round);
     world.ask(id, 'store', [`value ${round}`, 'x'.repeat(200)]);
@@ -101,8 +103,8 @@ function work(world: RecorderWorld, round: number): void {
   }
 }
 
-/** As a run does when its faults end. */
-function mend({ simulation }: RecorderWorld): void {
+/** Repairs all faults, as a run does at the end of its fault phase. */
+function repairAll({ simulation }: RecorderWorld): void {
   simulation.setWeather(NORMAL_NETWORK);
   simulation.heal();
   for (const id of simulation.ids) {
@@ -110,10 +112,10 @@ function mend({ simulation }: RecorderWorld): void {
     simulation.member(id).world.setDiskSlowness(1);
     simulation.member(id).world.setDiskStall(null);
   }
-  for (const mending of recoverAll(simulation)) applyFault(simulation, mending);
+  for (const repair of recoverAll(simulation)) applyFault(simulation, repair);
 }
 
-/** A disk that is this slow reads an empty directory for longer than two seconds. */
+/** A disk this slow takes more than two seconds to list an empty directory. */
 const SLOW_START: { fault: Fault; afterUs: number }[] = [
   { fault: { type: 'wipe', member: 3 }, afterUs: 0 },
   { fault: { type: 'diskSlow', member: 3, times: 5_284 }, afterUs: 0 },
@@ -121,13 +123,13 @@ const SLOW_START: { fault: Fault; afterUs: number }[] = [
 ];
 
 describe('faults', () => {
-  it('do no harm at any moment, even twice, on members that run, are paused or are down', () => {
+  it('can be applied at any time, even twice, to running, paused and crashed members', () => {
     for (const [type, arbitrary] of Object.entries(BY_TYPE)) {
       fc.assert(
         fc.property(arbitrary, fc.constantFrom('up', 'paused', 'down', 'starting'), (each, how) => {
           const world = new RecorderWorld(MEMBERS, 1, { mayStop: true });
           if (how !== 'starting') world.simulation.run(10 * MS);
-          work(world, 1);
+          submitWork(world, 1);
           for (const id of world.simulation.ids) {
             if (how === 'paused') world.simulation.pause(id);
             if (how === 'down') world.simulation.crash(id, false);
@@ -143,20 +145,20 @@ describe('faults', () => {
     }
   });
 
-  it('affect messages, disks and members themselves; afterwards every member runs again, and every run is reproducible (S14)', () => {
+  it('in any sequence leave every member recoverable and the run reproducible (S14)', () => {
     const list = fc.array(fc.record({ fault, afterUs: fc.nat(20 * MS) }), { maxLength: 25 });
     const play = (faults: readonly { readonly fault: Fault; readonly afterUs: number }[], seed: number) => {
       const world = new RecorderWorld(MEMBERS, seed, { mayStop: true });
       world.simulation.run(5 * MS);
       for (const [round, { fault: each, afterUs }] of faults.entries()) {
-        work(world, round);
+        submitWork(world, round);
         world.simulation.run(afterUs);
         applyFault(world.simulation, each);
       }
-      mend(world);
-      // What a disk began while it was ten thousand times slower takes it minutes, and a start waits for it.
+      repairAll(world);
+      // Operations submitted while a disk was 10,000 times slower take minutes, and a restart waits for them.
       world.simulation.run(600_000 * MS);
-      mend(world);
+      repairAll(world);
       world.simulation.run(50 * MS);
       const ids = world.simulation.ids.map((id) => world.ask(id, 'time'));
       world.simulation.run(10 * MS);
@@ -173,7 +175,7 @@ describe('faults', () => {
     );
   });
 
-  it('such as cuts, losses, crashes and wipes change what members receive and keep (S14)', () => {
+  it('change what members receive and store: partitions, loss, crashes and wipes (S14)', () => {
     const world = new RecorderWorld(MEMBERS);
     const { simulation } = world;
     simulation.run(10 * MS);
@@ -213,7 +215,7 @@ describe('faults', () => {
       const { simulation } = world;
       simulation.run(10 * MS);
       for (const id of simulation.ids) world.ask(id, 'store', ['a', 1]);
-      // The disk is still busy with it.
+      // The write is still in flight.
       simulation.run(100);
       applyFault(simulation, { type: 'restartAll', how });
       simulation.run(10 * MS);
@@ -224,7 +226,7 @@ describe('faults', () => {
     expect(seeds.filter((seed) => !kept('power', seed))).not.toEqual([]);
   });
 
-  it('replace a member that gets SIGTERM immediately, and keep its writes', () => {
+  it('restart a member immediately on SIGTERM, and keep its writes', () => {
     const world = new RecorderWorld(MEMBERS, 1);
     const { simulation } = world;
     simulation.run(10 * MS);
@@ -235,7 +237,7 @@ describe('faults', () => {
     expect(world.state(1).found).toEqual({ a: 1 });
   });
 
-  it('each state the assumption that they test and their cost', () => {
+  it('are all defined, and exactly those that damage a disk count against the budget', () => {
     expect(Object.keys(FAULTS).sort()).toEqual(Object.keys(BY_TYPE).sort());
     const costly = Object.entries(FAULTS).filter(([, { costs }]) => costs === 'damage');
     expect(costly.map(([type]) => type).sort()).toEqual([
@@ -250,7 +252,7 @@ describe('faults', () => {
   });
 });
 
-it('people read a command without its JSON', () => {
+it('a command is described in words, not as JSON', () => {
   const fault: Fault = { type: 'control', member: 1, command: { type: 'transferLeadership', to: 2 } };
   expect(describeFault(fault)).toBe('member 1 is told: transfer leadership, to 2');
 });

@@ -9,10 +9,10 @@ import { jsonMap, jsonSet } from '../json-codecs.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Actor, Simulation } from '../simulation.ts';
 import { CONCERN } from '../world/random-streams.ts';
-import { type FaultBudget, withinBudget } from './budget.ts';
+import { type FaultBudget, isWithinBudget } from './budget.ts';
 import { CrashPoints } from './crash-points.ts';
 import { applyFault, FAULTS, type Fault, isRepair } from './fault.ts';
-import { between } from './partitions.ts';
+import { linksBetween } from './partitions.ts';
 import type { Act, Draw, FaultSource, PlannedStep, Scene } from './source.ts';
 
 /** Options of a nemesis. */
@@ -27,7 +27,7 @@ export interface NemesisOptions {
   readonly onFault: (fault: Fault) => void;
 }
 
-const ROUND = 0;
+const ROUND_TOKEN = 0;
 
 /** Injects random faults from the scenario's sources, within the budget. The name is Jepsen's. */
 export class Nemesis<Types extends ProtocolTypes> extends Archived implements Actor<Types['outcome']> {
@@ -44,13 +44,13 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   readonly #tempo: number;
   /** Planned faults that have not happened yet, by the token of their timer. */
   #pending = new Map<number, PlannedStep>();
-  #struck = new Set<string>();
-  #lastToken = ROUND;
+  #usedSources = new Set<string>();
+  #lastToken = ROUND_TOKEN;
   #damaged = new Set<number>();
   /** Members that have taken part in the protocol at least once. */
-  #seen = new Set<number>();
-  #active = true;
-  readonly #moments: CrashPoints<Types>;
+  #readyOnce = new Set<number>();
+  #isActive = true;
+  readonly #crashPoints: CrashPoints<Types>;
 
   constructor(simulation: Simulation<Types>, options: NemesisOptions) {
     super();
@@ -61,13 +61,13 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
       assert(bound >= 1, 'there is something to choose from');
       return simulation.decisions.below(CONCERN.nemesis, 0, Math.floor(bound));
     };
-    this.#scene = { ...sceneOf(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
-    this.#moments = new CrashPoints(simulation, (steps) => {
+    this.#scene = { ...createScene(simulation, options.paceUs), aims: simulation.protocol.faultRules === 2 };
+    this.#crashPoints = new CrashPoints(simulation, (steps) => {
       if (simulation.nowUs < options.untilUs) for (const step of steps) this.#schedule(step);
     });
-    this.#sources = this.#choose();
+    this.#sources = this.#chooseSources();
     this.#tempo = 1 + this.#draw(5);
-    simulation.timer(this.#owner, simulation.nowUs + this.#roundUs(), ROUND);
+    simulation.timer(this.#owner, simulation.nowUs + this.#drawRoundDelayUs(), ROUND_TOKEN);
   }
 
   /** Names of the fault sources that this seed uses. */
@@ -77,46 +77,46 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
 
   /** Names of the fault sources that have injected a fault. */
   get struck(): readonly string[] {
-    return [...this.#struck];
+    return [...this.#usedSources];
   }
 
   /** Ends the fault phase. */
   stop(): void {
-    this.#active = false;
+    this.#isActive = false;
     this.#pending.clear();
-    this.#moments.stop();
+    this.#crashPoints.stop();
   }
 
   onTimer(token: number): void {
-    if (!this.#active) return;
-    if (token !== ROUND) return this.#perform(token);
-    this.#round();
-    const nextUs = this.#simulation.nowUs + this.#roundUs();
-    if (nextUs < this.#options.untilUs) this.#simulation.timer(this.#owner, nextUs, ROUND);
+    if (!this.#isActive) return;
+    if (token !== ROUND_TOKEN) return this.#perform(token);
+    this.#startRound();
+    const nextUs = this.#simulation.nowUs + this.#drawRoundDelayUs();
+    if (nextUs < this.#options.untilUs) this.#simulation.timer(this.#owner, nextUs, ROUND_TOKEN);
   }
 
   onOutcome(_id: number, outcome: Types['outcome']): void {
-    this.#moments.onOutcome(outcome);
+    this.#crashPoints.onOutcome(outcome);
   }
 
   archive(field: Archive): void {
     this.#pending = field(jsonMap(), this.#pending);
-    this.#struck = field(jsonSet(), this.#struck);
+    this.#usedSources = field(jsonSet(), this.#usedSources);
     this.#damaged = field(jsonSet(), this.#damaged);
-    this.#seen = field(jsonSet(), this.#seen);
+    this.#readyOnce = field(jsonSet(), this.#readyOnce);
     this.#lastToken = field(varint, this.#lastToken);
-    this.#active = field(bool, this.#active);
-    this.#moments.archive(field);
+    this.#isActive = field(bool, this.#isActive);
+    this.#crashPoints.archive(field);
   }
 
-  #choose(): readonly FaultSource[] {
+  #chooseSources(): readonly FaultSource[] {
     const { sources, swarm } = this.#options;
     if (!swarm || sources.length === 0) return sources;
     const chosen = sources.filter(() => this.#draw(2) === 0);
     return chosen.length > 0 ? chosen : [defined(sources[this.#draw(sources.length)], 'a source was drawn')];
   }
 
-  #roundUs(): number {
+  #drawRoundDelayUs(): number {
     const { paceUs } = this.#options;
     return Math.ceil((paceUs + this.#draw(paceUs * 4)) / this.#tempo);
   }
@@ -125,7 +125,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
    * Starts an incident. In half of the rounds, members that are down or paused come back first, so that the cluster
    * gets some work done.
    */
-  #round(): void {
+  #startRound(): void {
     if (this.#draw(2) === 0) this.#act({ type: 'recoverAll' });
     if (this.#draw(4) === 0) this.#act({ type: 'heal' });
     if (this.#sources.length === 0) return;
@@ -153,7 +153,7 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
   }
 
   #act(act: Act, source = ''): void {
-    for (const fault of this.#resolve(act, source)) this.#break(fault, source);
+    for (const fault of this.#resolve(act, source)) this.#inject(fault, source);
   }
 
   #resolve(act: Act, source: string): readonly Fault[] {
@@ -164,12 +164,12 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
       case 'isolatePeer':
       case 'isolateLeader': {
         const others = this.#scene.ids.filter((id) => id !== leader);
-        return leader === 0 ? [] : [{ type: 'partition', shape: 'isolate', links: between([leader], others) }];
+        return leader === 0 ? [] : [{ type: 'partition', shape: 'isolate', links: linksBetween([leader], others) }];
       }
       case 'recoverAll':
         return recoverAll(this.#simulation).filter((fault) => !this.#staysDown(fault));
       case 'await':
-        this.#moments.await(
+        this.#crashPoints.await(
           act.moment,
           act.steps.map((step) => ({ ...step, source })),
           this.#draw,
@@ -195,13 +195,13 @@ export class Nemesis<Types extends ProtocolTypes> extends Archived implements Ac
     return leaders.length < 2 ? (leaders[0] ?? 0) : (leaders[this.#draw(leaders.length)] ?? 0);
   }
 
-  #break(fault: Fault, source: string): void {
+  #inject(fault: Fault, source: string): void {
     if ('member' in fault && this.#simulation.protocol.reliable?.includes(fault.member)) return;
-    for (const id of this.#scene.ids) if (!this.#seen.has(id) && this.#scene.isReady(id)) this.#seen.add(id);
-    const complete = this.#seen.size === this.#scene.ids.length;
-    if (!withinBudget(this.#options.budget, { damaged: this.#damaged, complete }, fault)) return;
+    for (const id of this.#scene.ids) if (!this.#readyOnce.has(id) && this.#scene.isReady(id)) this.#readyOnce.add(id);
+    const complete = this.#readyOnce.size === this.#scene.ids.length;
+    if (!isWithinBudget(this.#options.budget, { damaged: this.#damaged, complete }, fault)) return;
     if (FAULTS[fault.type].costs === 'damage' && 'member' in fault) this.#damaged.add(fault.member);
-    if (source !== '' && !isRepair(fault)) this.#struck.add(source);
+    if (source !== '' && !isRepair(fault)) this.#usedSources.add(source);
     this.#options.onFault(fault);
     applyFault(this.#simulation, fault);
   }
@@ -218,7 +218,7 @@ export function recoverAll<Types extends ProtocolTypes>(simulation: Simulation<T
 }
 
 /** Returns the fault sources' read-only view of this simulation. */
-export function sceneOf<Types extends ProtocolTypes>(simulation: Simulation<Types>, paceUs: number): Scene {
+export function createScene<Types extends ProtocolTypes>(simulation: Simulation<Types>, paceUs: number): Scene {
   return {
     ids: simulation.ids,
     paceUs,

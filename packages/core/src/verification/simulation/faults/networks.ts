@@ -5,7 +5,7 @@ import { type Draw, type FaultSource, type Scene, source } from './source.ts';
 /** Fault sources that degrade the whole network for a while: loss, duplication, delay, corruption and low bandwidth. */
 export const network = {
   /** A random mixture of everything below. */
-  any: (): FaultSource => networkFault('bad weather', 3, mixture),
+  any: (): FaultSource => networkFault('bad weather', 3, randomConditions),
   /** Up to 30 % of the frames are lost. */
   lossy: (): FaultSource => networkFault('loss', 1, (_, draw) => ({ lossPerMillion: draw(300_000) })),
   /** Up to 30 % of the frames arrive twice. */
@@ -39,10 +39,10 @@ function networkFault(
   ]);
 }
 
-function mixture(scene: Scene, draw: Draw): Partial<NetworkConditions> {
+function randomConditions(scene: Scene, draw: Draw): Partial<NetworkConditions> {
   const sometimes = (bound: number): number => (draw(3) === 0 ? draw(bound) : 0);
   return {
-    latency: anyLatency(scene, draw),
+    latency: randomLatency(scene, draw),
     lossPerMillion: sometimes(200_000),
     duplicatePerMillion: sometimes(200_000),
     corruptPerMillion: sometimes(20_000),
@@ -53,7 +53,7 @@ function mixture(scene: Scene, draw: Draw): Partial<NetworkConditions> {
 }
 
 /** Draws latencies up to about `paceUs`, so that elections collide. */
-function anyLatency(scene: Scene, draw: Draw): Latency | null {
+function randomLatency(scene: Scene, draw: Draw): Latency | null {
   switch (draw(4)) {
     case 0:
       return { type: 'pareto', minUs: 100, alphaThousandths: 1_200 + draw(2_000) };

@@ -1,24 +1,24 @@
 import { checkArgument, oneOf, optional } from '../../../base/argument-checks.ts';
 import type { Fault, Shape } from './fault.ts';
-import { type Draw, type FaultSource, now, type PlannedStep, type Scene, shuffled, source } from './source.ts';
+import { type Draw, type FaultSource, now, type PlannedStep, type Scene, shuffle, source } from './source.ts';
 
 type Links = readonly (readonly [number, number])[];
 
 /** Returns every link between the two groups, in both directions. */
-export function between(a: readonly number[], b: readonly number[]): Links {
+export function linksBetween(a: readonly number[], b: readonly number[]): Links {
   return a.flatMap((left) => b.flatMap((right) => [[left, right] as const, [right, left] as const]));
 }
 
 /** Returns every link between different groups. A single group is separated from the rest of `ids`. */
-export function betweenGroups(groups: readonly (readonly number[])[], ids: readonly number[]): Links {
+export function linksBetweenGroups(groups: readonly (readonly number[])[], ids: readonly number[]): Links {
   const [first = []] = groups;
   const sides = groups.length > 1 ? groups : [first, ids.filter((id) => !first.includes(id))];
-  return sides.flatMap((side, at) => between(side, sides.slice(at + 1).flat()));
+  return sides.flatMap((side, at) => linksBetween(side, sides.slice(at + 1).flat()));
 }
 
 /** Returns two random groups in ascending order. Neither is empty, unless there is only one member. */
 export function randomSplit(ids: readonly number[], draw: Draw): [number[], number[]] {
-  const chosen = shuffled(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
+  const chosen = shuffle(ids, draw).slice(0, 1 + draw(Math.max(1, ids.length - 1)));
   return [ids.filter((id) => chosen.includes(id)), ids.filter((id) => !chosen.includes(id))];
 }
 
@@ -30,7 +30,7 @@ export function randomSplit(ids: readonly number[], draw: Draw): [number[], numb
  * - `one-way`: another member, or all others, cannot hear one member;
  * - `bridge`: two groups are connected by one member that reaches both;
  * - `ring`: each member reaches only its two neighbours;
- * - `flapping`: a random one of these partitions comes and goes.
+ * - `planFlapping`: a random one of these partitions comes and goes.
  */
 export function partition(shape?: Shape | 'flapping'): FaultSource {
   const shapes: readonly Shape[] = ['split', 'isolate', 'one-way', 'bridge', 'ring'];
@@ -39,13 +39,13 @@ export function partition(shape?: Shape | 'flapping'): FaultSource {
     if (scene.ids.length < 2) return [];
     const flaps = shape === 'flapping' || (shape === undefined && draw(8) === 0);
     const chosen = shape === undefined || shape === 'flapping' ? (shapes[draw(shapes.length)] as Shape) : shape;
-    const cut: Fault = { type: 'partition', shape: chosen, links: linksOf(chosen, scene, draw) };
-    return flaps ? flapping(cut, scene, draw) : now(cut);
+    const cut: Fault = { type: 'partition', shape: chosen, links: pickLinks(chosen, scene, draw) };
+    return flaps ? planFlapping(cut, scene, draw) : now(cut);
   });
 }
 
 /** Cuts links and repairs them again, several times, with gaps about as long as a timeout. */
-function flapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
+function planFlapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
   const steps: PlannedStep[] = [];
   let afterUs = 0;
   for (let i = 0; i < 6; i++) {
@@ -55,31 +55,31 @@ function flapping(cut: Fault, scene: Scene, draw: Draw): PlannedStep[] {
   return steps;
 }
 
-function linksOf(shape: Shape, scene: Scene, draw: Draw): Links {
-  const mixed = shuffled(scene.ids, draw);
+function pickLinks(shape: Shape, scene: Scene, draw: Draw): Links {
+  const order = shuffle(scene.ids, draw);
   switch (shape) {
     case 'split': {
-      const cut = 1 + draw(mixed.length - 1);
-      return between(mixed.slice(0, cut), mixed.slice(cut));
+      const cut = 1 + draw(order.length - 1);
+      return linksBetween(order.slice(0, cut), order.slice(cut));
     }
     case 'isolate': {
-      const alone = scene.leader() || (mixed[0] as number);
-      return between(
+      const alone = scene.leader() || (order[0] as number);
+      return linksBetween(
         [alone],
-        mixed.filter((id) => id !== alone),
+        order.filter((id) => id !== alone),
       );
     }
     case 'one-way': {
-      const [from, ...others] = mixed as [number, ...number[]];
+      const [from, ...others] = order as [number, ...number[]];
       return (draw(2) === 0 ? others.slice(0, 1) : others).map((to) => [from, to] as const);
     }
     case 'bridge': {
-      const half = (mixed.length - 1) >> 1;
-      return between(mixed.slice(0, half), mixed.slice(half + 1));
+      const half = (order.length - 1) >> 1;
+      return linksBetween(order.slice(0, half), order.slice(half + 1));
     }
     case 'ring':
-      return mixed.flatMap((from, i) =>
-        mixed.filter((_, j) => j !== i && !areNeighbours(i, j, mixed.length)).map((to) => [from, to] as const),
+      return order.flatMap((from, i) =>
+        order.filter((_, j) => j !== i && !areNeighbours(i, j, order.length)).map((to) => [from, to] as const),
       );
   }
 }

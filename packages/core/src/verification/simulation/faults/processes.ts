@@ -2,14 +2,14 @@ import { ANYTHING, checkArgument, FLAG, FUNCTION, fields, STRING } from '../../.
 import { PolderError } from '../../../base/error.ts';
 import type { Control } from '../protocol.ts';
 import { type Ending, FAULTS } from './fault.ts';
-import { type Act, anyOf, type Draw, type FaultSource, now, type PlannedStep, type Scene, source } from './source.ts';
+import { type Act, pickRandom, type Draw, type FaultSource, now, type PlannedStep, type Scene, source } from './source.ts';
 
-/** Shorter than a write takes. */
+/** A delay shorter than any disk write. */
 const NEAR_ZERO_US = 20;
 
-/** Returns a duration of any order of magnitude up to `longestUs`. */
-function anyDelay(longestUs: number, draw: Draw): number {
-  return draw(Math.max(1, longestUs >> draw(12)));
+/** Returns a roughly log-uniform random delay of up to `maxUs`. */
+function randomDelay(maxUs: number, draw: Draw): number {
+  return draw(Math.max(1, maxUs >> draw(12)));
 }
 
 /**
@@ -26,23 +26,23 @@ export function crash(options: { readonly loseUnsynced?: boolean; readonly aimed
     'crash(), or crash({ loseUnsynced: true }); the seed chooses the member',
   );
   return source('crash', 2, (scene, draw) => {
-    const stepping = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
-    if (options.aimed !== false && stepping.length > 0 && draw(2) === 0) {
-      return crashInCall(anyOf(stepping, draw), options.loseUnsynced ?? draw(3) > 0, scene, draw);
+    const sqliteMembers = scene.ids.filter((id) => (scene.steps?.(id).most ?? 0) > 0);
+    if (options.aimed !== false && sqliteMembers.length > 0 && draw(2) === 0) {
+      return crashInCall(pickRandom(sqliteMembers, draw), options.loseUnsynced ?? draw(3) > 0, scene, draw);
     }
     if ((options.aimed ?? scene.aims ?? false) && draw(3) > 0) {
-      const afterUs = draw(4) === 0 ? anyDelay(scene.paceUs, draw) : 1;
+      const afterUs = draw(4) === 0 ? randomDelay(scene.paceUs, draw) : 1;
       const steps: PlannedStep[] = [
         { afterUs, act: { type: 'crash', member: 0, power: options.loseUnsynced ?? true } },
       ];
       // A forgotten vote or acknowledgement does harm only if the peer that relies on it is absent afterwards.
       if (draw(2) === 0) steps.push({ afterUs, act: { type: 'isolatePeer' } });
-      const backUs = afterUs + 1 + anyDelay(scene.paceUs, draw);
-      if (draw(4) > 0) steps.push({ afterUs: backUs, act: { type: 'restart', member: 0 } });
+      const recoverAfterUs = afterUs + 1 + randomDelay(scene.paceUs, draw);
+      if (draw(4) > 0) steps.push({ afterUs: recoverAfterUs, act: { type: 'restart', member: 0 } });
       return now({ type: 'await', moment: 'any', steps });
     }
     const power = options.loseUnsynced ?? draw(3) > 0;
-    return now({ type: 'crash', member: anyOf(scene.ids, draw), power });
+    return now({ type: 'crash', member: pickRandom(scene.ids, draw), power });
   });
 }
 
@@ -95,11 +95,11 @@ export function rollingRestart(options: { readonly graceMs?: number } = {}): Fau
     // A deployment waits until all members are back.
     if (!scene.ids.every((id) => scene.isReady(id))) return [];
     const graceMs = given ?? Math.ceil(scene.paceUs / 100);
-    return now({ type: 'terminate', member: anyOf(scene.ids, draw), graceMs });
+    return now({ type: 'terminate', member: pickRandom(scene.ids, draw), graceMs });
   });
 }
 
-/** A member joins. The protocol must have members that wait to be added. */
+/** A member joins. The protocol must have spare members that can be added. */
 export function newcomer(): FaultSource {
   return source('newcomer', 1, (scene, draw) =>
     [0, 1, 2].map((step) => ({ afterUs: step * (1 + draw(scene.paceUs)), act: { type: 'join' } })),
@@ -110,7 +110,7 @@ export function newcomer(): FaultSource {
 export function pause(): FaultSource {
   return source('pause', 1, (scene, draw) => {
     const leader = scene.leader();
-    const member = leader !== 0 && draw(2) === 0 ? leader : anyOf(scene.ids, draw);
+    const member = leader !== 0 && draw(2) === 0 ? leader : pickRandom(scene.ids, draw);
     return [
       { afterUs: 0, act: { type: 'pause', member } },
       { afterUs: draw(scene.paceUs * 5), act: { type: 'resume', member } },
@@ -149,12 +149,12 @@ export function leaderChurn(): FaultSource {
 /** A partitioned leader, with entries that no one else has, rejoins while its successor crashes. */
 export function leaderReturns(): FaultSource {
   return source('leader returns', 1, (scene, draw) => {
-    const backUs = scene.paceUs + draw(scene.paceUs * 3);
+    const recoverAfterUs = scene.paceUs + draw(scene.paceUs * 3);
     return [
       { afterUs: 0, act: { type: 'heal' } },
       { afterUs: 0, act: { type: 'isolateLeader' } },
-      { afterUs: backUs, act: { type: 'heal' } },
-      { afterUs: backUs, act: { type: 'crashLeader' } },
+      { afterUs: recoverAfterUs, act: { type: 'heal' } },
+      { afterUs: recoverAfterUs, act: { type: 'crashLeader' } },
     ];
   });
 }
@@ -163,7 +163,7 @@ export function leaderReturns(): FaultSource {
 export function rumour(): FaultSource {
   return source('rumour', 1, (scene, draw) => {
     const peer = scene.leader();
-    const member = anyOf(scene.ids, draw);
+    const member = pickRandom(scene.ids, draw);
     return peer === 0 || peer === member
       ? []
       : now({ type: 'control', member, command: { type: 'unreachable', peer } });
@@ -180,7 +180,7 @@ export function operator(name: string, command: (to: number) => Control): FaultS
   checkArgument(FUNCTION, command, 'command', usage);
   return source(name, 1, (scene, draw) => {
     const leader = scene.leader();
-    const to = anyOf(scene.ids, draw);
+    const to = pickRandom(scene.ids, draw);
     return leader === 0 || to === leader ? [] : now({ type: 'control', member: leader, command: command(to) });
   });
 }

@@ -76,12 +76,12 @@ export function source(name: string, weight: number, plan: FaultSource['plan']):
 }
 
 /** Returns a random member, or 0 if there is none. */
-export function anyOf(ids: readonly number[], draw: Draw): number {
+export function pickRandom(ids: readonly number[], draw: Draw): number {
   return ids[draw(ids.length)] ?? 0;
 }
 
 /** Returns the members in random order. */
-export function shuffled(ids: readonly number[], draw: Draw): number[] {
+export function shuffle(ids: readonly number[], draw: Draw): number[] {
   const mixed = [...ids];
   for (let i = mixed.length - 1; i > 0; i--) {
     const j = draw(i + 1);

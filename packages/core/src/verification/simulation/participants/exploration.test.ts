@@ -7,7 +7,7 @@ interface State {
   drawn: number[];
 }
 
-/** Explores one member that draws numbers when it starts and when its timer expires. */
+/** Explores one member that draws random numbers when its timer expires. */
 function explore(
   draws: (self: Self<Message>) => number[],
   bounds: ExplorationBounds = {},
@@ -36,7 +36,7 @@ function explore(
 }
 
 describe('the random numbers of an exploration', () => {
-  it('need one value if they only set timers, however large they may be', () => {
+  it('are tried with one value if they only set timers, however large their bound', () => {
     const waits = (self: Self<Message>): number[] => {
       self.setTimer('again', 1 + self.draw(250_000));
       self.setTimer('other', self.draw(1_000) + self.draw(1_000));
@@ -45,7 +45,7 @@ describe('the random numbers of an exploration', () => {
     expect(explore(waits)).toMatchObject({ states: 3, transitions: 3, complete: true, leftOut: [] });
   });
 
-  it('have all their values tried if they decide something', () => {
+  it('are tried with all values if they affect the state', () => {
     expect(explore((self) => [self.draw(600)], { timeouts: 1 })).toMatchObject({ states: 601, complete: true });
     expect(explore((self) => [self.draw(600)], {}, 577).violation?.actions).toEqual([
       `1's timer "first" is due, drawing 577`,
@@ -53,7 +53,7 @@ describe('the random numbers of an exploration', () => {
     expect(explore((self) => (self.draw(100) < self.draw(100) ? [1] : [2]), {}, 1).violation).not.toBeNull();
   });
 
-  it('are tried in part if there are too many, and the report says so', () => {
+  it('are sampled if there are too many values, and the report says so', () => {
     const large = explore((self) => [self.draw(1_000_000)]);
     expect(large).toMatchObject({ states: 17, complete: false });
     expect(large.leftOut?.join()).toContain('draw(1000000)');

@@ -14,12 +14,12 @@ class Counter {
 const cycle: { next: unknown } = { next: null };
 cycle.next = cycle;
 
-/** One member that does this for each operation. Its clients write what `value` returns. */
-function member(
+/** Returns a scenario whose members call `act` for each operation. Its clients write what `value` returns. */
+function scenarioWith(
   act: (recorder: Recorder, self: Self<Told>, id: number) => unknown,
   value: () => unknown = () => 1,
 ): Scenario<ParticipantTypes> {
-  class Acting extends Recorder {
+  class ScriptedRecorder extends Recorder {
     readonly #self: Self<Told>;
 
     constructor(self: Self<Told>) {
@@ -32,13 +32,13 @@ function member(
       return act(this, this.#self, id) as never;
     }
   }
-  const replicas = recorders(2, { create: (self) => new Acting(self) });
+  const replicas = recorders(2, { create: (self) => new ScriptedRecorder(self) });
   return scenario({ replicas, faultPhaseUs: milliseconds(200), paceUs: milliseconds(10) })
     .workload(direct('writes', 'none', () => ({ f: 'write', key: '', value: value() as Json })))
     .check(check('Anything', () => ({ result: 'valid', sentence: '' })));
 }
 
-const odd: readonly (readonly [unknown, string])[] = [
+const invalid: readonly (readonly [unknown, string])[] = [
   [{ peers: { seen: new Map() } }, '.peers.seen: a Map.'],
   [{ at: new Date(0) }, '.at: a Date.'],
   [[{ last: undefined }], '[0].last: undefined.'],
@@ -50,34 +50,34 @@ const odd: readonly (readonly [unknown, string])[] = [
   [{ total: 1n }, '.total: a bigint.'],
 ];
 
-describe('what a participant keeps, sends, stores and answers', () => {
-  it.each(odd)('must be plain JSON: %o has "%s"', (value, problem) => {
-    const keeps = member((recorder, self, id) => {
+describe('a participant’s state, messages, stored values and responses', () => {
+  it.each(invalid)('must be plain JSON: %o has "%s"', (value, problem) => {
+    const inState = scenarioWith((recorder, self, id) => {
       Object.assign(recorder.state, { value });
       self.ok(id, null);
     });
-    expect(() => keeps.run({ seeds: 1 })).toThrow(`state.value${problem}`);
-    const sends = member((_, self) => self.broadcast({ type: 'told', value: value as Json }));
-    expect(() => sends.run({ seeds: 1 })).toThrow(`message.value${problem}`);
-    const stores = member((_, self) => self.store('x', value as Json));
-    expect(() => stores.run({ seeds: 1 })).toThrow(`stored value "x"${problem}`);
-    const answers = member((_, self, id) => self.ok(id, value as Json));
-    expect(() => answers.run({ seeds: 1 })).toThrow(`answer${problem}`);
-    const asks = member(
+    expect(() => inState.run({ seeds: 1 })).toThrow(`state.value${problem}`);
+    const inMessage = scenarioWith((_, self) => self.broadcast({ type: 'told', value: value as Json }));
+    expect(() => inMessage.run({ seeds: 1 })).toThrow(`message.value${problem}`);
+    const inStorage = scenarioWith((_, self) => self.store('x', value as Json));
+    expect(() => inStorage.run({ seeds: 1 })).toThrow(`stored value "x"${problem}`);
+    const inResponse = scenarioWith((_, self, id) => self.ok(id, value as Json));
+    expect(() => inResponse.run({ seeds: 1 })).toThrow(`answer${problem}`);
+    const inRequest = scenarioWith(
       (_, self, id) => self.ok(id, null),
       () => value,
     );
-    expect(() => asks.run({ seeds: 1 })).toThrow(`value${problem}`);
+    expect(() => inRequest.run({ seeds: 1 })).toThrow(`value${problem}`);
   });
 
-  it('must not contain itself', () => {
-    const keeps = member((recorder) => Object.assign(recorder.state, cycle));
-    expect(() => keeps.run({ seeds: 1 })).toThrow(/^state\.next\.next.*: a cycle\. Member \d keeps it/);
+  it('must not contain cycles', () => {
+    const inState = scenarioWith((recorder) => Object.assign(recorder.state, cycle));
+    expect(() => inState.run({ seeds: 1 })).toThrow(/^state\.next\.next.*: a cycle\. Member \d keeps it/);
   });
 
-  it('may have no prototype, or one of another global scope', () => {
+  it('may have no prototype, or one from another realm', () => {
     const foreign = Object.assign(Object.create(Object.create(null)), { a: [1, 'b', null, { c: true }] });
-    const plain = member((recorder, self, id) => {
+    const plain = scenarioWith((recorder, self, id) => {
       Object.assign(recorder.state, { foreign, bare: Object.assign(Object.create(null), { a: 1 }) });
       self.ok(id, foreign);
     });
@@ -85,9 +85,9 @@ describe('what a participant keeps, sends, stores and answers', () => {
   });
 });
 
-describe('an answer', () => {
-  it('stays as it was when it was given, although the member changes its list', () => {
-    const { history } = member((recorder, self, id) => {
+describe('a response', () => {
+  it('is a copy, which later changes to the member’s list do not affect', () => {
+    const { history } = scenarioWith((recorder, self, id) => {
       recorder.state.heard.push('x');
       self.ok(id, recorder.state.heard);
     }).record(1);
@@ -97,21 +97,21 @@ describe('an answer', () => {
     expect(new Set(lengths).size).toBeGreaterThan(5);
   });
 
-  it('may have no value, which is null', () => {
-    const { history } = member((_, self, id) => self.ok(id, undefined as never)).record(1);
+  it('without a value is recorded as null', () => {
+    const { history } = scenarioWith((_, self, id) => self.ok(id, undefined as never)).record(1);
     expect(history.find(({ type }) => type === 'ok')?.value).toBeNull();
   });
 
-  it('is rejected if it has another completion', () => {
-    const odd = member((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
-    expect(() => odd.run({ seeds: 1 })).toThrow(
+  it('is rejected if its completion is invalid', () => {
+    const invalid = scenarioWith((_, self, id) => self.answer(id, { completion: 'done' as 'ok', value: 1 }));
+    expect(() => invalid.run({ seeds: 1 })).toThrow(
       'an answer with the completion done: it must be "ok", "fail" or "info"',
     );
   });
 });
 
 describe('a callback that returns a promise', () => {
-  it.each(['onStart', 'onMessage', 'onOperation', 'onTimer', 'onStored'] as const)('is refused: %s', (callback) => {
+  it.each(['onStart', 'onMessage', 'onOperation', 'onTimer', 'onStored'] as const)('is rejected: %s', (callback) => {
     const create = (self: Self<Told>): Recorder => {
       const recorder = new Recorder(self);
       const original = recorder[callback].bind(recorder) as (...args: unknown[]) => void;
@@ -127,12 +127,12 @@ describe('a callback that returns a promise', () => {
       { f: 'timer', key: '', value: ['a', 100] },
       { f: 'store', key: '', value: ['a', 1] },
     ];
-    const asked = scenario({ replicas: recorders(2, { create }) }).workload(
+    const underTest = scenario({ replicas: recorders(2, { create }) }).workload(
       direct('all', 'none', ({ draw }) => operations[draw(3)] ?? { f: 'time', key: '', value: null }),
     );
-    const refused = { code: 'AsyncCallback', message: expect.stringContaining('@polder/testing') };
-    expect(() => asked.run({ seeds: 1 })).toThrow(expect.objectContaining(refused));
-    expect(() => asked.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
+    const expectedError = { code: 'AsyncCallback', message: expect.stringContaining('@polder/testing') };
+    expect(() => underTest.run({ seeds: 1 })).toThrow(expect.objectContaining(expectedError));
+    expect(() => underTest.run({ seeds: 1 })).toThrow(new RegExp(`^${callback} of member \\d returned a promise`));
   });
 
   it('is rejected as `create`, too', () => {

@@ -23,7 +23,7 @@ interface State {
 }
 
 type Remembers = NonNullable<ParticipantsOptions<Message, State>['remembers']>;
-type Mistake = 'none' | 'votes early' | 'answers early';
+type Bug = 'none' | 'votes early' | 'answers early';
 
 const remembersVotes: Remembers = ({ to, message }, { term, votedFor }) =>
   message?.type !== 'vote' || term > message.term || (term === message.term && votedFor === to);
@@ -33,23 +33,23 @@ const remembersTickets: Remembers = ({ operation, value }, { taken }) =>
 class Voter implements Participant<Message> {
   state: State = { term: 0, votedFor: 0, taken: 0, votes: [], clients: [] };
   readonly #self: Self<Message>;
-  readonly #mistake: Mistake;
+  readonly #bug: Bug;
 
-  constructor(self: Self<Message>, mistake: Mistake) {
+  constructor(self: Self<Message>, bug: Bug) {
     this.#self = self;
-    this.#mistake = mistake;
+    this.#bug = bug;
   }
 
   onStart({ vote, taken }: Parameters<Participant<Message>['onStart']>[0]): void {
     Object.assign(this.state, vote ?? {}, { taken: taken ?? 0 });
   }
 
-  /** Asks for votes, and takes a ticket. */
+  /** Requests votes, and issues the next ticket number to the client. */
   onOperation(id: number): void {
     this.#self.broadcast({ type: 'ask', term: this.state.term + 1 });
     const taken = ++this.state.taken;
     this.#self.store('taken', taken);
-    if (this.#mistake === 'answers early') this.#self.ok(id, taken);
+    if (this.#bug === 'answers early') this.#self.ok(id, taken);
     this.state.clients.push({ id, taken });
   }
 
@@ -58,9 +58,9 @@ class Voter implements Participant<Message> {
     if (type !== 'ask' || term <= state.term) return;
     Object.assign(state, { term, votedFor: from });
     this.#self.store('vote', { term, votedFor: from });
-    // The vote is in the state, and not yet stored. Other messages may leave.
+    // The vote is in memory but not yet durable. Messages that do not depend on it may be sent.
     this.#self.broadcast({ type: 'hello', term });
-    if (this.#mistake === 'votes early') this.#self.send(from, { type: 'vote', term });
+    if (this.#bug === 'votes early') this.#self.send(from, { type: 'vote', term });
     else state.votes.push({ to: from, term });
   }
 
@@ -72,12 +72,12 @@ class Voter implements Participant<Message> {
   }
 }
 
-function voters(mistake: Mistake, remembers: Remembers): Scenario<ParticipantTypes> {
+function voters(bug: Bug, remembers: Remembers): Scenario<ParticipantTypes> {
   const replicas = participants<Message, State>({
     name: 'voters',
     members: 3,
     messages: ['ask', 'vote', 'hello'],
-    create: (self) => new Voter(self, mistake),
+    create: (self) => new Voter(self, bug),
     remembers,
   });
   return scenario({ replicas, faultPhaseUs: 1_000_000 })
@@ -86,39 +86,39 @@ function voters(mistake: Mistake, remembers: Remembers): Scenario<ParticipantTyp
     .faults(crash(), blackout(), network.any());
 }
 
-const brokenBy = (tried: Scenario<ParticipantTypes>, seeds: number) =>
-  tried.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
+const findMemoryViolations = (underTest: Scenario<ParticipantTypes>, seeds: number) =>
+  underTest.run({ seeds }).violations.filter(({ rule }) => rule === 'Memory');
 
 describe('a member that has crashed', () => {
   it('must remember its votes, and does if it stores them first', () => {
-    expect(brokenBy(voters('none', remembersVotes), 20)).toEqual([]);
-    const [found] = brokenBy(voters('votes early', remembersVotes), 10);
+    expect(findMemoryViolations(voters('none', remembersVotes), 20)).toEqual([]);
+    const [found] = findMemoryViolations(voters('votes early', remembersVotes), 10);
     expect(found?.sentence).toMatch(
       /^member \d sent {"type":"vote","term":\d+} to member \d, crashed, and has forgotten/,
     );
   });
 
-  it('must remember what it has answered to clients', () => {
-    expect(brokenBy(voters('votes early', remembersTickets), 20)).toEqual([]);
-    const [found] = brokenBy(voters('answers early', remembersTickets), 10);
+  it('must remember its responses to clients', () => {
+    expect(findMemoryViolations(voters('votes early', remembersTickets), 20)).toEqual([]);
+    const [found] = findMemoryViolations(voters('answers early', remembersTickets), 10);
     expect(found?.sentence).toMatch(/^member \d answered a client's "take" with \d+, crashed, and has forgotten/);
   });
 
   it('may forget if its disk was lost', () => {
-    const tried = voters('none', remembersVotes).faults(disk.lost(), crash());
-    const report = tried.run({ seeds: 20 });
+    const underTest = voters('none', remembersVotes).faults(disk.lost(), crash());
+    const report = underTest.run({ seeds: 20 });
     expect(report.faults.wipe).toBeGreaterThan(5);
     expect(report.violations.filter(({ rule }) => rule === 'Memory')).toEqual([]);
   });
 
-  it('is judged in the same way by a run that continues from its saved bytes', () => {
+  it('gets the same verdict in a run that resumes from a save', () => {
     const { spec } = voters('votes early', remembersVotes);
-    const seed = brokenBy(voters('votes early', remembersVotes), 10)[0]?.seed ?? 0;
-    const straight = new Run(spec, seed).play();
-    expect(straight.violation?.rule).toBe('Memory');
+    const seed = findMemoryViolations(voters('votes early', remembersVotes), 10)[0]?.seed ?? 0;
+    const uninterrupted = new Run(spec, seed).play();
+    expect(uninterrupted.violation?.rule).toBe('Memory');
     const [first, second] = [new Run(spec, seed), new Run(spec, seed)];
-    while (first.simulation.events < straight.events - 50) first.step();
+    while (first.simulation.events < uninterrupted.events - 50) first.step();
     second.load(first.save());
-    expect(second.play().violation).toEqual(straight.violation);
+    expect(second.play().violation).toEqual(uninterrupted.violation);
   });
 });

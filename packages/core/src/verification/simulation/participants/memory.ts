@@ -1,4 +1,7 @@
-/** Checks that, after a crash, members still remember what they have told others; see `remembers`. */
+/**
+ * Checks durability: after a crash, a member's state must still back the messages and responses it sent. See
+ * `remembers`.
+ */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { requireBoolean } from '../errors.ts';
 import { json, jsonMap } from '../json-codecs.ts';
@@ -6,15 +9,15 @@ import type { Completion, Json, RunContext } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
 import type { Message, Participant, ParticipantsOptions, Self, Told } from './participant.ts';
 
-export class Memory<M extends Message, State> extends Archived {
+export class DurabilityChecker<M extends Message, State> extends Archived {
   readonly #options: ParticipantsOptions<M, State>;
   readonly #context: RunContext;
   /** The present or last incarnation of each member. */
   readonly #incarnations = new Map<number, Participant<M>>();
-  /** What each member has told and must remember. */
+  /** The messages and responses that each member must still remember after a crash. */
   #obligations = new Map<number, Told<M>[]>();
-  /** Operations without an answer, by ID. */
-  #asked = new Map<number, Intent>();
+  /** Operations without a response, by ID. */
+  #pending = new Map<number, Intent>();
   /** Members that have read their disk since their last crash. */
   #started: number[] = [];
   /** Members with a damaged disk, which may forget. */
@@ -29,21 +32,21 @@ export class Memory<M extends Message, State> extends Archived {
   /** Creates a participant and records its messages and responses. */
   create(self: Self<M>): Participant<M> {
     const { member, members } = self;
-    const tell = (told: Told<M>): void => this.#onTold(member, told, blank);
+    const recordOutput = (output: Told<M>): void => this.#onOutput(member, output, initialState);
     const onAnswer = (id: number, completion: Completion, value: Json): void => {
-      const operation = this.#asked.get(id);
-      this.#asked.delete(id);
-      if (operation !== undefined && completion === 'ok') tell({ to: 0, operation, value });
+      const operation = this.#pending.get(id);
+      this.#pending.delete(id);
+      if (operation !== undefined && completion === 'ok') recordOutput({ to: 0, operation, value });
     };
     const participant = this.#options.create({
       ...self,
       send: (to, message) => {
         self.send(to, message);
-        tell({ to, message });
+        recordOutput({ to, message });
       },
       broadcast: (message) => {
         self.broadcast(message);
-        for (const to of members) if (to !== member) tell({ to, message });
+        for (const to of members) if (to !== member) recordOutput({ to, message });
       },
       ok: (id, value) => {
         self.ok(id, value);
@@ -54,17 +57,17 @@ export class Memory<M extends Message, State> extends Archived {
         onAnswer(id, answer.completion, answer.value);
       },
     });
-    const blank: State = copied(participant.state as State);
+    const initialState: State = deepCopy(participant.state as State);
     const onStart = participant.onStart.bind(participant);
     const onOperation = participant.onOperation.bind(participant);
-    // What the callbacks return is passed on, so that an asynchronous one is noticed.
+    // The wrappers forward return values, so that asynchronous callbacks are still detected.
     participant.onStart = (stored) => {
       const returned = onStart(stored);
       this.#onStarted(member, participant.state as State);
       return returned;
     };
     participant.onOperation = (id, operation) => {
-      this.#asked.set(id, operation);
+      this.#pending.set(id, operation);
       return onOperation(id, operation);
     };
     this.#incarnations.set(member, participant);
@@ -78,10 +81,10 @@ export class Memory<M extends Message, State> extends Archived {
     if (!this.#started.includes(member)) return;
     this.#started = this.#started.filter((each) => each !== member);
     const state = this.#incarnations.get(member)?.state as State;
-    const promises = this.#obligations.get(member) ?? [];
+    const obligations = this.#obligations.get(member) ?? [];
     this.#obligations.set(
       member,
-      promises.filter((told) => this.#knows(state, told)),
+      obligations.filter((output) => this.#remembers(state, output)),
     );
   }
 
@@ -91,42 +94,42 @@ export class Memory<M extends Message, State> extends Archived {
 
   archive(field: Archive): void {
     this.#obligations = field(jsonMap(), this.#obligations);
-    this.#asked = field(jsonMap(), this.#asked);
+    this.#pending = field(jsonMap(), this.#pending);
     this.#started = field(json(), this.#started);
     this.#damaged = field(json(), this.#damaged);
   }
 
-  #onTold(member: number, told: Told<M>, blank: State): void {
-    // What even a fresh member knows need not be persisted.
-    if (this.#knows(blank, told)) return;
-    const promises = this.#obligations.get(member) ?? [];
-    promises.push(copied(told));
-    this.#obligations.set(member, promises);
+  #onOutput(member: number, output: Told<M>, initialState: State): void {
+    // An output that even the initial state satisfies needs no persistence.
+    if (this.#remembers(initialState, output)) return;
+    const obligations = this.#obligations.get(member) ?? [];
+    obligations.push(deepCopy(output));
+    this.#obligations.set(member, obligations);
   }
 
   #onStarted(member: number, state: State): void {
     this.#started.push(member);
     if (this.#damaged.includes(member)) return;
-    const forgotten = this.#obligations.get(member)?.find((told) => !this.#knows(state, told));
+    const forgotten = this.#obligations.get(member)?.find((output) => !this.#remembers(state, output));
     if (forgotten === undefined) return;
     this.#context.violated('Memory', `member ${member} ${describe(forgotten)}, crashed, and has forgotten it`);
   }
 
-  #knows(state: State, told: Told<M>): boolean {
-    return requireBoolean('`remembers`', this.#options.remembers?.(told, state));
+  #remembers(state: State, output: Told<M>): boolean {
+    return requireBoolean('`remembers`', this.#options.remembers?.(output, state));
   }
 }
 
-function copied<Value>(value: Value): Value {
+function deepCopy<Value>(value: Value): Value {
   return JSON.parse(JSON.stringify(value));
 }
 
-function describe<M extends Message>(told: Told<M>): string {
-  if (told.operation === undefined) return `sent ${shortened(told.message)} to member ${told.to}`;
-  return `answered a client's "${told.operation.f}" with ${shortened(told.value)}`;
+function describe<M extends Message>(output: Told<M>): string {
+  if (output.operation === undefined) return `sent ${abbreviate(output.message)} to member ${output.to}`;
+  return `answered a client's "${output.operation.f}" with ${abbreviate(output.value)}`;
 }
 
-function shortened(value: unknown): string {
+function abbreviate(value: unknown): string {
   const text = JSON.stringify(value);
   return text.length > 200 ? `${text.slice(0, 200)}…` : text;
 }

@@ -18,7 +18,7 @@ export interface Participant<M extends Message> {
   /** Called at each start with the stored values: all for which `onStored` was called, and perhaps later ones. */
   onStart(stored: Readonly<Record<string, Json>>): void;
   onMessage(from: number, message: M): void;
-  /** Called when a client sends an operation. Answer it through `self.answer`, now, later or never. */
+  /** Called when a client sends an operation. Respond through `self.answer`, now, later or never. */
   onOperation(id: number, operation: Intent): void;
   onTimer?(name: string): void;
   /** Called when the value stored under this name is durable. */
@@ -36,9 +36,9 @@ export interface Self<M extends Message> {
   /** Calls `onTimer(name)` once, after `afterUs` microseconds. A later call with the same name replaces the timer. */
   setTimer(name: string, afterUs: number): void;
   cancelTimer(name: string): void;
-  /** Answers an operation. Only the first answer counts. */
+  /** Responds to an operation. Only the first response counts. */
   answer(id: number, answer: Answer): void;
-  /** Answers that the operation succeeded, with its value. */
+  /** Responds that the operation succeeded, with its result. */
   ok(id: number, value: Json): void;
   /**
    * Responds that the operation definitely did not happen. If `ask` names another member, the client is redirected to
@@ -55,7 +55,7 @@ export interface Self<M extends Message> {
   wallMs(): number;
 }
 
-/** The states of all members in the order of their numbers, null for those that are down. Invariants read them. */
+/** The states of all members, ordered by ID, with null for those that are down. Invariants read them. */
 export type States<State> = readonly (State | null)[];
 
 /** An invariant over the states of all members. */
@@ -80,8 +80,8 @@ export interface ParticipantsOptions<M extends Message, State> {
   /** Invariants, checked after every event and in explorations. Each returns true or describes the violation. */
   readonly always?: readonly StateInvariant<State>[];
   /**
-   * Whether a member in this state still knows what it has told; true for anything it need not remember. What it knew
-   * when it crashed, it must know again after `onStart`. Otherwise it violates `Memory`.
+   * Whether a member in this state still remembers an output that it has sent. Return true for outputs that it may
+   * forget. Whatever it remembered at a crash, it must remember again after `onStart`, or it violates `Memory`.
    */
   readonly remembers?: (told: Told<M>, state: State) => boolean;
   /** For `eventually`: returns null if the members are idle and agree, else what is missing. */

@@ -8,7 +8,7 @@ import type { Model } from '../../explore/index.ts';
 import type { Json } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
 import type { Message, Participant, ParticipantsOptions, Self, States } from './participant.ts';
-import { DRAWS_MAX, PlannedDraws } from './planned-draws.ts';
+import { MAX_DRAWS, PlannedDraws } from './planned-draws.ts';
 
 interface MemberState {
   readonly state: Json;
@@ -27,7 +27,7 @@ interface Envelope {
 
 interface WorldState {
   readonly members: readonly MemberState[];
-  /** Messages in flight as text, in sorted order. The same message may occur more than once. */
+  /** Messages in flight as sorted JSON strings. The same message may occur more than once. */
   readonly messages: readonly string[];
   /** Number of operations that clients have sent. */
   readonly asked: number;
@@ -45,10 +45,10 @@ type Action = { readonly draws: readonly number[] } & (
   | { readonly type: 'crash' | 'start'; readonly member: number }
 );
 
-/** For a larger bound, this many values are sampled first, to see whether the random value only sets a timer. */
+/** For bounds above this, so many values are sampled first, to see whether the random value only sets a timer. */
 const SAMPLES = 16;
-/** For a larger bound, not all values are tried. */
-const VALUES_MAX = 1_000;
+/** For bounds above this, only the samples are tried. */
+const MAX_VALUES = 1_000;
 const TOO_MANY_DRAWS = 'some combinations of random numbers, because a step draws too many';
 /** Without a limit, a large scope would end only when the memory is full. */
 const MAX_STATES = 1_000_000;
@@ -64,7 +64,7 @@ export function exploreParticipants<M extends Message, State>(
 
 class ParticipantsModel<M extends Message, State> implements Model<WorldState, Action> {
   readonly always: Model<WorldState, Action>['always'];
-  /** Sentences about random numbers that were not tried. */
+  /** Notes on the random values that were not tried. */
   readonly leftOut = new Set<string>();
   readonly #options: ParticipantsOptions<M, State>;
   readonly #bounds: ExplorationBounds & { readonly maxStates: number };
@@ -84,12 +84,12 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
 
   initial(): readonly WorldState[] {
     const { timeouts = 2, crashes = 0, duplicates = 0 } = this.#bounds;
-    const nobody: MemberState = { state: null, timers: [], stored: {}, storing: [] };
-    const members = this.#ids.map(() => nobody);
+    const emptyMember: MemberState = { state: null, timers: [], stored: {}, storing: [] };
+    const members = this.#ids.map(() => emptyMember);
     let worlds: WorldState[] = [{ members, messages: [], asked: 0, timeouts, crashes, duplicates }];
     for (const member of this.#ids) {
       const started = worlds.flatMap((world) => {
-        const actions = this.#withDraws(world, { type: 'start', member, draws: [] });
+        const actions = this.#expandDraws(world, { type: 'start', member, draws: [] });
         return actions.map((action) => this.next(world, action));
       });
       worlds = started.slice(0, this.#bounds.maxStates);
@@ -105,13 +105,13 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       if (world.duplicates > 0) actions.push({ type: 'deliver', envelope, keeps: true, draws: [] });
     }
     for (const member of this.#ids) {
-      const { timers, storing } = memberOf(world, member);
+      const { timers, storing } = getMember(world, member);
       if (world.timeouts > 0) for (const name of timers) actions.push({ type: 'timer', member, name, draws: [] });
       if (storing.length > 0) actions.push({ type: 'stored', member, draws: [] });
       if (world.crashes > 0) actions.push({ type: 'crash', member, draws: [] });
       if (world.asked < (this.#bounds.operations?.length ?? 0)) actions.push({ type: 'ask', member, draws: [] });
     }
-    return actions.flatMap((action) => this.#withDraws(world, action));
+    return actions.flatMap((action) => this.#expandDraws(world, action));
   }
 
   next(world: WorldState, action: Action): WorldState {
@@ -146,7 +146,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   /** Returns one action for each combination of random numbers that the participant may draw. */
-  #withDraws(world: WorldState, action: Action): Action[] {
+  #expandDraws(world: WorldState, action: Action): Action[] {
     const complete: Action[] = [];
     const open = [action];
     for (let each = open.pop(); each !== undefined; each = open.pop()) {
@@ -154,10 +154,10 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
       this.#perform(world, each, draws);
       if (draws.missing === 0) {
         complete.push(each);
-      } else if (each.draws.length === DRAWS_MAX || complete.length + open.length > this.#bounds.maxStates) {
+      } else if (each.draws.length === MAX_DRAWS || complete.length + open.length > this.#bounds.maxStates) {
         this.leftOut.add(TOO_MANY_DRAWS);
       } else {
-        const values = this.#valuesOf(world, each, draws.missing);
+        const values = this.#pickValues(world, each, draws.missing);
         for (const value of values) open.push({ ...each, draws: [...each.draws, value] });
       }
     }
@@ -165,17 +165,17 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 
   /** Returns the values to try for the next draw of a step, the largest first. */
-  #valuesOf(world: WorldState, action: Action, bound: number): number[] {
+  #pickValues(world: WorldState, action: Action, bound: number): number[] {
     const all = (count: number): number[] => Array.from({ length: count }, (_, i) => count - 1 - i);
     if (bound <= SAMPLES) return all(bound);
     const samples = all(SAMPLES).map((i) => Math.floor((i * (bound - 1)) / (SAMPLES - 1)));
     if (this.#onlySetsTimers(world, action, samples)) return [0];
-    if (bound <= VALUES_MAX) return all(bound);
+    if (bound <= MAX_VALUES) return all(bound);
     this.leftOut.add(`draw(${bound}): ${SAMPLES} of its values were tried, because it decides more than a timer`);
     return samples;
   }
 
-  /** Whether these values of the next draw change when timers are due, and nothing else. Time is left out here. */
+  /** Whether these values of the next draw affect only timer delays, which the model ignores. */
   #onlySetsTimers(world: WorldState, action: Action, values: readonly number[]): boolean {
     return (['least', 'most'] as const).every((others) => {
       const delays = new Set<string>();
@@ -195,18 +195,18 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     switch (action.type) {
       case 'deliver': {
         const { from, to, message } = JSON.parse(action.envelope) as Envelope;
-        const left = action.keeps ? { ...world, duplicates: world.duplicates - 1 } : without(world, action.envelope);
+        const left = action.keeps ? { ...world, duplicates: world.duplicates - 1 } : withoutMessage(world, action.envelope);
         return step(left, to, (participant) => participant.onMessage(from, message as M));
       }
       case 'timer': {
         const { member, name } = action;
-        const timers = memberOf(world, member).timers.filter((timer) => timer !== name);
+        const timers = getMember(world, member).timers.filter((timer) => timer !== name);
         const due = withMember({ ...world, timeouts: world.timeouts - 1 }, member, { timers });
         return step(due, member, (participant) => participant.onTimer?.(name));
       }
       case 'stored': {
         const { member } = action;
-        const { stored, storing } = memberOf(world, member);
+        const { stored, storing } = getMember(world, member);
         const [name, value] = defined(storing[0], 'something is under way to the disk');
         const durable = withMember(world, member, { stored: { ...stored, [name]: value }, storing: storing.slice(1) });
         return step(durable, member, (participant) => participant.onStored?.(name));
@@ -228,7 +228,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   /** Starts a member. Values that were still being written are lost. */
   #start(world: WorldState, member: number, draws: PlannedDraws): WorldState {
     const fresh = withMember(world, member, { state: null, timers: [], storing: [] });
-    const { stored } = memberOf(world, member);
+    const { stored } = getMember(world, member);
     return this.#step(fresh, member, (participant) => participant.onStart(stored), draws, true);
   }
 
@@ -239,11 +239,11 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     draws: PlannedDraws,
     isStart = false,
   ): WorldState {
-    const before = memberOf(world, member);
+    const before = getMember(world, member);
     const timers = new Set(before.timers);
     const storing = [...before.storing];
     const messages = [...world.messages];
-    const self = this.#self(member, { timers, storing, messages, draws });
+    const self = this.#createSelf(member, { timers, storing, messages, draws });
     const participant = this.#options.create(self);
     if (!isStart) participant.state = JSON.parse(JSON.stringify(before.state));
     draws.use(() => act(participant));
@@ -252,7 +252,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     return { ...after, messages: messages.sort() };
   }
 
-  #self(
+  #createSelf(
     member: number,
     effects: {
       readonly timers: Set<string>;
@@ -277,13 +277,13 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
         effects.draws.delays.push(afterUs);
       },
       cancelTimer: (name) => effects.timers.delete(name),
-      // Explorations do not judge what clients receive.
+      // Explorations do not check responses to clients.
       answer: () => {},
       ok: () => {},
       fail: () => {},
       store: (name, value) => effects.storing.push([name, value]),
       draw: (bound) => effects.draws.next(bound),
-      // Any timer may be due at any moment, so clocks stand still. A protocol that decides by clocks is not fully
+      // Any timer may fire at any moment, so clocks stand still. A protocol that depends on clocks is not fully
       // explored.
       nowUs: () => 0,
       wallMs: () => 0,
@@ -291,7 +291,7 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
   }
 }
 
-function memberOf(world: WorldState, member: number): MemberState {
+function getMember(world: WorldState, member: number): MemberState {
   return defined(world.members[member - 1], 'a member has an id from 1 to n');
 }
 
@@ -300,7 +300,7 @@ function withMember(world: WorldState, member: number, change: Partial<MemberSta
   return { ...world, members };
 }
 
-function without(world: WorldState, envelope: string): WorldState {
+function withoutMessage(world: WorldState, envelope: string): WorldState {
   const at = world.messages.indexOf(envelope);
   return { ...world, messages: world.messages.filter((_, i) => i !== at) };
 }

@@ -7,15 +7,15 @@ import { RecorderWorld, recorders } from './recorder.test-support.ts';
 
 const MS = 1_000;
 
-/** One member that runs and has read its disk. */
-function started(seed = 1, members = 1): RecorderWorld {
+/** Returns a world whose members have started and read their disks. */
+function startWorld(seed = 1, members = 1): RecorderWorld {
   const world = new RecorderWorld(members, seed);
   world.simulation.run(10 * MS);
   return world;
 }
 
-describe('participants that answer each message with many', () => {
-  it('end the run with an error, because it would never end', () => {
+describe('participants that amplify messages', () => {
+  it('abort the otherwise endless run with an error', () => {
     const protocol = participants<{ readonly type: 'echo' }>({
       name: 'echoes',
       members: 31,
@@ -34,7 +34,7 @@ describe('participants that answer each message with many', () => {
 
 describe("a participant's timers", () => {
   it('expire once, in the order of their times', () => {
-    const world = started();
+    const world = startWorld();
     for (const [name, afterMs] of [
       ['late', 9],
       ['early', 3],
@@ -47,7 +47,7 @@ describe("a participant's timers", () => {
   });
 
   it('replace earlier ones of the same name', () => {
-    const world = started();
+    const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
     world.ask(1, 'timer', ['a', 20 * MS]);
@@ -58,7 +58,7 @@ describe("a participant's timers", () => {
   });
 
   it('never expire if they are cancelled', () => {
-    const world = started();
+    const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'cancel', 'a');
     world.simulation.run(50 * MS);
@@ -66,10 +66,10 @@ describe("a participant's timers", () => {
   });
 
   it('that are overdue expire in order, and each may cancel later ones', () => {
-    const world = started();
+    const world = startWorld();
     world.ask(1, 'timer', ['second', 5 * MS + 1]);
     world.ask(1, 'timer', ['first', 5 * MS]);
-    // Paused, so that both are overdue when it goes on.
+    // Pauses the member, so that both timers are overdue when it resumes.
     world.simulation.run(MS);
     world.simulation.pause(1);
     world.simulation.run(20 * MS);
@@ -79,7 +79,7 @@ describe("a participant's timers", () => {
   });
 
   it('end with the incarnation that set them', () => {
-    const world = started();
+    const world = startWorld();
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.simulation.run(MS);
     world.simulation.crash(1, false);
@@ -89,7 +89,7 @@ describe("a participant's timers", () => {
   });
 
   it("follow the member's own clock", () => {
-    const world = started(1, 2);
+    const world = startWorld(1, 2);
     applyFault(world.simulation, { type: 'clock', member: 1, driftPpm: -100_000, stepMs: 0 });
     for (const member of [1, 2]) world.ask(member, 'timer', ['a', 100 * MS]);
     world.simulation.run(105 * MS);
@@ -109,7 +109,7 @@ describe("a participant's stored values", () => {
 
   it('survive a power loss once onStored was called; the last value of each name counts', () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const world = started(seed);
+      const world = startWorld(seed);
       for (const [name, value] of [
         ['a', 1],
         ['b', { deep: [null, 'x'] }],
@@ -123,30 +123,30 @@ describe("a participant's stored values", () => {
     }
   });
 
-  it('may be lost or kept before that, but completely and in order; torn ones are cut off, so that later ones last', () => {
-    const kept = new Set<number>();
+  it('survive as a prefix of whole values if unsynced; a torn tail is truncated so later writes survive', () => {
+    const extraCounts = new Set<number>();
     for (let seed = 1; seed <= 150; seed++) {
-      const world = started(seed);
+      const world = startWorld(seed);
       const value = 'x'.repeat(700);
       for (let i = 0; i < 6; i++) world.ask(1, 'store', [`v${i}`, value]);
       world.simulation.run(seed * 20);
-      const promised = world.heard(1).length;
+      const acknowledged = world.heard(1).length;
       const found = restart(world);
       const names = Object.keys(found);
       expect(names, `seed ${seed}`).toEqual(['v0', 'v1', 'v2', 'v3', 'v4', 'v5'].slice(0, names.length));
       expect(Object.values(found).every((each) => each === value)).toBe(true);
-      // What it was told to be durable is there.
-      expect(names.length).toBeGreaterThanOrEqual(promised);
-      kept.add(names.length - promised);
+      // Every value acknowledged through `onStored` has survived.
+      expect(names.length).toBeGreaterThanOrEqual(acknowledged);
+      extraCounts.add(names.length - acknowledged);
       world.ask(1, 'store', ['after', seed]);
       world.simulation.run(20 * MS);
       expect(restart(world), `seed ${seed}`).toEqual({ ...found, after: seed });
     }
-    expect(kept.size).toBeGreaterThan(2);
+    expect(extraCounts.size).toBeGreaterThan(2);
   });
 
   it('are lost with the disk', () => {
-    const world = started();
+    const world = startWorld();
     world.ask(1, 'store', ['a', 1]);
     world.simulation.run(20 * MS);
     world.simulation.wipe(1);
@@ -169,7 +169,7 @@ describe('a participant', () => {
   });
 
   it('receives requests only while it runs, and leaves them in doubt when it dies', () => {
-    const world = started();
+    const world = startWorld();
     const open = world.ask(1, 'stay');
     world.simulation.run(MS);
     expect(world.answers.get(open)).toBeUndefined();
@@ -190,15 +190,15 @@ describe('a participant', () => {
 
   it('may send only messages that its protocol lists, and none to itself', () => {
     const { simulation } = new RecorderWorld(1);
-    const odd = new Simulation({ protocol: recorders(2, { messages: [] }), seed: 1 });
-    odd.run(10 * MS);
-    odd.ask(1, { f: 'tell', key: '', value: 1 });
-    expect(() => odd.run(10 * MS)).toThrow('every type of message is listed');
+    const misconfigured = new Simulation({ protocol: recorders(2, { messages: [] }), seed: 1 });
+    misconfigured.run(10 * MS);
+    misconfigured.ask(1, { f: 'tell', key: '', value: 1 });
+    expect(() => misconfigured.run(10 * MS)).toThrow('every type of message is listed');
     expect(() => simulation.network.send(0, 1, 1, new Uint8Array([0]))).toThrow('does not send to itself');
   });
 
-  it('continues from its saved bytes while it stores values, with its timers', () => {
-    const world = started(3, 2);
+  it('resumes from a save with its pending writes and timers', () => {
+    const world = startWorld(3, 2);
     world.ask(1, 'timer', ['a', 5 * MS]);
     world.ask(1, 'store', ['x', 1]);
     world.ask(2, 'tell', 'hello');

@@ -4,7 +4,7 @@ import { PolderError } from '../../../base/error.ts';
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
 import type { DiskResult } from '../../../world/world.ts';
 import { isPromise, rejectReturnValue, requireBoolean, requirePlainJson, ScenarioError } from '../errors.ts';
-import { copyOf, json, jsonMap } from '../json-codecs.ts';
+import { deepCopy, json, jsonMap } from '../json-codecs.ts';
 import type { Answer, Completion, Environment, Json, Process } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
 import { decodeJson, encodeJson } from './json-bytes.ts';
@@ -18,12 +18,12 @@ export interface ParticipantStatus {
   readonly state: unknown;
 }
 
-const DRAW = 1;
+const DRAW_STREAM = 1;
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'] satisfies Completion[];
 
 /**
- * One incarnation of a participant. It translates bytes into messages, one wake-up into many timers, and a file into
- * stored values.
+ * One incarnation of a participant. It decodes frames into messages, multiplexes timers onto one wake-up, and keeps
+ * stored values in a file.
  */
 export class ParticipantProcess<M extends Message, State> extends Archived implements Process<ParticipantStatus> {
   readonly #environment: Environment<Answer>;
@@ -40,7 +40,7 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     super();
     this.#environment = environment;
     this.#options = options;
-    const participant = options.create(this.#self());
+    const participant = options.create(this.#createSelf());
     if (typeof participant !== 'object' || participant === null || isPromise(participant)) {
       rejectReturnValue(
         '`create`',
@@ -140,11 +140,11 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
     throw new ScenarioError('AsyncCallback', `${name} of member ${member} returned a promise: ${why}. ${advice}`);
   }
 
-  #self(): Self<M> {
+  #createSelf(): Self<M> {
     const { member, members, world } = this.#environment;
     const { clock, network, random } = world;
     const answer = (id: number, given: Answer): void =>
-      this.#environment.answer(id, { ...given, value: this.#copied(given.value) });
+      this.#environment.answer(id, { ...given, value: this.#copyResponseValue(given.value) });
     const send = (to: number, message: M): void => network.send(to, this.#encode(message));
     return {
       member,
@@ -176,20 +176,20 @@ export class ParticipantProcess<M extends Message, State> extends Archived imple
         this.#environment.onActivity?.({ type: 'storing', name, value });
         this.#storage.store(name, value);
       },
-      draw: (bound) => random.below(DRAW, bound),
+      draw: (bound) => random.below(DRAW_STREAM, bound),
       nowUs: () => clock.monotonicUs(),
       wallMs: () => clock.wallMs(),
     };
   }
 
   /**
-   * Copies the value of an answer, because the member may go on changing the original and the history must not change
-   * with it. No value at all counts as null.
+   * Copies a response value, because the member may mutate the original while the history must not change. `undefined`
+   * becomes null.
    */
-  #copied(value: Json | undefined): Json {
+  #copyResponseValue(value: Json | undefined): Json {
     if (value === undefined || value === null) return null;
     requirePlainJson(value, 'answer', `Member ${this.#environment.member} gives`);
-    return copyOf(value);
+    return deepCopy(value);
   }
 
   /** Encodes a message as one byte for its type, followed by JSON. */

@@ -1,11 +1,11 @@
 import { checkArgument, FUNCTION, listOf, openFields, STRING } from '../../../base/argument-checks.ts';
 import { assert } from '../../../base/assert.ts';
 import { MEMBER_COUNT } from '../argument-kinds.ts';
-import { copyOf } from '../json-codecs.ts';
+import { deepCopy } from '../json-codecs.ts';
 import type { Answer, Json, Process, Protocol, ProtocolRun, RunContext } from '../protocol.ts';
 import type { Intent } from '../workloads/workload.ts';
 import { decodeJson, encodeJson } from './json-bytes.ts';
-import { Memory } from './memory.ts';
+import { DurabilityChecker } from './memory.ts';
 import type { Message, ParticipantsOptions, Self, States } from './participant.ts';
 import { exploreParticipants } from './participants-model.ts';
 import { ParticipantProcess, type ParticipantStatus } from './process.ts';
@@ -54,9 +54,9 @@ export function participants<M extends Message, State = unknown>(
     answerOf: (answer) => answer,
     always: (options.always ?? []).map(({ name, holds }) => ({
       name,
-      holds: (statuses) => holds(statesOf(options.members, statuses)),
+      holds: (statuses) => holds(toStates(options.members, statuses)),
     })),
-    finalState: ({ state }) => copyOf(state),
+    finalState: ({ state }) => deepCopy(state),
     answersAll: true,
     reports: options.remembers === undefined ? [] : ['Memory'],
     explore: (bounds) => exploreParticipants(options, bounds),
@@ -71,7 +71,7 @@ export function participants<M extends Message, State = unknown>(
   };
 }
 
-function statesOf<State>(members: number, statuses: readonly (ParticipantStatus | null)[]): States<State> {
+function toStates<State>(members: number, statuses: readonly (ParticipantStatus | null)[]): States<State> {
   const states: (State | null)[] = Array.from({ length: members }, () => null);
   for (const status of statuses) if (status !== null) states[status.member - 1] = status.state as State;
   return states;
@@ -81,23 +81,23 @@ function newRun<M extends Message, State>(
   options: ParticipantsOptions<M, State>,
   context: RunContext,
 ): ProtocolRun<ParticipantTypes> {
-  const memory = options.remembers === undefined ? null : new Memory(options, context);
-  const watched = memory === null ? options : { ...options, create: (self: Self<M>) => memory.create(self) };
+  const durability = options.remembers === undefined ? null : new DurabilityChecker(options, context);
+  const checkedOptions = durability === null ? options : { ...options, create: (self: Self<M>) => durability.create(self) };
   const processes = new Map<number, ParticipantProcess<M, State>>();
   return {
     createProcess: (environment) => {
-      const process = new ParticipantProcess(environment, watched);
+      const process = new ParticipantProcess(environment, checkedOptions);
       processes.set(environment.member, process);
       return process;
     },
     // The member may have performed the operation before it died.
     lost: () => ({ completion: 'info', value: 'the member died' }),
     onAnswered: () => {},
-    onCrashed: (member) => memory?.onCrashed(member),
-    onDamaged: (member) => memory?.onDamaged(member),
-    onWiped: (member) => memory?.onDamaged(member),
+    onCrashed: (member) => durability?.onCrashed(member),
+    onDamaged: (member) => durability?.onDamaged(member),
+    onWiped: (member) => durability?.onDamaged(member),
     counts: () => ({}),
-    settled: (members) => (options.settled === undefined ? null : options.settled(statesOf(options.members, members))),
+    settled: (members) => (options.settled === undefined ? null : options.settled(toStates(options.members, members))),
     stateOf: (process: Process<ParticipantStatus>) => {
       assert(process instanceof ParticipantProcess, 'a process of this run');
       return process.stateBytes();
@@ -105,7 +105,7 @@ function newRun<M extends Message, State>(
     sweep: () => {
       for (const process of processes.values()) process.requirePlainState();
     },
-    save: (writer) => memory?.save(writer),
-    load: (reader) => memory?.load(reader),
+    save: (writer) => durability?.save(writer),
+    load: (reader) => durability?.load(reader),
   };
 }

@@ -1,4 +1,4 @@
-/** A participant that does what its clients tell it to, and writes down what happens to it. */
+/** A participant that executes its clients' commands and logs its callbacks. */
 import type { Json } from '../protocol.ts';
 import { Simulation } from '../simulation.ts';
 import type { Intent } from '../workloads/workload.ts';
@@ -13,11 +13,14 @@ export interface Told {
 export interface RecorderState {
   /** What happened, in order: `timer a`, `stored b`, `heard 2: 5`. */
   readonly heard: string[];
-  /** At the start; null until then. */
+  /** The stored values passed to `onStart`, or null before that call. */
   found: Readonly<Record<string, Json>> | null;
 }
 
-/** Operations: `store [name, value]`, `timer [name, afterUs]`, `cancel name`, `tell value`, `time`, `stay` silent. */
+/**
+ * Operations: `store [name, value]`, `timer [name, afterUs]`, `cancel name`, `tell value` (broadcasts), `time`, and
+ * `stay` (never responds).
+ */
 export class Recorder implements Participant<Told> {
   state: RecorderState = { heard: [], found: null };
   readonly #self: Self<Told>;
@@ -36,7 +39,7 @@ export class Recorder implements Participant<Told> {
 
   onTimer(name: string): void {
     this.state.heard.push(`timer ${name}`);
-    // What a timer named so does to others that are due.
+    // Lets tests check that a timer can cancel another one that is already due.
     if (name === 'first') this.#self.cancelTimer('second');
   }
 
@@ -69,7 +72,7 @@ export function recorders(
   });
 }
 
-/** Recorders in their own world, and something that sends them requests. */
+/** A simulation of recorders, with an actor that collects their responses. */
 export class RecorderWorld {
   readonly simulation: Simulation<ParticipantTypes>;
   readonly answers = new Map<number, { readonly completion: string; readonly value: Json }>();
@@ -84,7 +87,7 @@ export class RecorderWorld {
     });
   }
 
-  /** 0: the connection was refused. */
+  /** Returns the request ID, or 0 if the connection was refused. */
   ask(member: number, f: string, value: Json = null): number {
     return this.simulation.ask(member, { f, key: '', value });
   }

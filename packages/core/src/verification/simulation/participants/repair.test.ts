@@ -6,7 +6,7 @@ import { RecorderWorld } from './recorder.test-support.ts';
 const MS = 1_000;
 
 describe('when the faults end', () => {
-  it('writes that wait for a slow disk complete at its usual pace', () => {
+  it('writes queued on a slow disk complete at normal speed', () => {
     const world = new RecorderWorld(1);
     world.simulation.run(10 * MS);
     applyFault(world.simulation, { type: 'diskSlow', member: 1, times: 200 });
@@ -23,11 +23,11 @@ describe('when the faults end', () => {
     ['a narrow link', { bytesPerSecond: 10 }],
     ['a spike', { spikePerMillion: 1_000_000, spikeUs: 900 * MS }],
   ] as const)(
-    'messages that %s holds back arrive as in normal network conditions, and so do later ones',
-    (_, weather) => {
+    'messages delayed by %s arrive with normal latency, and so do later ones',
+    (_, conditions) => {
       const world = new RecorderWorld(2);
       world.simulation.run(10 * MS);
-      world.simulation.setWeather({ ...NORMAL_NETWORK, ...weather });
+      world.simulation.setWeather({ ...NORMAL_NETWORK, ...conditions });
       world.ask(1, 'tell', 'old');
       world.simulation.run(10 * MS);
       expect(world.heard(2)).toEqual([]);
@@ -39,7 +39,7 @@ describe('when the faults end', () => {
     },
   );
 
-  it('clocks show the same time and run at the same pace', () => {
+  it('clocks show the same time and run at the same rate', () => {
     const { simulation } = new RecorderWorld(2);
     applyFault(simulation, { type: 'clock', member: 1, driftPpm: 100_000, stepMs: -5_000 });
     simulation.run(1_000 * MS);

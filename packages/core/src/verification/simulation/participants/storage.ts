@@ -33,7 +33,7 @@ export interface StorageHooks {
 export class Storage extends Archived {
   readonly #hooks: StorageHooks;
   #phase: Phase = 'listing';
-  #found: [string, Json][] = [];
+  #recovered: [string, Json][] = [];
   #fileExists = false;
   /** For each operation in progress: the name that is durable once it completes, or null. */
   #inProgress: (string | null)[] = [];
@@ -69,7 +69,7 @@ export class Storage extends Archived {
 
   archive(field: Archive): void {
     this.#phase = field(json(), this.#phase);
-    this.#found = field(json(), this.#found);
+    this.#recovered = field(json(), this.#recovered);
     this.#inProgress = field(json(), this.#inProgress);
     this.#fileExists = field(bool, this.#fileExists);
   }
@@ -77,26 +77,26 @@ export class Storage extends Archived {
   #onOpening(result: DiskResult): void {
     if (result.type === 'names') {
       this.#fileExists = result.names.includes(FILE);
-      if (!this.#fileExists) return this.#opened();
+      if (!this.#fileExists) return this.#finishOpening();
       this.#phase = 'reading';
       return this.#submit({ type: 'read', file: FILE, offset: 0, length: Number.MAX_SAFE_INTEGER }, null);
     }
     if (result.type === 'bytes') {
       const { values, end } = decodeRecords(result.bytes);
-      this.#found = values;
-      if (end === result.bytes.length) return this.#opened();
+      this.#recovered = values;
+      if (end === result.bytes.length) return this.#finishOpening();
       this.#phase = 'cutting';
       // The tail of the file is torn. This record was never acknowledged as stored.
       this.#submit({ type: 'truncate', file: FILE, length: end }, null);
       return this.#submit({ type: 'sync', file: FILE }, null);
     }
-    if (this.#inProgress.length === 0) this.#opened();
+    if (this.#inProgress.length === 0) this.#finishOpening();
   }
 
-  #opened(): void {
+  #finishOpening(): void {
     this.#phase = 'open';
-    const stored = Object.fromEntries(this.#found);
-    this.#found = [];
+    const stored = Object.fromEntries(this.#recovered);
+    this.#recovered = [];
     this.#hooks.onOpen(stored);
   }
 

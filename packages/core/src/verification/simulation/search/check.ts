@@ -8,15 +8,15 @@ import {
   MODELS,
   pairOperations,
 } from '../../checkers/index.ts';
-import { copyOf } from '../json-codecs.ts';
+import { deepCopy } from '../json-codecs.ts';
 import type { States } from '../participants/index.ts';
 
 /** The result of a check. */
 export interface Judgement {
   readonly result: 'valid' | 'invalid' | 'unknown';
-  /** Says what is wrong, or why the result is unknown. Empty if the history is valid. */
+  /** A message that says what is wrong, or why the result is unknown. Empty if the history is valid. */
   readonly sentence: string;
-  /** One event of each offending operation. A program's story then leaves out all other operations. */
+  /** One event of each offending operation. The failure report of a program then omits all other operations. */
   readonly operations?: readonly Pick<HistoryEvent, 'index'>[];
 }
 
@@ -24,27 +24,27 @@ export interface Judgement {
 export interface Judge {
   /** The name of the rule that it checks, for reports. */
   readonly name: string;
-  /** Adds an event. Returns a sentence as soon as something can no longer be explained, else null. */
+  /** Adds an event. Returns an error message as soon as the history is invalid, else null. */
   add(event: HistoryEvent): string | null;
   /**
-   * Judges the history so far. `states` are the members' final states in the order of their numbers, null for those
-   * that are down.
+   * Returns the verdict on the history so far. `states` are the members' final states, ordered by ID, with null for
+   * those that are down.
    */
   judge(states?: States<unknown>): Judgement;
 }
 
 /** A check that a scenario applies to the history of each run. */
 export interface Check {
-  /** Starts to check a new history. `model` is the workload's description of what its operations mean. */
+  /** Starts to check a new history. `model` names the semantics of the workload's operations, such as `register`. */
   begin(model: string): Judge;
 }
 
-/** Limits an undecidable history to about a second per key. */
+/** Bounds the search to about one second per key. Beyond that, the result is `unknown`. */
 const MAX_STATES = 100_000;
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
-/** The name of a judge that accepts everything, because the model says nothing about the operations. */
-export const NOTHING = '';
+/** The name of the checker that accepts everything, used for models without consistency requirements. */
+export const NO_OP_CHECKER_NAME = '';
 
 /**
  * Checks linearizability: some order of the operations, each placed between its invocation and its response, must
@@ -69,8 +69,7 @@ export function linearizable(options: { readonly maxStates?: number } = {}): Che
           history.push(event);
           const violation = checker.add(event);
           if (violation === null) return null;
-          // This checker forgets what it no longer needs. A search over the whole history can explain the violation
-          // better.
+          // The online checker discards old operations. A search over the whole history explains the violation better.
           return (checkLinearizable(history, { model, maxStates }).violation ?? violation).sentence;
         },
         judge: () => {
@@ -82,12 +81,9 @@ export function linearizable(options: { readonly maxStates?: number } = {}): Che
   };
 }
 
-/**
- * Checks that transactions on lists (`append`, `r`) have no anomaly, with the order in real time taken into account.
- * The method is Elle's.
- */
+/** Checks that list-append transactions (`append`, `r`) are strictly serializable, using Elle's method. */
 export function strictlySerializable(): Check {
-  return atEnd('Strict serializability', (history) => {
+  return checkAtEnd('Strict serializability', (history) => {
     const operations = pairOperations(history);
     const verdict = checkTransactions(operations, { model: 'strict-serializable' });
     return { result: verdict.result, sentence: verdict.violations[0]?.sentence ?? verdict.reason ?? '' };
@@ -99,7 +95,7 @@ const BALANCES = /* @__PURE__ */ kind(Array.isArray, 'a list of balances');
 /** Checks that the balances in every `read` of all accounts add up to `total`. */
 export function conserved(total: number): Check {
   checkArgument(kind(Number.isFinite, 'a number'), total, 'total', 'conserved(100)');
-  return atEnd('Conservation', (history) => {
+  return checkAtEnd('Conservation', (history) => {
     let reads = 0;
     for (const { type, f, value, process } of history) {
       if (type !== 'ok' || f !== 'read') continue;
@@ -125,15 +121,15 @@ export function consistent(): Check {
     if (MODELS.some(({ name }) => name === model)) return linearizable().begin(model);
     if (model === 'list-append') return strictlySerializable().begin(model);
     const [bank, total] = model.split(' ');
-    return bank === 'bank' ? conserved(Number(total)).begin(model) : atEnd(NOTHING, () => VALID).begin(model);
+    return bank === 'bank' ? conserved(Number(total)).begin(model) : checkAtEnd(NO_OP_CHECKER_NAME, () => VALID).begin(model);
   };
   return { begin };
 }
 
 /**
  * Creates a custom check of the whole history at the end of a run. `states` are the members' final states, as
- * invariants see them: states[0] is member 1's state, or null if it is down. With an `eventually`, the members have
- * settled first.
+ * invariants see them: states[0] is member 1's state, or null if it is down. If the scenario has an `eventually`
+ * condition, the check runs after the members have settled.
  */
 export function check<State = unknown>(
   name: string,
@@ -142,12 +138,12 @@ export function check<State = unknown>(
   const usage = "check('Unique', (history) => ({ result: 'valid', sentence: '' }))";
   checkArgument(STRING, name, 'name', usage);
   checkArgument(FUNCTION, judge, 'judge', usage);
-  // It gets a copy, because a check that sorts a list would change what other checks and the report see.
-  return atEnd(name, (history, model, states) => judge(copyOf(history), model, states as States<State>));
+  // The callback gets a copy, because a check that sorts a list would change what other checks and the report see.
+  return checkAtEnd(name, (history, model, states) => judge(deepCopy(history), model, states as States<State>));
 }
 
-/** Like `check`, for Polder's own checks, which change nothing in the history and so need no copy. */
-export function atEnd(
+/** Like `check`, for Polder's own checks, which do not mutate the history and so need no copy. */
+export function checkAtEnd(
   name: string,
   judge: (history: readonly HistoryEvent[], model: string, states: States<unknown>) => Judgement,
 ): Check {

@@ -22,24 +22,24 @@ describe('a simulated run', () => {
   it.each([1, 2, 3, 4])(
     'continues with the same hash after it was saved and loaded at random steps (seed %i)',
     (seed) => {
-      const straight = new Run(spec, seed);
+      const uninterrupted = new Run(spec, seed);
       let current = new Run(spec, seed);
       const places = new RandomStreams(seed);
       for (let round = 0; round < 4; round++) {
         const steps = 100 + places.below(CONCERN.plan, 0, 4_000);
-        for (const run of [straight, current]) for (let i = 0; i < steps; i++) run.step();
+        for (const run of [uninterrupted, current]) for (let i = 0; i < steps; i++) run.step();
         const bytes = current.save();
         current = new Run(spec, seed);
         current.load(bytes);
         expect(current.save()).toEqual(bytes);
       }
-      expect(current.simulation.steps).toBe(straight.simulation.steps);
-      expect(current.simulation.hash).toBe(straight.simulation.hash);
-      expect(current.clients?.history).toEqual(straight.clients?.history);
+      expect(current.simulation.steps).toBe(uninterrupted.simulation.steps);
+      expect(current.simulation.hash).toBe(uninterrupted.simulation.hash);
+      expect(current.clients?.history).toEqual(uninterrupted.clients?.history);
     },
   );
 
-  it('is the same, to the last event, in a replay of its trace', () => {
+  it('is reproduced exactly by a replay of its trace', () => {
     for (let seed = 1; seed <= 5; seed++) {
       const recorded = generalRaft().record(seed);
       const { trace } = recorded;

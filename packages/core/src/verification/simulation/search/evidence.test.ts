@@ -6,16 +6,16 @@ import type { ParticipantTypes } from '../participants/index.ts';
 import { Recorder, recorders } from '../participants/recorder.test-support.ts';
 import { direct } from '../workloads/index.ts';
 import { type Check, check, consistent, linearizable } from './check.ts';
-import { countOrders, doubts, judgedBy, mergeOrders, noveltyOf, Orders, type SeenOrder } from './evidence.ts';
+import { countOrders, doubts, listCheckedProperties, mergeOrders, noveltyOf, EventOrderSketch, type SeenOrder } from './evidence.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { addReports, emptyReport, traceable } from './search.ts';
 import { milliseconds } from './spec.ts';
 
-const tells = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
-const anything = check('Anything', () => ({ result: 'valid', sentence: '' }));
+const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
 
-/** Recorders that do this at each start. */
-function starting(onStart: (recorder: Recorder) => void = () => {}): Scenario<ParticipantTypes> {
+/** Returns a scenario of recorders that call `onStart` at each start. */
+function createScenario(onStart: (recorder: Recorder) => void = () => {}): Scenario<ParticipantTypes> {
   const replicas = recorders(2, {
     create: (self) => {
       const recorder = new Recorder(self);
@@ -23,17 +23,17 @@ function starting(onStart: (recorder: Recorder) => void = () => {}): Scenario<Pa
     },
   });
   return scenario({ name: 'quick', replicas, paceUs: milliseconds(10), faultPhaseUs: milliseconds(100) }).workload(
-    tells,
+    broadcasts,
   );
 }
 
-describe('a campaign whose seeds give another run each time', () => {
+describe('a nondeterministic campaign', () => {
   afterEach(() => vi.restoreAllMocks());
 
   it('fails, and names the first difference and the function that was called', () => {
     let n = 0;
     vi.spyOn(Math, 'random').mockImplementation(() => draw(1, 0, 0, n++) / 2 ** 32);
-    const dicing = recorders(2, {
+    const nondeterministic = recorders(2, {
       create: (self) => {
         const recorder = new Recorder(self);
         return Object.assign(recorder, {
@@ -43,7 +43,7 @@ describe('a campaign whose seeds give another run each time', () => {
         });
       },
     });
-    const report = scenario({ replicas: dicing }).workload(tells).check(anything).run({ seeds: 2 });
+    const report = scenario({ replicas: nondeterministic }).workload(broadcasts).check(acceptAll).run({ seeds: 2 });
     const [found] = report.violations;
     expect(found).toMatchObject({ rule: 'Determinism', seed: 1, ofScenario: true });
     expect(found?.sentence).toMatch(/the same seed gave a different run: at event \d+ they differ in timeUs/);
@@ -56,16 +56,16 @@ describe('a campaign whose seeds give another run each time', () => {
     const counting = recorders(1, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.ok(id, ++shared) }),
     });
-    const [found] = scenario({ replicas: counting }).workload(tells).check(anything).run({ seeds: 1 }).violations;
+    const [found] = scenario({ replicas: counting }).workload(broadcasts).check(acceptAll).run({ seeds: 1 }).violations;
     expect(found?.sentence).toMatch(
       /"tell" was answered 1, and then \d+\n {2}Usual causes are variables outside `state`/,
     );
   });
 
-  it('leaves the functions that it watches as they were', () => {
+  it('restores the global functions that it patches', () => {
     const before = [Date, Date.now, Math.random, performance.now, Object.keys(performance)];
-    starting(() => new Date())
-      .check(anything)
+    createScenario(() => new Date())
+      .check(acceptAll)
       .run({ seeds: 1 });
     expect([Date, Date.now, Math.random, performance.now, Object.keys(performance)]).toEqual(before);
   });
@@ -73,37 +73,37 @@ describe('a campaign whose seeds give another run each time', () => {
 
 describe('a campaign that checks nothing', () => {
   it('fails, with the reason', () => {
-    const { violations, evidence } = starting().run({ seeds: 3 });
+    const { violations, evidence } = createScenario().run({ seeds: 3 });
     expect(evidence?.judged).toEqual([]);
     expect(violations).toMatchObject([{ rule: 'Checks', seed: 1, ofScenario: true }]);
     expect(violations[0]?.sentence).toContain('checks nothing');
   });
 
-  it('includes one whose checks have no model for the workload, or that has no workload', () => {
-    expect(starting().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
-    const idle = scenario({ replicas: recorders(2) }).check(anything);
+  it('also fails if no check fits the workload’s model, or if there is no workload', () => {
+    expect(createScenario().check(consistent()).run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
+    const idle = scenario({ replicas: recorders(2) }).check(acceptAll);
     expect(idle.run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Checks' }]);
   });
 
-  it('is accepted with a check, an invariant or a liveness property, whose names it reports', () => {
+  it('passes once it has a check, an invariant or a liveness property, and reports their names', () => {
     const always = [{ name: 'One', holds: () => true as const }];
     const judged = scenario({ replicas: recorders(2, { always }) })
-      .workload(tells)
+      .workload(broadcasts)
       .always({ name: 'Two', holds: () => true })
       .eventually('three', { withinUs: 1_000 })
-      .check(anything)
+      .check(acceptAll)
       .run({ seeds: 1 });
     expect(judged.evidence?.judged).toEqual(['One', 'Two', 'three', 'Anything']);
     expect(judged.violations).toEqual([]);
     const own = scenario({ replicas: raft(1), faultPhaseUs: 1_000 });
     expect(own.run({ seeds: 1 }).evidence?.judged).toEqual(['invariants of raft']);
-    expect(judgedBy(own.always(raft.logMatching).spec, raft(1))).toEqual([raft.logMatching.rule]);
+    expect(listCheckedProperties(own.always(raft.logMatching).spec, raft(1))).toEqual([raft.logMatching.rule]);
   });
 });
 
 describe('checks that are tested with mutated responses', () => {
-  const register = direct('register', 'register', ({ draw: drawn, fresh }) =>
-    drawn(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
+  const register = direct('register', 'register', ({ draw: random, fresh }) =>
+    random(2) === 0 ? { f: 'read', key: 'x', value: null } : { f: 'write', key: 'x', value: fresh() },
   );
   const store = (...checks: readonly Check[]) => {
     const replicas = recorders(1, {
@@ -124,40 +124,40 @@ describe('checks that are tested with mutated responses', () => {
       .run({ seeds: 4 });
   };
 
-  it('are doubted if they accept all alterations', () => {
+  it('cause a warning if they accept all mutations', () => {
     expect(doubts(store(linearizable()))).toEqual([]);
-    expect(doubts(store(anything))[0]).toMatch(/^The checks accept everything: 4 responses were mutated/);
+    expect(doubts(store(acceptAll))[0]).toMatch(/^The checks accept everything: 4 responses were mutated/);
   });
 });
 
-describe('a check that keeps what it has seen', () => {
-  it('keeps the real history, although mutated ones are checked, too', () => {
-    const kept: unknown[] = [];
-    const keeping = check('Keeping', (history) => {
-      kept.push(history);
+describe('a stateful check', () => {
+  it('sees the real history last, after the mutated ones', () => {
+    const seenHistories: unknown[] = [];
+    const stateful = check('Keeping', (history) => {
+      seenHistories.push(history);
       return { result: 'valid', sentence: '' };
     });
     const histories: unknown[] = [];
-    starting()
-      .check(keeping)
+    createScenario()
+      .check(stateful)
       .run({ seeds: 1, onSeed: ({ history }) => histories.push(history) > 0 });
-    expect(kept.length).toBeGreaterThan(2);
-    expect(kept.at(-1)).toEqual(histories[0]);
+    expect(seenHistories.length).toBeGreaterThan(2);
+    expect(seenHistories.at(-1)).toEqual(histories[0]);
   });
 });
 
-describe('the variety of a campaign', () => {
-  it('says which share of the orders of events was new in the last half', () => {
-    const plain = noveltyOf(starting().check(anything).run({ seeds: 40 }));
+describe('the coverage of a campaign', () => {
+  it('includes the fraction of event orders first seen in the second half of the seeds', () => {
+    const plain = noveltyOf(createScenario().check(acceptAll).run({ seeds: 40 }));
     expect(plain?.newInLastHalf).toBeLessThan(0.1);
-    const report = starting().faults(crash()).check(anything).run({ seeds: 4 });
+    const report = createScenario().faults(crash()).check(acceptAll).run({ seeds: 4 });
     expect(noveltyOf(report)?.orders).toBeGreaterThan(plain?.orders ?? 0);
     expect(noveltyOf(report)?.newInLastHalf).toBeGreaterThan(0);
-    expect(noveltyOf(starting().check(anything).run({ seeds: 1 }))).toBeNull();
+    expect(noveltyOf(createScenario().check(acceptAll).run({ seeds: 1 }))).toBeNull();
   });
 
-  it('is the same however the seeds are spread, and unknown in reports of earlier versions', () => {
-    const crashing = starting().faults(crash()).check(anything);
+  it('is the same however the seeds are split, and unknown in reports of earlier versions', () => {
+    const crashing = createScenario().faults(crash()).check(acceptAll);
     const whole = crashing.run({ seeds: 4 });
     const parts = [
       crashing.run({ seeds: 1, from: 4 }),
@@ -171,18 +171,18 @@ describe('the variety of a campaign', () => {
   });
 
   it('is estimated from a sample if there are many orders', () => {
-    const sampleOf = (seed: number, kinds: number): readonly SeenOrder[] => {
-      const orders = new Orders({ members: 1, kindOf: ([kind = 0]) => kind }, []);
+    const sampleOrders = (seed: number, kinds: number): readonly SeenOrder[] => {
+      const orders = new EventOrderSketch({ members: 1, kindOf: ([kind = 0]) => kind }, []);
       for (let n = 0; n < 20_000; n++) {
         const frame = new Uint8Array([scaled(draw(seed, 0, 0, n), kinds)]);
         orders.note({ timeUs: n, sequence: n, event: { type: 'frame', member: 1, from: 2, frame } });
       }
       return orders.sample(seed);
     };
-    // Four events of 2 kinds have 16 orders, and of 8 kinds 4,096. The first events add a few.
-    expect(countOrders(sampleOf(1, 2))).toBeGreaterThanOrEqual(16);
-    expect(countOrders(sampleOf(1, 2))).toBeLessThan(20);
-    const merged = mergeOrders(sampleOf(1, 8), sampleOf(2, 8));
+    // Sequences of four events have 16 orders with 2 kinds, and 4,096 with 8. The shorter initial sequences add a few.
+    expect(countOrders(sampleOrders(1, 2))).toBeGreaterThanOrEqual(16);
+    expect(countOrders(sampleOrders(1, 2))).toBeLessThan(20);
+    const merged = mergeOrders(sampleOrders(1, 8), sampleOrders(2, 8));
     expect(countOrders(merged)).toBeGreaterThan(3_500);
     expect(countOrders(merged)).toBeLessThan(4_700);
   });

@@ -8,8 +8,8 @@ import { mix } from '../../../base/random.ts';
 import { omitUndefined } from '../optional-fields.ts';
 import type { Protocol, ProtocolTypes } from '../protocol.ts';
 import { EVENT_KINDS, type QueuedEvent } from '../world/event-queue.ts';
-import type { Alterations } from './history-checks.ts';
-import { responseDoubts } from './responses.ts';
+import type { MutationCounts } from './history-checks.ts';
+import { warnAboutResponses } from './responses.ts';
 import type { CampaignReport } from './search.ts';
 import type { Spec } from './spec.ts';
 
@@ -19,28 +19,28 @@ import type { Spec } from './spec.ts';
 export interface Evidence {
   /** Names of the invariants, history checks and liveness properties that were checked. */
   readonly judged: readonly string[];
-  /** What the simulation cannot find, as sentences. Missing if nothing is known. */
+  /** Notes on what the simulation cannot find. Absent if there are none. */
   readonly blindSpots?: readonly string[];
   /** Mutations of valid histories, with which the checks themselves were tested. */
-  readonly alterations: Alterations;
+  readonly alterations: MutationCounts;
   /** The lowest and the highest seed. */
   readonly seeds: readonly [first: number, last: number];
   /** A sample of the orders of events that were seen, each with the first seed that showed it. */
   readonly orders: readonly SeenOrder[];
 }
 
-/** Returns the names of everything that judges a run of this scenario with this protocol. */
-export function judgedBy<Types extends ProtocolTypes>(spec: Spec<Types>, protocol: Protocol<Types>): readonly string[] {
+/** Returns the names of all invariants, liveness properties and checks of this scenario with this protocol. */
+export function listCheckedProperties<Types extends ProtocolTypes>(spec: Spec<Types>, protocol: Protocol<Types>): readonly string[] {
   const { rules, workload, always, eventually, checks } = spec;
-  // A protocol may report rules without naming them before.
+  // A protocol may report violations of rules that it has not declared.
   const unnamed = rules ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);
   const own = [...(protocol.always ?? []).map(({ name }) => name), ...(protocol.reports ?? unnamed)];
   // Without clients there is no history to check.
-  const judges = workload === null ? [] : checks.map((check) => check.begin(workload.model).name);
+  const checkerNames = workload === null ? [] : checks.map((check) => check.begin(workload.model).name);
   return [
     ...own.filter((name) => rules === null || rules.has(name)),
     ...[...always, ...eventually].map(({ name }) => name),
-    ...judges.filter((name) => name !== ''),
+    ...checkerNames.filter((name) => name !== ''),
   ];
 }
 
@@ -61,11 +61,13 @@ export function mergeEvidence(a: Evidence, b: Evidence): Evidence {
 export interface Novelty {
   /** The number of distinct sequences of four event kinds at one member. An estimate if it is large. */
   readonly orders: number;
-  /** The share of these orders, from 0 to 1, that no seed of the first half had shown. */
+  /** The fraction of these orders that no seed of the first half had shown. */
   readonly newInLastHalf: number;
 }
 
-/** Returns how much the last seeds added, or null if there were fewer than two. High shares call for more seeds. */
+/**
+ * Returns how much coverage the last seeds added, or null with fewer than two seeds. A high value calls for more seeds.
+ */
 export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
   if (evidence === undefined || evidence.orders.length === 0 || evidence.seeds[0] === evidence.seeds[1]) return null;
   const { orders, seeds } = evidence;
@@ -76,7 +78,7 @@ export function noveltyOf({ evidence }: CampaignReport): Novelty | null {
 /** The prefix of the counters for calls that the simulator rejected. */
 export const REJECTED_CALL = 'not simulated: ';
 
-function rejectionDoubts(counts: CampaignReport['counts']): string[] {
+function warnAboutRejectedCalls(counts: CampaignReport['counts']): string[] {
   const calls = Object.keys(counts).flatMap((name) =>
     name.startsWith(REJECTED_CALL) ? name.slice(REJECTED_CALL.length) : [],
   );
@@ -88,16 +90,16 @@ function rejectionDoubts(counts: CampaignReport['counts']): string[] {
 }
 
 /** With fewer mutated responses, all may go undetected by chance. */
-const ALTERATIONS_MIN = 4;
+const MIN_MUTATIONS = 4;
 
 /** Returns warnings about a campaign that found no violations. */
 export function doubts(report: CampaignReport): readonly string[] {
   checkArgument(OBJECT, report, 'report', 'doubts(scenario.run({ seeds: 100 }))');
   const { tried, noticed } = report.evidence?.alterations ?? { tried: 0, noticed: 0 };
-  const ofResponses = [...responseDoubts(report.responses ?? {}), ...rejectionDoubts(report.counts ?? {})];
-  if (tried < ALTERATIONS_MIN || noticed > 0) return ofResponses;
+  const warnings = [...warnAboutResponses(report.responses ?? {}), ...warnAboutRejectedCalls(report.counts ?? {})];
+  if (tried < MIN_MUTATIONS || noticed > 0) return warnings;
   return [
-    ...ofResponses,
+    ...warnings,
     `The checks accept everything: ${tried} responses were mutated in recorded histories, and no check detected any. Make sure that they inspect the responses.`,
   ];
 }
@@ -108,21 +110,21 @@ export function doubts(report: CampaignReport): readonly string[] {
  * only the last seeds found.
  */
 
-const SAMPLE = 256;
-const HASHES = 0x1_0000_0000;
-/** Kinds of frames are below 64. */
-const OTHER_KINDS = 64;
+const SAMPLE_SIZE = 256;
+const HASH_RANGE = 0x1_0000_0000;
+/** The offset for the kinds of other events. Frame kinds are below it. */
+const NON_FRAME_KIND_OFFSET = 64;
 
 /** The hash of an order of events, and the first seed that showed it. */
 export type SeenOrder = readonly [hash: number, seed: number];
 
 /** Collects the orders of one run. */
-export class Orders {
+export class EventOrderSketch {
   readonly #kindOf: (frame: Uint8Array) => number;
   /** The kinds of the last events at each member, one in each byte. */
   readonly #last: number[];
   readonly #hashes = new Set<number>();
-  /** Hashes from here on are not in the sample. */
+  /** Hashes at or above this limit are not in the sample. */
   #limit: number;
 
   /** `before` is the sample of the campaign so far. Orders that it would not keep are ignored. */
@@ -132,23 +134,23 @@ export class Orders {
   ) {
     this.#kindOf = kindOf;
     this.#last = Array.from({ length: members + 1 }, () => 0);
-    this.#limit = before.length < SAMPLE ? HASHES : lastHash(before) + 1;
+    this.#limit = before.length < SAMPLE_SIZE ? HASH_RANGE : lastHash(before) + 1;
   }
 
   note({ event }: QueuedEvent): void {
     if (event.type === 'timer' || event.type === 'turn') return;
-    const kind = event.type === 'frame' ? this.#kindOf(event.frame) : OTHER_KINDS + EVENT_KINDS[event.type];
+    const kind = event.type === 'frame' ? this.#kindOf(event.frame) : NON_FRAME_KIND_OFFSET + EVENT_KINDS[event.type];
     const last = (((this.#last[event.member] ?? 0) << 8) | kind) >>> 0;
     this.#last[event.member] = last;
     const hash = mix(0, last);
     if (hash >= this.#limit || this.#hashes.has(hash)) return;
     this.#hashes.add(hash);
-    if (this.#hashes.size <= SAMPLE) return;
+    if (this.#hashes.size <= SAMPLE_SIZE) return;
     this.#limit = Math.max(...this.#hashes);
     this.#hashes.delete(this.#limit);
   }
 
-  /** Returns the sample of a campaign with this seed only. */
+  /** Returns this run's sample, attributed to `seed`. */
   sample(seed: number): readonly SeenOrder[] {
     return [...this.#hashes].sort((a, b) => a - b).map((hash) => [hash, seed]);
   }
@@ -156,9 +158,9 @@ export class Orders {
 
 export function mergeOrders(a: readonly SeenOrder[], b: readonly SeenOrder[]): readonly SeenOrder[] {
   const merged: SeenOrder[] = [];
-  for (let i = 0, j = 0; merged.length < SAMPLE && (i < a.length || j < b.length); ) {
+  for (let i = 0, j = 0; merged.length < SAMPLE_SIZE && (i < a.length || j < b.length); ) {
     const [left, right] = [a[i], b[j]];
-    const order = Math.sign((left?.[0] ?? HASHES) - (right?.[0] ?? HASHES));
+    const order = Math.sign((left?.[0] ?? HASH_RANGE) - (right?.[0] ?? HASH_RANGE));
     if (order <= 0) i++;
     if (order >= 0) j++;
     const [hash, seed] = (order <= 0 ? left : right) as SeenOrder;
@@ -169,7 +171,7 @@ export function mergeOrders(a: readonly SeenOrder[], b: readonly SeenOrder[]): r
 
 /** Estimates the number of all orders that were seen. Exact if there are few. */
 export function countOrders(sample: readonly SeenOrder[]): number {
-  return sample.length < SAMPLE ? sample.length : Math.round(((SAMPLE - 1) * HASHES) / lastHash(sample));
+  return sample.length < SAMPLE_SIZE ? sample.length : Math.round(((SAMPLE_SIZE - 1) * HASH_RANGE) / lastHash(sample));
 }
 
 function lastHash(sample: readonly SeenOrder[]): number {

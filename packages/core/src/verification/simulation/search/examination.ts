@@ -2,8 +2,8 @@
 import { firstDivergence } from '../divergence.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline } from '../timeline.ts';
-import { type Evidence, judgedBy, Orders } from './evidence.ts';
-import { NO_ALTERATIONS, tryAlterations } from './history-checks.ts';
+import { type Evidence, listCheckedProperties, EventOrderSketch } from './evidence.ts';
+import { NO_MUTATIONS, tryMutations } from './history-checks.ts';
 import { HASH_EVERY, Run } from './run.ts';
 import type { RunReport } from './run-state.ts';
 import type { FoundViolation } from './search.ts';
@@ -11,7 +11,7 @@ import type { Spec } from './spec.ts';
 
 /** The invariant that a scenario violates if the same seed gives a different run. */
 export const DETERMINISM = 'Determinism';
-const NOTHING_IS_JUDGED =
+const NO_CHECKS_MESSAGE =
   'the scenario checks nothing, so only a crash can fail a seed. Give it a `check` and a `workload`, an `always` or an `eventually`';
 
 export interface ExaminedRun {
@@ -22,51 +22,51 @@ export interface ExaminedRun {
 }
 
 /**
- * A generator that yields runs for the caller to play, because asynchronous members must be awaited. It resumes with
- * the finished run.
+ * A generator that yields runs for the caller to execute, because asynchronous members must be awaited. It is resumed
+ * with the finished run.
  */
 export type Trials<Types extends ProtocolTypes, Result> = Generator<Trial<Types>, Result, Run<Types>>;
 
-/** A run to play. `begin` may be called again, for a run that has to be repeated. */
+/** A run to execute. `begin` is called again if the run has to be restarted. */
 export interface Trial<Types extends ProtocolTypes> {
   readonly begin: () => Run<Types>;
   /** The number of events after which the run may end. Default: it must be played to its end. */
   readonly events?: number;
 }
 
-/** `before` is the campaign's evidence so far. */
+/** Runs a seed and the scenario's self-tests. `before` is the campaign's evidence so far. */
 export function* runExamined<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
   before: Evidence | undefined,
 ): Trials<Types, ExaminedRun> {
-  let orders = new Orders({ kindOf: () => 0, members: 0 }, []);
+  let orders = new EventOrderSketch({ kindOf: () => 0, members: 0 }, []);
   const run = yield {
     begin: () => {
-      const begun = new Run(spec, seed);
-      orders = new Orders(begun.simulation.protocol, before?.orders ?? []);
-      begun.simulation.trace = (queued) => orders.note(queued);
-      return begun;
+      const newRun = new Run(spec, seed);
+      orders = new EventOrderSketch(newRun.simulation.protocol, before?.orders ?? []);
+      newRun.simulation.trace = (queued) => orders.note(queued);
+      return newRun;
     },
   };
   const { protocol } = run.simulation;
   const report = run.report();
   const { violation, unknown, history } = report;
-  const examined = isExamined(seed);
-  const judged = judgedBy(spec, protocol);
+  const isSelfTest = isSelfTestSeed(seed);
+  const judged = listCheckedProperties(spec, protocol);
   // A violation must be reproducible to be explained, so its seed is always rerun.
-  const difference = examined || violation !== null ? yield* differenceOf(spec, report) : null;
+  const difference = isSelfTest || violation !== null ? yield* rerunAndCompare(spec, report) : null;
   const isValid = violation === null && unknown === null;
   return {
     report,
     flaws: [
-      ...(judged.length === 0 ? [flaw(seed, 'Checks', NOTHING_IS_JUDGED)] : []),
-      ...(difference === null ? [] : [flaw(seed, DETERMINISM, difference)]),
+      ...(judged.length === 0 ? [createFlaw(seed, 'Checks', NO_CHECKS_MESSAGE)] : []),
+      ...(difference === null ? [] : [createFlaw(seed, DETERMINISM, difference)]),
     ],
     evidence: {
       judged,
       ...(protocol.blindSpots?.length ? { blindSpots: protocol.blindSpots } : {}),
-      alterations: examined && isValid ? tryAlterations(spec, seed, history, run.finalStates()) : NO_ALTERATIONS,
+      alterations: isSelfTest && isValid ? tryMutations(spec, seed, history, run.finalStates()) : NO_MUTATIONS,
       seeds: [seed, seed],
       orders: orders.sample(seed),
     },
@@ -77,38 +77,38 @@ export function* runExamined<Types extends ProtocolTypes>(
  * Whether the campaign also tests the scenario itself with this seed. It depends only on the seed, not on how seeds are
  * spread over threads.
  */
-function isExamined(seed: number): boolean {
+function isSelfTestSeed(seed: number): boolean {
   return seed === 1 || seed === 8 || seed % 64 === 0;
 }
 
-function flaw(seed: number, rule: string, sentence: string): FoundViolation {
+function createFlaw(seed: number, rule: string, sentence: string): FoundViolation {
   return { seed, rule, sentence, atUs: 0, ofScenario: true };
 }
 
-/** Repeating the beginning of a long run is enough, because differences soon change what happens. */
-const REPEATED_EVENTS = 2 * HASH_EVERY;
+/** Rerunning the beginning of a long run is enough, because nondeterminism soon changes the events. */
+const RERUN_EVENTS = 2 * HASH_EVERY;
 
 const DIVERGED = 'it diverged';
-/** For asynchronous members, whose clocks and random numbers are simulated. */
+/** The hint for asynchronous members, whose clocks and random numbers are simulated. */
 const CAUSES = 'Usual causes are variables that members or seeds share, and promises that real I/O resolves';
 
-/** Returns how the seed's next run differs from this one, or null if it does not. */
-export function* differenceOf<Types extends ProtocolTypes>(
+/** Reruns the seed. Returns how the second run differs from `first`, or null if it does not. */
+export function* rerunAndCompare<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   first: RunReport,
 ): Trials<Types, string | null> {
-  const run = yield { begin: () => new Run(spec, first.seed), events: REPEATED_EVENTS };
+  const run = yield { begin: () => new Run(spec, first.seed), events: RERUN_EVENTS };
   const second = run.report();
-  const change = changedEvent(first, second);
+  const change = describeHistoryChange(first, second);
   const same = run.over ? second.hash === first.hash : second.hashes.every((hash, i) => hash === first.hashes[i]);
   if (same && change === null) return null;
   const { canBeSaved = true } = run.simulation.protocol;
-  const explanation = canBeSaved ? explanationOf(spec, first.seed, change) : `${change ?? DIVERGED}\n  ${CAUSES}`;
+  const explanation = canBeSaved ? explainDivergence(spec, first.seed, change) : `${change ?? DIVERGED}\n  ${CAUSES}`;
   return `the same seed gave a different run: ${explanation}`;
 }
 
 /** Compares the client histories, which the hashes of a run do not cover. */
-function changedEvent({ history }: RunReport, second: RunReport): string | null {
+function describeHistoryChange({ history }: RunReport, second: RunReport): string | null {
   const index = second.history.findIndex((event, i) => JSON.stringify(event) !== JSON.stringify(history[i]));
   const [one, other] = [history[index], second.history[index]];
   if (other === undefined) return null;
@@ -118,8 +118,8 @@ function changedEvent({ history }: RunReport, second: RunReport): string | null 
   return `the operation "${operation}" was answered ${before}, and then ${after}`;
 }
 
-/** Runs the seed twice more, to find the first event that differs and what the code calls meanwhile. */
-function explanationOf<Types extends ProtocolTypes>(spec: Spec<Types>, seed: number, change: string | null): string {
+/** Runs the seed twice more, to find the first differing event and any calls of nondeterministic functions. */
+function explainDivergence<Types extends ProtocolTypes>(spec: Spec<Types>, seed: number, change: string | null): string {
   const [a, b] = [0, 1].map(() => new Timeline(() => new Run(spec, seed))) as [Timeline<Types>, Timeline<Types>];
   let difference = change ?? DIVERGED;
   const calls = findNondeterministicCalls(() => {
@@ -150,7 +150,7 @@ const NONDETERMINISTIC: readonly (readonly [object: string, names: readonly stri
  */
 export function findNondeterministicCalls(body: () => void): readonly string[] {
   const locations = new Map<string, string>();
-  const note = (name: string): void => {
+  const recordCall = (name: string): void => {
     if (!locations.has(name)) locations.set(name, findCallSite(new Error().stack ?? ''));
   };
   const restore: (() => void)[] = [];
@@ -165,7 +165,7 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
         !Reflect.set(
           scope,
           name,
-          noting(original as Callable, () => note(called)),
+          spyOn(original as Callable, () => recordCall(called)),
         )
       )
         continue;
@@ -181,15 +181,15 @@ export function findNondeterministicCalls(body: () => void): readonly string[] {
   return [...locations].map(([name, location]) => `${name}${location}`);
 }
 
-function noting(original: Callable, note: () => void): Callable {
+function spyOn(original: Callable, recordCall: () => void): Callable {
   return new Proxy(original, {
     apply: (target, self, args) => {
-      note();
+      recordCall();
       return Reflect.apply(target, self, args);
     },
     // `new Date(0)` is the same in every run.
     construct: (target, args, newTarget) => {
-      if (args.length === 0) note();
+      if (args.length === 0) recordCall();
       return Reflect.construct(target as never, args, newTarget);
     },
   });

@@ -9,7 +9,7 @@ import type { States } from '../participants/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Check, Judge } from './check.ts';
 import type { Spec } from './spec.ts';
-import { judgementOf, missingOf } from './user-functions.ts';
+import { requireVerdict, requireStringOrNull } from './user-functions.ts';
 
 /** Passes the history of a run to the scenario's checks, and each event only once. */
 export class HistoryChecks {
@@ -20,7 +20,7 @@ export class HistoryChecks {
   readonly #checks: readonly Check[];
   readonly #model: string;
   readonly #nowUs: () => number;
-  #judges: readonly Judge[] = [];
+  #checkers: readonly Judge[] = [];
   /** Number of events that the checks have received. */
   #received = 0;
   #violation: Violation | null = null;
@@ -34,13 +34,13 @@ export class HistoryChecks {
 
   /** The names of the checks. */
   get names(): readonly string[] {
-    return this.#judges.map(({ name }) => name);
+    return this.#checkers.map(({ name }) => name);
   }
 
   /** Starts again, after a run was loaded. The checks will then receive the whole history. */
   restart(unknown: string | null): void {
     this.unknown = unknown;
-    this.#judges = this.#checks.map((check) => check.begin(this.#model));
+    this.#checkers = this.#checks.map((check) => check.begin(this.#model));
     this.#received = 0;
     this.culprits = [];
     this.#violation = null;
@@ -53,25 +53,25 @@ export class HistoryChecks {
   update(history: readonly HistoryEvent[]): void {
     if (this.#violation !== null) throw this.#violation;
     for (; this.#received < history.length; this.#received++) {
-      for (const judge of this.#judges) {
-        const sentence = judge.add(history[this.#received] as HistoryEvent);
-        if (sentence === null) continue;
-        if (typeof sentence !== 'string') missingOf(`\`add\` of the check "${judge.name}"`, sentence);
-        this.#violation = new Violation(judge.name, sentence, this.#nowUs());
+      for (const checker of this.#checkers) {
+        const message = checker.add(history[this.#received] as HistoryEvent);
+        if (message === null) continue;
+        if (typeof message !== 'string') requireStringOrNull(`\`add\` of the check "${checker.name}"`, message);
+        this.#violation = new Violation(checker.name, message, this.#nowUs());
         throw this.#violation;
       }
     }
   }
 
-  /** Judges the whole history and the members' final states. Throws `Violation` if it is invalid. */
+  /** Checks the whole history and the members' final states. Throws `Violation` if the history is invalid. */
   finish(history: readonly HistoryEvent[], states: States<unknown>): void {
     this.update(history);
-    for (const judge of this.#judges) {
-      const { result, sentence, operations = [] } = judgementOf(judge, judge.judge(states));
-      if (result === 'unknown') this.unknown ??= `${judge.name}: ${sentence}`;
+    for (const checker of this.#checkers) {
+      const { result, sentence: message, operations = [] } = requireVerdict(checker, checker.judge(states));
+      if (result === 'unknown') this.unknown ??= `${checker.name}: ${message}`;
       if (result !== 'invalid') continue;
       this.culprits = operations.map(({ index }) => index);
-      throw new Violation(judge.name, sentence, this.#nowUs());
+      throw new Violation(checker.name, message, this.#nowUs());
     }
   }
 }
@@ -80,61 +80,61 @@ export class HistoryChecks {
  * Mutation testing of the checks: how many responses of a valid history were altered, and how many of those were
  * detected.
  */
-export interface Alterations {
+export interface MutationCounts {
   readonly tried: number;
   readonly noticed: number;
 }
 
-export const NO_ALTERATIONS: Alterations = { tried: 0, noticed: 0 };
-/** Only the beginning of a history is judged again, because some checks take long. */
-const EVENTS = 300;
-const TRIES = 4;
+export const NO_MUTATIONS: MutationCounts = { tried: 0, noticed: 0 };
+/** Only a prefix of the history is checked again, because some checks are slow. */
+const PREFIX_EVENTS = 300;
+const MAX_ATTEMPTS = 4;
 /** The random stream for mutations, which is separate from the run's. */
-const CONCERN = 0xa17e;
+const MUTATION_STREAM = 0xa17e;
 /** A value that no workload writes. */
-const STRANGE = 987_654_321;
+const IMPOSSIBLE_VALUE = 987_654_321;
 
-/** Tries alterations until a check notices one. */
-export function tryAlterations<Types extends ProtocolTypes>(
+/** Mutates responses until a check detects a mutation. */
+export function tryMutations<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
   history: readonly HistoryEvent[],
   states: readonly unknown[],
-): Alterations {
-  const beginning = history.slice(0, EVENTS);
-  const answers = beginning.filter(({ type }) => type === 'ok');
-  if (spec.checks.length === 0 || answers.length === 0) return NO_ALTERATIONS;
+): MutationCounts {
+  const prefix = history.slice(0, PREFIX_EVENTS);
+  const responses = prefix.filter(({ type }) => type === 'ok');
+  if (spec.checks.length === 0 || responses.length === 0) return NO_MUTATIONS;
   let [tried, noticed] = [0, 0];
-  while (tried < TRIES && noticed === 0) {
+  while (tried < MAX_ATTEMPTS && noticed === 0) {
     tried++;
     const pick = (n: number): HistoryEvent =>
-      answers[scaled(draw(seed, CONCERN, tried, n), answers.length)] as HistoryEvent;
-    if (isNoticed(spec, altered(beginning, pick(0), pick(1), tried), states)) noticed++;
+      responses[scaled(draw(seed, MUTATION_STREAM, tried, n), responses.length)] as HistoryEvent;
+    if (isDetected(spec, mutateResponse(prefix, pick(0), pick(1), tried), states)) noticed++;
   }
-  // The real history comes last, for checks that keep what they have seen.
-  isNoticed(spec, history, states);
+  // The real history is checked last, for the sake of stateful checks.
+  isDetected(spec, history, states);
   return { tried, noticed };
 }
 
 /** Returns the history with one response replaced, by another client's or by an impossible one. */
-function altered(
+function mutateResponse(
   history: readonly HistoryEvent[],
-  answer: HistoryEvent,
+  response: HistoryEvent,
   other: HistoryEvent,
   attempt: number,
 ): readonly HistoryEvent[] {
-  const isNew = JSON.stringify(answer.value) === JSON.stringify(other.value) || attempt % 2 === 0;
-  const value = isNew ? STRANGE : other.value;
-  // Some checks look only at what clients asked for. So every other new value was also asked for.
-  const invoked = attempt % 4 === 0 ? history.findLast((event) => isInvocationOf(event, answer)) : undefined;
-  return history.map((event) => (event === answer || event === invoked ? { ...event, value } : event));
+  const isNew = JSON.stringify(response.value) === JSON.stringify(other.value) || attempt % 2 === 0;
+  const value = isNew ? IMPOSSIBLE_VALUE : other.value;
+  // Some checks only compare responses with invocations, so every fourth attempt also mutates the invocation.
+  const invoked = attempt % 4 === 0 ? history.findLast((event) => isInvocationOf(event, response)) : undefined;
+  return history.map((event) => (event === response || event === invoked ? { ...event, value } : event));
 }
 
-function isInvocationOf({ type, process, index }: HistoryEvent, answer: HistoryEvent): boolean {
-  return type === 'invoke' && process === answer.process && index < answer.index;
+function isInvocationOf({ type, process, index }: HistoryEvent, response: HistoryEvent): boolean {
+  return type === 'invoke' && process === response.process && index < response.index;
 }
 
-function isNoticed<Types extends ProtocolTypes>(
+function isDetected<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   history: readonly HistoryEvent[],
   states: readonly unknown[],
@@ -143,7 +143,7 @@ function isNoticed<Types extends ProtocolTypes>(
     new HistoryChecks(spec.checks, spec.workload?.model ?? '', () => 0).finish(history, states);
     return false;
   } catch {
-    // A violation, or a check that cannot even read such an answer.
+    // A violation, or a check that throws on the malformed response.
     return true;
   }
 }

@@ -27,22 +27,22 @@ class Register implements Participant<Message> {
   onStart(): void {}
 
   onOperation(id: number, { f, value }: Intent): void {
-    if (this.#self.member === 1) this.#self.ok(id, this.#act(f, value));
+    if (this.#self.member === 1) this.#self.ok(id, this.#apply(f, value));
     else this.#self.send(1, { type: this.#request, id, f, value });
   }
 
   onMessage(from: number, { type, id, f, value }: Message): void {
     if (type === 'have') this.#self.ok(id, value);
-    else this.#self.send(from, { type: 'have', id, f, value: this.#act(f, value) });
+    else this.#self.send(from, { type: 'have', id, f, value: this.#apply(f, value) });
   }
 
-  #act(f: string, value: Json): Json {
+  #apply(f: string, value: Json): Json {
     if (f === 'write') this.state.value = value;
     return this.state.value;
   }
 }
 
-/** `request` is the name of the message that asks member 1. */
+/** `request` names the message that forwards an operation to member 1. */
 export function register(request = 'ask'): Scenario<ParticipantTypes> {
   const replicas = participants<Message, { value: Json }>({
     name: 'register',
@@ -53,14 +53,14 @@ export function register(request = 'ask'): Scenario<ParticipantTypes> {
   return scenario({ replicas }).workload(readsAndWrites(2)).faults(network.any()).check(linearizable());
 }
 
-/** One of `share` operations is a write. */
-export function readsAndWrites(share: number): ReturnType<typeof direct> {
+/** Returns a workload in which one in `writeOneIn` operations is a write. */
+export function readsAndWrites(writeOneIn: number): ReturnType<typeof direct> {
   return direct('register', 'register', ({ draw, fresh }) =>
-    draw(share) === 0 ? { f: 'write', key: 'x', value: fresh() } : { f: 'read', key: 'x', value: null },
+    draw(writeOneIn) === 0 ? { f: 'write', key: 'x', value: fresh() } : { f: 'read', key: 'x', value: null },
   );
 }
 
-/** The first write arrives again after the second one, and a client reads it. */
+/** A duplicate of the first write arrives after the second write, and a client reads the stale value. */
 export const WRITTEN_TWICE: Trace = {
   polder: 'trace',
   version: 1,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { addResponses, type ResponseCounts, responseDoubts } from './responses.ts';
+import { addResponses, type ResponseCounts, warnAboutResponses } from './responses.ts';
 
 it('adds responses by route and status, and counts routes beyond the first hundred together', () => {
   let total: ResponseCounts = {};
@@ -8,9 +8,9 @@ it('adds responses by route and status, and counts routes beyond the first hundr
   expect(total).toMatchObject({ 'GET /': { 200: 150 }, 'other routes': { 404: 102 } });
 });
 
-it('doubts a search only if all its responses were errors', () => {
-  expect(responseDoubts({ 'GET /a': { 404: 3 }, 'GET /b': { 401: 1 } })).toEqual([
+it('warns only if all responses of a search were errors', () => {
+  expect(warnAboutResponses({ 'GET /a': { 404: 3 }, 'GET /b': { 401: 1 } })).toEqual([
     expect.stringContaining('every response had the status 401 or 404'),
   ]);
-  expect([responseDoubts({}), responseDoubts({ 'GET /a': { 302: 1, 404: 3 } })]).toEqual([[], []]);
+  expect([warnAboutResponses({}), warnAboutResponses({ 'GET /a': { 302: 1, 404: 3 } })]).toEqual([[], []]);
 });

@@ -1,4 +1,4 @@
-/** Counts the HTTP responses that clients got, so that a search in which no handler ran does not pass for a test. */
+/** Counts the HTTP responses that clients got, to warn about a search in which no request succeeded. */
 
 /** Numbers of responses by route, such as `GET /orders/:id`, and then by status. */
 export type ResponseCounts = Readonly<Record<string, Readonly<Record<string, number>>>>;
@@ -20,7 +20,7 @@ export function addResponses(a: ResponseCounts, b: ResponseCounts): ResponseCoun
 }
 
 /** Returns a warning if clients got responses, but only errors. */
-export function responseDoubts(responses: ResponseCounts): string[] {
+export function warnAboutResponses(responses: ResponseCounts): string[] {
   const statuses = [...new Set(Object.values(responses).flatMap((counts) => Object.keys(counts)))].sort();
   if (statuses.length === 0 || statuses.some((status) => Number(status) < FIRST_ERROR_STATUS)) return [];
   return [

@@ -24,18 +24,18 @@ export interface StageProgress {
   endUs: number;
   /** How long the stage may last, in microseconds. */
   limitUs: number;
-  /** In `probing`: how many operations had succeeded before. */
+  /** In `probing`: the number of successful operations when the stage began. */
   okBefore: number;
   /** In `settling`: the index of the `eventually` property that must hold next. */
   owed: number;
-  /** Whether the fault after settling has already happened. */
+  /** Whether the `afterwards` fault has already been injected. */
   again: boolean;
 }
 
-/** Returns the next stage, in a scenario with this number of `eventually` properties. */
-export function next(
+/** Returns the next stage. `propertyCount` is the scenario's number of `eventually` properties. */
+export function nextStage(
   { stage, owed }: StageProgress,
-  promises: number,
+  propertyCount: number,
 ): { readonly stage: Stage; readonly owed: number } {
   switch (stage) {
     case 'trouble':
@@ -43,9 +43,9 @@ export function next(
     case 'probing':
       return { stage: 'answering', owed: 0 };
     case 'answering':
-      return { stage: promises === 0 ? 'over' : 'settling', owed: 0 };
+      return { stage: propertyCount === 0 ? 'over' : 'settling', owed: 0 };
     case 'settling':
-      return owed + 1 < promises ? { stage: 'settling', owed: owed + 1 } : { stage: 'over', owed: 0 };
+      return owed + 1 < propertyCount ? { stage: 'settling', owed: owed + 1 } : { stage: 'over', owed: 0 };
     case 'over':
       return { stage: 'over', owed: 0 };
     default:
@@ -53,10 +53,10 @@ export function next(
   }
 }
 
-export type Notes = ReturnType<typeof newNotes>;
+export type RunState = ReturnType<typeof newRunState>;
 
 /** Creates a run's bookkeeping, which is saved as JSON along with the simulation. */
-export function newNotes(faultPhaseUs: number) {
+export function newRunState(faultPhaseUs: number) {
   return {
     course: {
       stage: 'trouble',
@@ -80,9 +80,9 @@ export function newNotes(faultPhaseUs: number) {
     /** When the fault phase ended, or null during it. */
     calmSinceUs: null as number | null,
     /** The last operation of each client. */
-    begun: [] as Begun[],
+    begun: [] as Invocation[],
     /** Operations that timed out, since the start or since the members were last probed. */
-    givenUp: [] as GivenUp[],
+    givenUp: [] as TimedOut[],
     /** See `RunReport.unanswered`. */
     unanswered: [] as string[],
     /** Members that left an operation unanswered and have not been probed again. */
@@ -96,8 +96,8 @@ export class LiveView<Types extends ProtocolTypes> implements View<Types> {
   readonly faults: View<Types>['faults'];
   readonly operations: View<Types>['operations'];
   readonly #notes: Pick<View<Types>, 'faults' | 'operations' | 'underway'>;
-  /** The counts at a certain step, so that they are computed only once for each step. */
-  #counted: { readonly steps: number; readonly counts: View<Types>['counts'] } | null = null;
+  /** Caches the protocol's counts for one step. */
+  #cachedCounts: { readonly steps: number; readonly counts: View<Types>['counts'] } | null = null;
 
   constructor(simulation: Simulation<Types>, notes: Pick<View<Types>, 'faults' | 'operations' | 'underway'>) {
     this.simulation = simulation;
@@ -112,14 +112,14 @@ export class LiveView<Types extends ProtocolTypes> implements View<Types> {
 
   get counts(): Readonly<Record<string, number>> {
     const { steps, protocolRun } = this.simulation;
-    if (this.#counted?.steps !== steps) this.#counted = { steps, counts: protocolRun.counts() };
-    return this.#counted.counts;
+    if (this.#cachedCounts?.steps !== steps) this.#cachedCounts = { steps, counts: protocolRun.counts() };
+    return this.#cachedCounts.counts;
   }
 }
 
-/** An operation that a client has begun. */
-export interface Begun {
-  /** The same in each replay that has the operation. */
+/** An operation that a client has invoked. */
+export interface Invocation {
+  /** An identifier that is stable across replays. */
   readonly name: string;
   readonly atUs: number;
   readonly member: number;
@@ -127,8 +127,8 @@ export interface Begun {
   readonly key: string;
 }
 
-/** An operation whose client timed out, with the request that had no response by then. */
-export interface GivenUp extends Begun {
+/** An operation that timed out at its client. `request` is the ID of the request that had no response. */
+export interface TimedOut extends Invocation {
   readonly request: number;
 }
 
@@ -136,27 +136,27 @@ export interface GivenUp extends Begun {
  * Returns an operation that began at `sinceUs` or later and still has no response, or null. No response is required
  * while a member is down or has lost data, or if the protocol does not set `answersAll`.
  */
-export function unansweredOf<Types extends ProtocolTypes>(
+export function findUnanswered<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  givenUp: readonly GivenUp[],
+  givenUp: readonly TimedOut[],
   sinceUs: number,
-): GivenUp | null {
+): TimedOut | null {
   if (simulation.protocol.answersAll !== true || simulation.excused.size > 0) return null;
   const late = givenUp.find(({ atUs, request }) => atUs >= sinceUs && simulation.isOpen(request));
   return late !== undefined && simulation.ids.every((id) => simulation.member(id).alive) ? late : null;
 }
 
-/** Returns the members that have not answered one of these operations. A fault may be the reason. */
-export function silentMembers<Types extends ProtocolTypes>(
+/** Returns the members that have not responded to one of these operations, possibly because of a fault. */
+export function findSilentMembers<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  givenUp: readonly GivenUp[],
+  givenUp: readonly TimedOut[],
 ): number[] {
   if (simulation.protocol.answersAll !== true) return [];
   return [...new Set(givenUp.filter(({ request }) => simulation.isOpen(request)).map(({ member }) => member))];
 }
 
-/** Says who did not answer, and what to do. */
-export function describeMissingResponse({ member, f, key }: Begun): string {
+/** Returns the error message for a member that never responded. */
+export function describeMissingResponse({ member, f, key }: Invocation): string {
   const operation = key === '' ? f : `${f} ${key}`;
   const advice = 'Answer every operation, even if another member does the work';
   return `member ${member} never answered the operation "${operation}". ${advice}`;
@@ -173,7 +173,7 @@ export interface RunReport {
   readonly unanswered?: readonly string[];
   readonly seed: number;
   readonly members: number;
-  /** Names of the fault sources that the seed had. */
+  /** Names of the fault sources enabled for this seed. */
   readonly sources: readonly string[];
   /** Names of the sources that injected a fault. */
   readonly struck?: readonly string[];
@@ -191,7 +191,7 @@ export interface RunReport {
     readonly duplicated: number;
     readonly damaged: number;
   };
-  /** Number of members that stopped by themselves, as they should have. */
+  /** Number of members that stopped themselves legitimately, such as after a disk error. */
   readonly stopped: number;
   /** Names of the `sometimes` conditions that this run reached. */
   readonly seen: readonly string[];
@@ -209,8 +209,8 @@ export interface RunReport {
    */
   readonly trace: Trace | null;
   /**
-   * In a replay without a violation: a sentence for each frame, fault and operation of the trace that did not happen,
-   * for example because a message was renamed. If there is any, the replay does not show that a bug is fixed.
+   * In a replay without a violation: a message for each frame, fault and operation of the trace that did not happen,
+   * for example because a message type was renamed. If there is any, the replay does not show that a bug is fixed.
    */
   readonly unplayed: readonly string[];
 }

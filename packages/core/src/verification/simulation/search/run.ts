@@ -13,7 +13,7 @@ import type { HistoryEvent } from '../../checkers/index.ts';
 import { SPEC } from '../argument-kinds.ts';
 import { requireBoolean, Violation } from '../errors.ts';
 import { applyFault, budgetFor, type Fault, Nemesis } from '../faults/index.ts';
-import { recoverAll, sceneOf } from '../faults/nemesis.ts';
+import { recoverAll, createScene } from '../faults/nemesis.ts';
 import { type Draw, isFault } from '../faults/source.ts';
 import { omitUndefined } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
@@ -21,22 +21,22 @@ import { Simulation } from '../simulation.ts';
 import { Clients, type ScriptedOperation } from '../workloads/index.ts';
 import { CONCERN } from '../world/random-streams.ts';
 import { HistoryChecks } from './history-checks.ts';
-import { checkFit, Script } from './replay.ts';
+import { checkTraceFits, Script } from './replay.ts';
 import {
   describeMissingResponse,
-  type GivenUp,
+  type TimedOut,
   LiveView,
-  type Notes,
-  newNotes,
-  next,
+  type RunState,
+  newRunState,
+  nextStage,
   type RunReport,
   type StageProgress,
-  silentMembers,
-  unansweredOf,
+  findSilentMembers,
+  findUnanswered,
 } from './run-state.ts';
 import { milliseconds, type Spec, seconds } from './spec.ts';
-import { type ScriptStep, type Trace, type TracedViolation, traceOf } from './trace.ts';
-import { checkedSource, checkedWorkload, missingOf, protocolOf, violationFrom } from './user-functions.ts';
+import { type ScriptStep, type Trace, type TracedViolation, buildTrace } from './trace.ts';
+import { checkedSource, checkedWorkload, requireStringOrNull, resolveProtocol, requireInvariantResult } from './user-functions.ts';
 
 /** Number of events between two hashes in a report, by which runs are compared. */
 export const HASH_EVERY = 1_000;
@@ -59,11 +59,11 @@ const DEFAULTS = {
   paceUs: milliseconds(100),
 } as const;
 
-/** One of this many seeds has a fault after the members have become idle. */
+/** About one in this many seeds gets the `afterwards` fault, once the members are idle. */
 const AFTERWARDS_SEEDS = 4;
 /**
- * How soon after the faults' end operations must succeed, and all clients must then have their answers; in multiples of
- * `paceUs`.
+ * The liveness deadline, in multiples of `paceUs`: first for operations to succeed after the fault phase, then for all
+ * pending responses.
  */
 const PROGRESS_PACES = 60;
 /**
@@ -95,12 +95,12 @@ export class Run<Types extends ProtocolTypes> {
    * valid. Not part of the saved state.
    */
   judging = true;
-  #notes: Notes;
+  #notes: RunState;
   #view: LiveView<Types>;
   #trace: Trace | null;
   #script: Script<Types> | null = null;
-  /** The turn count at which the members were last found not to be settled; -1 if never checked. */
-  #restlessAt = -1;
+  /** The turn count at which the members were last found unsettled; -1 if never checked. */
+  #unsettledAt = -1;
 
   constructor(spec: Spec<Types>, seed: number, options: RunOptions = {}) {
     const usage = 'runOnce(scenario.spec, 7)';
@@ -116,14 +116,14 @@ export class Run<Types extends ProtocolTypes> {
       ...omitUndefined(spec.options),
       troubleUs: typeof troubleUs === 'function' ? troubleUs(seed) : troubleUs,
     };
-    const protocol = protocolOf(spec, seed, this.#trace);
+    const protocol = resolveProtocol(spec, seed, this.#trace);
     const { latency, diskSpeed, mayStop } = spec.options;
     this.simulation = new Simulation({
       protocol,
       seed,
       ...omitUndefined({ latency, diskSpeed, mayStop, rules: spec.rules ?? undefined }),
     });
-    this.#notes = newNotes(this.#settings.troubleUs);
+    this.#notes = newRunState(this.#settings.troubleUs);
     this.#view = this.#connectNotes();
     this.#checks = new HistoryChecks(spec.checks, spec.workload?.model ?? '', () => this.simulation.nowUs);
     this.clients = this.#newClients();
@@ -174,13 +174,13 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds what members do at the current moment outside `step`, as asynchronous code does, and checks the invariants.
-   * Returns false if the run is over. Like `step`, it never throws a `Violation`.
+   * Runs work that members do outside `step`, as asynchronous code does, and checks the invariants. Returns false if
+   * the run is over. Like `step`, it never throws a `Violation`.
    */
   complete(act: () => void): boolean {
     return this.#attempt(() => {
       act();
-      this.#restlessAt = -1;
+      this.#unsettledAt = -1;
       this.#checkInvariants();
       return true;
     });
@@ -202,7 +202,7 @@ export class Run<Types extends ProtocolTypes> {
   /** Injects a fault now, in addition to those of the seed or the trace. */
   inject(fault: Fault): void {
     this.#onFault(fault);
-    this.#restlessAt = -1;
+    this.#unsettledAt = -1;
     applyFault(this.simulation, fault);
   }
 
@@ -214,7 +214,7 @@ export class Run<Types extends ProtocolTypes> {
     applyFault(this.simulation, fault);
   }
 
-  /** Saves the whole run: the simulated world and the run's own notes. */
+  /** Saves the whole run: the simulated world and the run's own bookkeeping. */
   save(): Uint8Array {
     const writer = new ByteWriter(1 << 16);
     const notes = { ...this.#notes, unknown: this.#checks.unknown };
@@ -234,7 +234,7 @@ export class Run<Types extends ProtocolTypes> {
     this.#view = this.#connectNotes();
     this.simulation.loadFrom(reader);
     this.#checks.restart(unknown);
-    this.#restlessAt = -1;
+    this.#unsettledAt = -1;
     reader.end();
   }
 
@@ -263,7 +263,7 @@ export class Run<Types extends ProtocolTypes> {
     for (const fault of [{ type: 'heal', all: true } as const, ...recoverAll(simulation)]) {
       this.#options.onFault?.(simulation.nowUs, fault);
       this.#notes.faultTimes.push({ atUs: simulation.nowUs, fault });
-      this.#note({ atUs: simulation.nowUs, do: 'fault', fault });
+      this.#recordStep({ atUs: simulation.nowUs, do: 'fault', fault });
       simulation.protocolRun.onFault?.(fault);
       applyFault(simulation, fault);
     }
@@ -271,29 +271,29 @@ export class Run<Types extends ProtocolTypes> {
 
   /** Enters new stages as they are reached, then handles one event and what follows from it. */
   #advance(): boolean {
-    while (this.#stageReached()) this.#enter(this.#next());
+    while (this.#isStageDone()) this.#enter(this.#nextStage());
     if (this.over) return false;
     const { simulation } = this;
     const { events } = simulation;
     if (!simulation.stepBy(this.#notes.course.endUs)) this.#onStageTimeout();
-    else if (simulation.events !== events) this.#watch();
+    else if (simulation.events !== events) this.#afterEvent();
     return true;
   }
 
-  #next(): Pick<StageProgress, 'stage' | 'owed'> {
-    const following = next(this.#notes.course, this.#spec.eventually.length);
+  #nextStage(): Pick<StageProgress, 'stage' | 'owed'> {
+    const following = nextStage(this.#notes.course, this.#spec.eventually.length);
     if (this.#isComplete) return following;
     // Members that have just recovered may have dropped requests, so they are probed once more.
     if (this.#notes.course.stage === 'answering' && this.#unanswered(0) !== null) return { stage: 'probing', owed: 0 };
     const isLast = this.#notes.course.stage === 'settling' && following.stage === 'over';
-    return isLast && this.#breakOnceMore() ? { stage: 'probing', owed: 0 } : following;
+    return isLast && this.#injectAfterwards() ? { stage: 'probing', owed: 0 } : following;
   }
 
   /**
    * May inject the `afterwards` fault. The decision has its own random stream, so it does not affect the rest of the
    * seed. It only hits a member that the others can replace: they have all data and form a majority.
    */
-  #breakOnceMore(): boolean {
+  #injectAfterwards(): boolean {
     const { simulation } = this;
     const source = this.#spec.afterwards === null ? null : checkedSource(this.#spec.afterwards);
     let drawn = 0;
@@ -305,26 +305,26 @@ export class Run<Types extends ProtocolTypes> {
     const mayLoseEnd = (id: number) => simulation.protocolRun.mayLoseEnd?.(id) ?? true;
     const ids = running.map(({ id }) => id).filter((id) => isSpare(id) && mayLoseEnd(id));
     if (ids.length === 0) return false;
-    const scene = { ...sceneOf(simulation, this.#settings.paceUs), ids };
+    const scene = { ...createScene(simulation, this.#settings.paceUs), ids };
     const faults = source.plan(scene, draw).flatMap(({ act }) => (isFault(act) ? [act] : []));
     for (const fault of faults) this.inject(fault);
     return faults.length > 0;
   }
 
   /** Whether the current stage has reached its goal. */
-  #stageReached(): boolean {
+  #isStageDone(): boolean {
     switch (this.#notes.course.stage) {
       case 'trouble':
       case 'over':
         return false;
       case 'probing':
-        return this.#isComplete || (this.#progresses() && this.#notes.silent.length === 0);
+        return this.#isComplete || (this.#hasProgress() && this.#notes.silent.length === 0);
       case 'answering':
         return this.clients?.waiting !== true && this.#unanswered(RECOVERY_PACES) === null;
       case 'settling': {
         const owed = this.#spec.eventually[this.#notes.course.owed];
         if (owed === undefined) return true;
-        if (owed.holds === null) return this.#isAtRest();
+        if (owed.holds === null) return this.#isSettled();
         return requireBoolean(`\`holds\` of "${owed.name}"`, owed.holds(this.#view));
       }
       default:
@@ -333,65 +333,65 @@ export class Run<Types extends ProtocolTypes> {
   }
 
   /** Whether the members have settled. They change only in their turns, so the result is cached per turn. */
-  #isAtRest(): boolean {
+  #isSettled(): boolean {
     const { turns } = this.simulation;
-    if (turns === this.#restlessAt) return false;
-    this.#restlessAt = turns;
-    return this.#missing() === null;
+    if (turns === this.#unsettledAt) return false;
+    this.#unsettledAt = turns;
+    return this.#whyUnsettled() === null;
   }
 
   /** Enters a stage. After the fault phase, running members must make progress while a majority runs (zoo rule D7). */
   #enter({ stage, owed }: Pick<StageProgress, 'stage' | 'owed'>): void {
     const course = this.#notes.course;
-    const asksAgain = course.stage === 'answering' && stage === 'probing';
+    const probesAgain = course.stage === 'answering' && stage === 'probing';
     course.stage = stage;
     course.owed = owed;
-    this.#restlessAt = -1;
+    this.#unsettledAt = -1;
     switch (stage) {
       case 'trouble':
         return;
       case 'probing':
-        if (!asksAgain) this.#heal();
-        this.#notes.silent = silentMembers(this.simulation, this.#notes.givenUp);
+        if (!probesAgain) this.#heal();
+        this.#notes.silent = findSilentMembers(this.simulation, this.#notes.givenUp);
         this.#notes.givenUp = [];
         course.okBefore = this.#notes.operations.ok;
         if (!this.#isComplete) this.clients?.begin('prober');
-        return this.#within(this.#settings.paceUs * PROGRESS_PACES);
+        return this.#setDeadline(this.#settings.paceUs * PROGRESS_PACES);
       case 'answering':
         this.clients?.stop();
-        return this.#within(this.#settings.paceUs * PROGRESS_PACES);
+        return this.#setDeadline(this.#settings.paceUs * PROGRESS_PACES);
       case 'settling':
-        return this.#within(this.#spec.eventually[owed]?.withinUs ?? 0);
+        return this.#setDeadline(this.#spec.eventually[owed]?.withinUs ?? 0);
       case 'over':
-        // No event may have followed the last fault.
+        // The last fault may not have been followed by an event that triggered this check.
         this.#checkInvariants();
         this.simulation.protocolRun.sweep();
-        this.#noteSightings();
+        this.#recordCoverage();
         return this.#checks.finish(this.clients?.history ?? [], this.finalStates());
       default:
         unreachable(stage);
     }
   }
 
-  #within(limitUs: number): void {
+  #setDeadline(limitUs: number): void {
     this.#notes.course.limitUs = limitUs;
     this.#notes.course.endUs = this.simulation.nowUs + limitUs;
   }
 
-  /** Handles a stage that has used up its time. */
+  /** Handles a stage whose deadline has passed. */
   #onStageTimeout(): void {
-    if (this.#isComplete) return this.#enter(this.#next());
+    if (this.#isComplete) return this.#enter(this.#nextStage());
     switch (this.#notes.course.stage) {
       case 'trouble':
-        return this.#enter(next(this.#notes.course, this.#spec.eventually.length));
+        return this.#enter(nextStage(this.#notes.course, this.#spec.eventually.length));
       case 'probing':
-        if (this.#progresses()) return this.#enter(this.#next());
+        if (this.#hasProgress()) return this.#enter(this.#nextStage());
         return this.#failLiveness('no operation succeeded', this.#unanswered(0) ?? this.#lastReason());
       case 'answering':
         return this.#failLiveness('a client got no answer', this.#unanswered(RECOVERY_PACES));
       case 'settling': {
         const owed = defined(this.#spec.eventually[this.#notes.course.owed], 'something owed has a number');
-        return this.#failLiveness(`"${owed.name}" did not come true`, owed.holds === null ? this.#missing() : null);
+        return this.#failLiveness(`"${owed.name}" did not come true`, owed.holds === null ? this.#whyUnsettled() : null);
       }
       case 'over':
         return;
@@ -400,15 +400,15 @@ export class Run<Types extends ProtocolTypes> {
     }
   }
 
-  #progresses(): boolean {
+  #hasProgress(): boolean {
     return this.clients === null || this.#notes.operations.ok >= this.#notes.course.okBefore + 3;
   }
 
-  /** Returns an unanswered operation that began at least this number of paces after the end of the faults. */
-  #unanswered(healedPaces: number): GivenUp | null {
+  /** Returns an unanswered operation that began at least `healedPaces` × `paceUs` after the fault phase. */
+  #unanswered(healedPaces: number): TimedOut | null {
     const { calmSinceUs, givenUp } = this.#notes;
     if (calmSinceUs === null || givenUp.length === 0) return null;
-    return unansweredOf(this.simulation, givenUp, calmSinceUs + healedPaces * this.#settings.paceUs);
+    return findUnanswered(this.simulation, givenUp, calmSinceUs + healedPaces * this.#settings.paceUs);
   }
 
   #lastReason(): string | null {
@@ -416,43 +416,43 @@ export class Run<Types extends ProtocolTypes> {
     return reason === null ? null : `the last answer was ${JSON.stringify(reason)}`;
   }
 
-  #watch(): void {
+  #afterEvent(): void {
     const { simulation } = this;
     const { events } = simulation;
     // Counts events, not steps: a replay has other timers than the recorded run.
     if (events % HASH_EVERY === 0) this.#notes.hashes.push(Number.parseInt(simulation.hash.slice(0, 12), 16));
-    if (events % 64 === 0) this.#noteSightings();
+    if (events % 64 === 0) this.#recordCoverage();
     this.#checkInvariants();
   }
 
   #checkInvariants(): void {
     const { simulation } = this;
-    for (const invariant of this.#spec.always) this.#requireHeld(invariant.name, invariant.holds(this.#view));
+    for (const invariant of this.#spec.always) this.#requireHolds(invariant.name, invariant.holds(this.#view));
     const { rules } = this.#spec;
     for (const { name, holds } of simulation.protocol.always ?? []) {
-      if (rules === null || rules.has(name)) this.#requireHeld(name, holds(simulation.status()));
+      if (rules === null || rules.has(name)) this.#requireHolds(name, holds(simulation.status()));
     }
   }
 
-  #requireHeld(name: string, held: true | string): void {
-    const broken = held === true ? null : violationFrom(name, held);
+  #requireHolds(name: string, held: true | string): void {
+    const broken = held === true ? null : requireInvariantResult(name, held);
     if (broken !== null) throw new Violation(name, broken, this.simulation.nowUs);
   }
 
   /** Records which `sometimes` conditions hold now. */
-  #noteSightings(): void {
+  #recordCoverage(): void {
     for (const { name, seen } of this.#spec.sometimes) {
       if (this.#notes.seen.includes(name)) continue;
       if (requireBoolean(`The function of \`sometimes\` "${name}"`, seen(this.#view))) this.#notes.seen.push(name);
     }
   }
 
-  #missing(): string | null {
+  #whyUnsettled(): string | null {
     const { simulation } = this;
     const running = simulation.status().filter((status) => status !== null);
     const missing = this.#majorityMissing(running);
     if (missing !== null) return missing;
-    return missingOf(
+    return requireStringOrNull(
       '`settled`',
       simulation.protocolRun.settled(running, (id) => simulation.member(id).stateBytes()),
     );
@@ -471,7 +471,7 @@ export class Run<Types extends ProtocolTypes> {
     return running.length * 2 <= size ? `only ${running.length} of ${size} members run` : null;
   }
 
-  #failLiveness(what: string, why: GivenUp | string | null): never {
+  #failLiveness(what: string, why: TimedOut | string | null): never {
     const when = `within ${this.#notes.course.limitUs / 1_000} ms after the faults ended`;
     const reason = typeof why === 'string' || why === null ? why : describeMissingResponse(why);
     const sentence = reason === null ? `${what} ${when}` : `${what} ${when}: ${reason}`;
@@ -512,7 +512,7 @@ export class Run<Types extends ProtocolTypes> {
 
   #playBack(trace: Trace): void {
     const { simulation, clients } = this;
-    checkFit(trace, this.#spec.name, { members: simulation.size, clients: this.#settings.clients });
+    checkTraceFits(trace, this.#spec.name, { members: simulation.size, clients: this.#settings.clients });
     this.#script = new Script(simulation, trace, (step) => {
       if (step.do === 'operation') return clients?.perform(step.operation);
       this.#onFault(step.fault);
@@ -525,17 +525,17 @@ export class Run<Types extends ProtocolTypes> {
     this.#notes.faults[fault.type] = (this.#notes.faults[fault.type] ?? 0) + 1;
     this.#notes.faultTimes.push({ atUs: this.simulation.nowUs, fault });
     this.#options.onFault?.(this.simulation.nowUs, fault);
-    this.#note({ atUs: this.simulation.nowUs, do: 'fault', fault });
+    this.#recordStep({ atUs: this.simulation.nowUs, do: 'fault', fault });
     this.simulation.protocolRun.onFault?.(fault);
   }
 
   #onOperation(operation: ScriptedOperation): void {
     const { client, member, f, key, timeoutUs } = operation;
-    // The time limit is random, so it tells equal operations apart wherever shrinking moves them.
+    // The timeout is random, so it distinguishes equal operations wherever shrinking moves them.
     const name = `${client} ${f} ${timeoutUs}`;
     this.#notes.begun[client] = { atUs: this.simulation.nowUs, member, f, key, name };
     this.#notes.silent = this.#notes.silent.filter((id) => id !== member);
-    this.#note({ atUs: this.simulation.nowUs, do: 'operation', operation });
+    this.#recordStep({ atUs: this.simulation.nowUs, do: 'operation', operation });
   }
 
   #onEvent(event: HistoryEvent): void {
@@ -550,7 +550,7 @@ export class Run<Types extends ProtocolTypes> {
     if (silent !== undefined) this.clients?.moveTo(silent);
   }
 
-  #note(step: ScriptStep): void {
+  #recordStep(step: ScriptStep): void {
     this.simulation.network.names.onStep(step.atUs);
     if (this.#notes.scripting && this.#isRecorded) this.#notes.script.push(step);
   }
@@ -584,7 +584,7 @@ export class Run<Types extends ProtocolTypes> {
       history: this.clients?.history ?? [],
       faultTimes: this.#notes.faultTimes,
       healedAtUs: this.#notes.healedAtUs,
-      trace: this.#isRecorded ? traceOf(simulation, this.#notes, plan) : null,
+      trace: this.#isRecorded ? buildTrace(simulation, this.#notes, plan) : null,
       unplayed: (this.over && violation === null ? this.#script?.unplayed(this.#spec.workload) : null) ?? [],
     };
   }

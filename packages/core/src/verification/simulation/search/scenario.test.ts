@@ -14,7 +14,7 @@ import { addReports, unseen } from './search.ts';
 import { milliseconds, type ScenarioOptions, seconds } from './spec.ts';
 import { parseTrace } from './trace.ts';
 
-const tells = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const silent = direct('silent', 'none', ({ fresh }) => ({ f: 'stay', key: 'k', value: fresh() }));
 
 class Ticking extends Recorder {
@@ -35,18 +35,18 @@ class Ticking extends Recorder {
   }
 }
 
-function quick(options: Partial<ScenarioOptions<ParticipantTypes>> = {}): Scenario<ParticipantTypes> {
+function shortScenario(options: Partial<ScenarioOptions<ParticipantTypes>> = {}): Scenario<ParticipantTypes> {
   const faultPhaseUs = milliseconds(200);
-  const quickly = { name: 'quick', replicas: recorders(3), paceUs: milliseconds(10), faultPhaseUs, ...options };
-  return scenario(quickly).always({ name: 'Anything', holds: () => true });
+  const merged = { name: 'quick', replicas: recorders(3), paceUs: milliseconds(10), faultPhaseUs, ...options };
+  return scenario(merged).always({ name: 'Anything', holds: () => true });
 }
 
 describe('a scenario', () => {
   it('is immutable: each method returns a new one', () => {
-    const base = quick();
+    const base = shortScenario();
     const before = JSON.stringify(base.spec);
-    const made = [
-      base.workload(tells),
+    const derived = [
+      base.workload(broadcasts),
       base.faults(crash()),
       base.always({ rule: 'One' }),
       base.always({ name: 'Two', holds: () => true }),
@@ -54,9 +54,9 @@ describe('a scenario', () => {
       base.eventually('four', { withinUs: 1 }),
       base.check(check('five', () => ({ result: 'valid', sentence: '' }))),
     ];
-    expect(new Set([base, ...made]).size).toBe(made.length + 1);
+    expect(new Set([base, ...derived]).size).toBe(derived.length + 1);
     expect(JSON.stringify(base.spec)).toBe(before);
-    const differing = made.map(({ spec }) =>
+    const differing = derived.map(({ spec }) =>
       Object.keys(spec).filter((field) => spec[field as keyof typeof spec] !== base.spec[field as keyof typeof spec]),
     );
     expect(differing.map((fields) => fields.join(' '))).toEqual([
@@ -70,19 +70,19 @@ describe('a scenario', () => {
     ]);
   });
 
-  it('collects what it must show, and uses the faults that were named last', () => {
-    const made = quick()
+  it('accumulates `sometimes` conditions, and keeps only the last `faults` call', () => {
+    const derived = shortScenario()
       .faults(crash())
       .faults(pause(), swarm(crash()))
       .sometimes('a', () => true)
       .sometimes('b', () => true);
-    expect(made.spec.sometimes.map(({ name }) => name)).toEqual(['a', 'b']);
-    expect(made.spec.faults.sources.map(({ name }) => name)).toEqual(['pause', 'crash']);
-    expect(made.spec.faults.swarm).toBe(true);
+    expect(derived.spec.sometimes.map(({ name }) => name)).toEqual(['a', 'b']);
+    expect(derived.spec.faults.sources.map(({ name }) => name)).toEqual(['pause', 'crash']);
+    expect(derived.spec.faults.swarm).toBe(true);
   });
 
-  it('cannot demand something within no time', () => {
-    expect(() => quick().eventually('now', { withinUs: 0 })).toThrow('microseconds above 0');
+  it('rejects a liveness deadline of zero', () => {
+    expect(() => shortScenario().eventually('now', { withinUs: 0 })).toThrow('microseconds above 0');
   });
 
   it('can be explored only if its protocol supports it', () => {
@@ -90,22 +90,22 @@ describe('a scenario', () => {
     expect(() => scenario({ replicas: opaque }).explore()).toThrow(expect.objectContaining({ code: 'NotExplorable' }));
   });
 
-  it('plays a trace only with the same number of members', () => {
-    const { trace } = quick().workload(tells).record(1);
+  it('replays a trace only with the same number of members', () => {
+    const { trace } = shortScenario().workload(broadcasts).record(1);
     if (trace === null) throw new Error('a recorded run has a trace');
     const fit = { code: 'TraceDoesNotFit' };
     expect(() =>
-      quick({ replicas: recorders(4) })
-        .workload(tells)
+      shortScenario({ replicas: recorders(4) })
+        .workload(broadcasts)
         .replay(trace),
     ).toThrow(expect.objectContaining(fit));
   });
 });
 
-describe('the rules of a scenario', () => {
+describe('the invariants of a scenario', () => {
   const broken = generalRaft({ rules: { ...RAFT_RULES, majority: () => 1 } }).sometimes('', () => true);
 
-  it('are all rules of the protocol, or only those that `always` names', () => {
+  it('are all of the protocol’s invariants, or only those that `always` names', () => {
     const seen = (raftScenario: typeof broken): Set<string> => {
       const { violations } = raftScenario.run({ from: 11, seeds: 2 });
       return new Set(violations.map(({ rule }) => rule));
@@ -116,17 +116,17 @@ describe('the rules of a scenario', () => {
     expect([...seen(broken.always(raft.leaderCompleteness))]).toContain('Leader Completeness');
   });
 
-  it('of participants are left out if others are named', () => {
+  it('exclude those of the participants if `always` names others', () => {
     const always = [{ name: 'Nobody lives', holds: () => 'somebody lives' }];
-    const strict = quick({ replicas: recorders(1, { always }) }).workload(tells);
+    const strict = shortScenario({ replicas: recorders(1, { always }) }).workload(broadcasts);
     expect(strict.record(1).violation).toMatchObject({ rule: 'Nobody lives', sentence: 'somebody lives' });
     expect(strict.always({ rule: 'Nobody lives' }).record(1).violation?.rule).toBe('Nobody lives');
     expect(strict.always({ rule: 'Another' }).record(1).violation).toBeNull();
   });
 
-  it('that are its own are checked after every event, and the first violation ends the run', () => {
-    const report = quick()
-      .workload(tells)
+  it('include custom ones, which are checked after every event and end the run when violated', () => {
+    const report = shortScenario()
+      .workload(broadcasts)
       .always({ name: 'Few events', holds: ({ simulation }) => simulation.events < 100 || 'a hundred events' })
       .record(1);
     expect(report.violation).toMatchObject({ rule: 'Few events', sentence: 'a hundred events' });
@@ -135,9 +135,9 @@ describe('the rules of a scenario', () => {
 });
 
 describe('a campaign', () => {
-  it('says what it never saw, and how many seeds showed the rest (D5)', () => {
-    const report = quick()
-      .workload(tells)
+  it('reports unreached `sometimes` conditions, and how many seeds reached the others (D5)', () => {
+    const report = shortScenario()
+      .workload(broadcasts)
       .faults(swarm(crash(), pause()))
       .sometimes('a unicorn passes', () => false)
       .sometimes('a client is answered', ({ operations }) => operations.ok > 0)
@@ -150,10 +150,10 @@ describe('a campaign', () => {
     expect(report.violations).toEqual([]);
   });
 
-  it('counts what happened, and reports on ranges of seeds can be added (D5)', () => {
-    const scenarioOf = quick().workload(tells).faults(swarm(crash(), pause()));
-    const whole = scenarioOf.run({ seeds: 10 });
-    expect(addReports(scenarioOf.run({ seeds: 4 }), scenarioOf.run({ seeds: 6, from: 5 }))).toEqual(whole);
+  it('counts what happened, and its reports on ranges of seeds can be merged (D5)', () => {
+    const underTest = shortScenario().workload(broadcasts).faults(swarm(crash(), pause()));
+    const whole = underTest.run({ seeds: 10 });
+    expect(addReports(underTest.run({ seeds: 4 }), underTest.run({ seeds: 6, from: 5 }))).toEqual(whole);
     expect(whole.seeds).toBe(10);
     expect(whole.operations.ok).toBeGreaterThan(100);
     expect(whole.faults.crash).toBeGreaterThan(0);
@@ -162,14 +162,14 @@ describe('a campaign', () => {
 
   it('ends when onSeed returns false', () => {
     expect(
-      quick()
-        .workload(tells)
+      shortScenario()
+        .workload(broadcasts)
         .run({ seeds: 100, onSeed: ({ seed }) => seed < 3 }).seeds,
     ).toBe(3);
   });
 
   it('counts the seeds whose history no check could decide (D5)', () => {
-    const report = quick()
+    const report = shortScenario()
       .check(check('Sphinx', () => ({ result: 'unknown', sentence: 'it does not say' })))
       .run({ seeds: 2 });
     expect(report).toMatchObject({ undecided: 2, violations: [] });
@@ -178,7 +178,7 @@ describe('a campaign', () => {
 
 describe('after the faults have ended', () => {
   it('members that never answer violate liveness (D7)', () => {
-    const report = quick({ timeoutUs: milliseconds(50) })
+    const report = shortScenario({ timeoutUs: milliseconds(50) })
       .workload(silent)
       .record(1);
     expect(report.violation).toMatchObject({ rule: 'Liveness' });
@@ -186,9 +186,9 @@ describe('after the faults have ended', () => {
     expect(report.violation?.atUs).toBe(milliseconds(200 + 600));
   });
 
-  it('what the scenario wants eventually must come true in time (D7)', () => {
-    // Members that do something all the time: a predicate is asked after events.
-    const ticking = quick({ replicas: recorders(3, { create: (self) => new Ticking(self) }) });
+  it('an `eventually` property must hold before its deadline (D7)', () => {
+    // These members have a periodic timer, because predicates are evaluated only after events.
+    const ticking = shortScenario({ replicas: recorders(3, { create: (self) => new Ticking(self) }) });
     const until = (ms: number) => (view: { readonly simulation: { readonly nowUs: number } }) =>
       view.simulation.nowUs >= milliseconds(ms);
     const withinUs = milliseconds(500);
@@ -198,8 +198,8 @@ describe('after the faults have ended', () => {
   });
 
   it('members must become idle as their protocol defines it, and a violation says what is missing (D7)', () => {
-    const restless = recorders(3, { settled: (states) => `${states.length} members are restless` });
-    const report = quick({ replicas: restless })
+    const unsettled = recorders(3, { settled: (states) => `${states.length} members are restless` });
+    const report = shortScenario({ replicas: unsettled })
       .eventually('rest', { withinUs: seconds(1) })
       .record(1);
     expect(report.violation?.sentence).toBe(
@@ -207,9 +207,9 @@ describe('after the faults have ended', () => {
     );
   });
 
-  it('members that were down, paused or slow run again and owe progress, too (D7)', () => {
-    const down = quick()
-      .workload(tells)
+  it('crashed and paused members run again and must make progress (D7)', () => {
+    const down = shortScenario()
+      .workload(broadcasts)
       .faults(crash(), pause())
       .eventually('everybody runs', {
         withinUs: milliseconds(50),
@@ -221,8 +221,8 @@ describe('after the faults have ended', () => {
 });
 
 describe("clients' history", () => {
-  it('keeps an operation without an answer as one that may have happened, and continues under another process (D6)', () => {
-    const { history, operations } = quick({ timeoutUs: milliseconds(50), clients: 2 })
+  it('records an unanswered operation as `info`, and continues under a new process ID (D6)', () => {
+    const { history, operations } = shortScenario({ timeoutUs: milliseconds(50), clients: 2 })
       .workload(silent)
       .record(1);
     const ends = history.filter(({ type }) => type !== 'invoke');
@@ -236,9 +236,9 @@ describe("clients' history", () => {
     expect(afterInfo.size).toBe(ends.length);
   });
 
-  it('is well-formed under faults, and unanswered reads leave no doubt (D6)', () => {
+  it('is well-formed under faults, and never records a read as `info` (D6)', () => {
     const reads = direct('reads', 'none', ({ draw }) => ({ f: draw(2) === 0 ? 'read' : 'stay', key: '', value: null }));
-    const { history } = quick({ timeoutUs: milliseconds(30) })
+    const { history } = shortScenario({ timeoutUs: milliseconds(30) })
       .workload(reads)
       .faults(crash(), pause())
       .record(2);
@@ -250,7 +250,7 @@ describe("clients' history", () => {
   });
 });
 
-/** One operation at a time for each process, and nothing after one whose outcome is unknown. */
+/** Asserts that each process has one operation in flight at a time, and none after an unknown outcome. */
 function expectWellFormed(history: readonly HistoryEvent[]): void {
   const open = new Map<number, HistoryEvent>();
   const gone = new Set<number>();
@@ -271,8 +271,8 @@ function expectWellFormed(history: readonly HistoryEvent[]): void {
 
 describe('a trace of a run', () => {
   it('plays the same run again, with the same violation at the same moment (S14)', () => {
-    const broken = quick()
-      .workload(tells)
+    const broken = shortScenario()
+      .workload(broadcasts)
       .faults(swarm(crash(), pause()))
       .always({ name: 'No pause', holds: ({ faults }) => faults.pause === undefined || 'somebody is paused' });
     const [violation] = broken.run({ seeds: 20 }).violations;

@@ -43,7 +43,7 @@ import {
   type Sometimes,
   type Spec,
 } from './spec.ts';
-import { type Trace, variationsOf } from './trace.ts';
+import { type Trace, generateVariations } from './trace.ts';
 
 const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
   {
@@ -84,8 +84,8 @@ const BOUNDS = openFields({
   onProgress: FUNCTION,
 });
 
-/** Limits the variations of long traces, in events of all replays. */
-const VARIED_EVENTS_MAX = 100_000;
+/** The maximum number of events over all variations, which limits the cost for long traces. */
+const MAX_VARIATION_EVENTS = 100_000;
 
 /** Options of `Scenario.replay`. */
 export interface ReplayOptions {
@@ -119,7 +119,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return this.spec.name;
   }
 
-  /** Sets which operations the clients do. */
+  /** Sets the workload that generates the clients' operations. */
   workload(workload: Workload<Types['request']>): Scenario<Types> {
     checkArgument(WORKLOAD, workload, 'workload', '.workload(kv.registers())');
     return this.#with({ workload });
@@ -143,8 +143,8 @@ export class Scenario<Types extends ProtocolTypes> {
   }
 
   /**
-   * Adds invariants, which are checked after every event: your own, and the protocol's own by name. If none of the
-   * protocol's own is named, all of them are checked.
+   * Adds invariants, which are checked after every event: custom ones, and built-in ones of the protocol by name. If no
+   * built-in invariant is named, all of them are checked.
    */
   always(...invariants: readonly (Rule | Always<Types>)[]): Scenario<Types> {
     checkArgument(
@@ -194,7 +194,7 @@ export class Scenario<Types extends ProtocolTypes> {
     return this.#with({ checks: [...this.spec.checks, ...checks] });
   }
 
-  /** Runs one seed after the other in this thread. `polder hunt` spreads seeds over several threads. */
+  /** Runs seeds sequentially in this thread. `polder hunt` spreads seeds over several threads. */
   run(options: CampaignOptions): CampaignReport {
     return runCampaign(this.spec, options);
   }
@@ -226,8 +226,8 @@ export class Scenario<Types extends ProtocolTypes> {
     const report = runOnce(this.spec, trace.seed, { trace });
     if (report.violation !== null || trace.violation === null) return report;
     let { events } = report;
-    for (const variation of variationsOf(trace, variations)) {
-      if (events > VARIED_EVENTS_MAX) break;
+    for (const variation of generateVariations(trace, variations)) {
+      if (events > MAX_VARIATION_EVENTS) break;
       const varied = runOnce(this.spec, trace.seed, { trace: variation });
       if (varied.violation?.rule === trace.violation.rule) return varied;
       events += varied.events;

@@ -22,27 +22,27 @@ const replicas = participants({
 });
 const asks = direct('asks', 'none', () => ({ f: 'ask', key: '', value: null }));
 const echo = scenario({ replicas, faultPhaseUs: 1_000_000, thinkUs: 200_000 }).workload(asks);
-const anything = check('Anything', () => ({ result: 'valid', sentence: '' }));
-const never = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
+const acceptAll = check('Anything', () => ({ result: 'valid', sentence: '' }));
+const rejectAll = check('Never', () => ({ result: 'invalid', sentence: 'it is wrong' }));
 
-test('a search names the sources of faults that never broke anything, also if they repaired something', () => {
-  const faulty = echo.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(anything);
+test('a search lists the fault sources that never injected a fault, even if they made repairs', () => {
+  const faulty = echo.faults(crash(), partition(), leaderChurn(), leaderReturns()).check(acceptAll);
   const report = faulty.run({ seeds: 12 });
   expect(idleFaults(report)).toEqual(['partition', 'leader churn', 'leader returns']);
   expect(addReports(faulty.run({ seeds: 5 }), faulty.run({ from: 6, seeds: 7 })).struck).toEqual(report.struck);
-  const { struck: _, ...ofEarlierVersion } = report;
-  expect(idleFaults(addReports(report, ofEarlierVersion))).toEqual([]);
+  const { struck: _, ...legacyReport } = report;
+  expect(idleFaults(addReports(report, legacyReport))).toEqual([]);
 });
 
 test('a slow network counts as a fault, although it loses nothing', () => {
-  const slow = echo.faults(network.slow()).check(anything);
+  const slow = echo.faults(network.slow()).check(acceptAll);
   expect(idleFaults(slow.run({ seeds: 2 }))).toEqual([]);
 });
 
-test('a fault that waits for its moment counts for its source', () => {
+test('a fault that waits for a crash point is attributed to its source', () => {
   const report = echo
     .faults(crash({ aimed: true }))
-    .check(anything)
+    .check(acceptAll)
     .run({
       seeds: 30,
       onSeed: ({ faults, struck }) => {
@@ -58,8 +58,8 @@ test('a search says why its lowest undecided seed is undecided', () => {
   expect(report).toMatchObject({ undecided: 3, firstUndecided: { seed: 3, reason: 'Unsure: too hard' } });
 });
 
-test('the error of a seed that cannot run has the violations of the seeds before it', () => {
-  const failing = echo.check(never).always({
+test('the error of a seed that throws carries the violations of earlier seeds', () => {
+  const failing = echo.check(rejectAll).always({
     name: 'Throws',
     holds: ({ simulation }) => {
       if (simulation.seed === 3) throw new RangeError('a mistake of the scenario');
@@ -75,21 +75,21 @@ test('the error of a seed that cannot run has the violations of the seeds before
   );
 });
 
-test('shrinking ends when the caller says so, also while no candidate fails', () => {
-  const failing = echo.check(never);
-  let asked = 0;
-  const shrunk = failing.shrink(failing.record(1).trace as Trace, { isOver: () => ++asked > 2 });
+test('shrinking stops when `isOver` returns true, even if no candidate has failed yet', () => {
+  const failing = echo.check(rejectAll);
+  let calls = 0;
+  const shrunk = failing.shrink(failing.record(1).trace as Trace, { isOver: () => ++calls > 2 });
   expect(shrunk).toMatchObject({ runs: 2, minimal: false, report: { violation: { rule: 'Never' } } });
 });
 
-test('with `onError`, shrinking leaves out candidates with which the scenario throws', () => {
-  const fussy = echo.check(
+test('with `onError`, shrinking skips candidates that make the scenario throw', () => {
+  const throwing = echo.check(
     check('Never', (history) => {
       if (history.length < 4) throw new Error('too short');
       return { result: 'invalid', sentence: 'it is wrong' };
     }),
   );
-  const trace = fussy.record(1).trace as Trace;
-  expect(() => fussy.shrink(trace)).toThrow('too short');
-  expect(fussy.shrink(trace, { onError: () => {} }).report.operations.ok).toBe(2);
+  const trace = throwing.record(1).trace as Trace;
+  expect(() => throwing.shrink(trace)).toThrow('too short');
+  expect(throwing.shrink(trace, { onError: () => {} }).report.operations.ok).toBe(2);
 });

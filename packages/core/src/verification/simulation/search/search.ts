@@ -43,7 +43,7 @@ export interface CampaignReport {
   readonly violations: readonly FoundViolation[];
   /** Number of seeds whose history a check could not decide. */
   readonly undecided: number;
-  /** The lowest of these seeds, and why its history could not be decided. */
+  /** The lowest undecided seed, and why its history could not be decided. */
   readonly firstUndecided?: { readonly seed: number; readonly reason: string };
   readonly events: number;
   readonly simulatedUs: number;
@@ -51,7 +51,7 @@ export interface CampaignReport {
   readonly faults: Readonly<Partial<Record<FaultType, number>>>;
   readonly operations: Readonly<Record<'ok' | 'fail' | 'info', number>>;
   readonly frames: Readonly<Record<'sent' | 'lost' | 'duplicated' | 'damaged', number>>;
-  /** Number of members that stopped by themselves, as they should have. */
+  /** Number of members that stopped themselves legitimately, such as after a disk error. */
   readonly stopped: number;
   /** For each `sometimes` condition, the number of seeds that reached it. */
   readonly sometimes: Readonly<Record<string, number>>;
@@ -127,8 +127,8 @@ export function runCampaign<Types extends ProtocolTypes>(spec: Spec<Types>, opti
 }
 
 /**
- * Yields the runs of a campaign, for a caller that plays them. If a run throws, pass the error to `throw` of the
- * generator: it comes back with the violations of earlier seeds, in its message and as `violations`.
+ * Yields the runs of a campaign for the caller to execute. If a run throws, pass the error to the generator's `throw`.
+ * It is rethrown with the violations of earlier seeds, in its message and as `violations`.
  */
 export function* campaign<Types extends ProtocolTypes>(
   spec: Spec<Types>,
@@ -140,8 +140,8 @@ export function* campaign<Types extends ProtocolTypes>(
   try {
     for (let seed = from; seed < from + seeds; seed++) {
       const { report, flaws, evidence } = yield* runExamined(spec, seed, total.evidence);
-      const ofSeed = reportOf(spec, report);
-      total = addReports(total, { ...ofSeed, violations: [...ofSeed.violations, ...flaws], evidence });
+      const seedReport = reportOf(spec, report);
+      total = addReports(total, { ...seedReport, violations: [...seedReport.violations, ...flaws], evidence });
       if (onSeed?.(report) === false) break;
     }
   } catch (error) {
@@ -185,7 +185,7 @@ export function reportOf<Types extends ProtocolTypes>(spec: Spec<Types>, run: Ru
 export function addReports(a: CampaignReport, b: CampaignReport): CampaignReport {
   checkArgument(listOf(REPORT), [a, b], 'reports', 'addReports(first, second)');
   const evidence = a.evidence === undefined || b.evidence === undefined ? null : mergeEvidence(a.evidence, b.evidence);
-  // A flaw of the scenario shows in many seeds. One is enough.
+  // A flaw of the scenario shows in many seeds, but is reported only once.
   const known = new Set(a.violations.flatMap(({ rule, ofScenario }) => (ofScenario ? [rule] : [])));
   const [firstUndecided] = [a, b].flatMap((part) => part.firstUndecided ?? []).sort((x, y) => x.seed - y.seed);
   return {

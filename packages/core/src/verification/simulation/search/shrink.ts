@@ -5,12 +5,14 @@
 import { PolderError } from '../../../base/error.ts';
 import { budgetFor, FAULTS } from '../faults/index.ts';
 import type { RunReport } from './run-state.ts';
-import { type ScriptStep, type Trace, type TracedFrame, variationsOf } from './trace.ts';
+import { type ScriptStep, type Trace, type TracedFrame, generateVariations } from './trace.ts';
 
-/** Number of variations for each group of operations that may go, and for all but the last quarter of them. */
+/**
+ * Number of timing variations to try when removing a group of operations, and when removing all but the last quarter.
+ */
 const VARIATIONS = { group: 8, mostOfAll: 30 } as const;
-/** Limits the variations of one candidate, so that only short runs have many. */
-const VARIED_EVENTS_MAX = 1_000;
+/** The maximum number of events over all variations of one candidate, so that only short runs get many. */
+const MAX_VARIATION_EVENTS = 1_000;
 
 /** Options of `Scenario.shrink`. */
 export interface ShrinkOptions {
@@ -50,10 +52,9 @@ export interface Shrunk {
 }
 
 /**
- * The search for a smaller trace. It yields the traces to replay, the given one first, and continues with the report on
- * each. So the caller decides how traces are replayed, for example in turns or in several threads. If a replay throws,
- * pass the error to `throw` of the generator: a trace that does not fit the scenario is then left out, and any other
- * error comes back.
+ * A generator that yields traces to replay, the original first, and is resumed with each report. The caller thus
+ * decides how to replay them, for example asynchronously or in several threads. If a replay throws, pass the error to
+ * the generator's `throw`: a trace that does not fit the scenario is skipped, and any other error is rethrown.
  */
 type Search<Result> = Generator<Trace, Result, RunReport>;
 
@@ -69,7 +70,7 @@ export function* shrinking(trace: Trace, options: ShrinkOptions = {}): Search<Sh
   return yield* new Shrinker(trace, report, options).shrink();
 }
 
-/** Shrinks a trace with this function, which replays a trace. */
+/** Shrinks a trace synchronously, running each candidate with `replay`. */
 export function shrink(replay: (trace: Trace) => RunReport, trace: Trace, options: ShrinkOptions = {}): Shrunk {
   const search = shrinking(trace, options);
   let step = search.next();
@@ -104,22 +105,22 @@ class Shrinker {
   }
 
   *shrink(): Search<Shrunk> {
-    yield* this.#complete();
+    yield* this.#completeTrace();
     yield* this.#cutTime();
     let before: string;
     do {
-      before = sizeOf(this.#best);
+      before = sizeSignature(this.#best);
       yield* this.#reduceFrames();
       yield* this.#reduceScript('fault');
       yield* this.#reduceScript('operation');
       yield* this.#reduceMembers();
       yield* this.#cutTime();
       yield* this.#closeGaps();
-    } while (sizeOf(this.#best) !== before && !this.#exhausted);
-    return { trace: this.#best, report: this.#report, runs: this.#runs, minimal: !this.#exhausted };
+    } while (sizeSignature(this.#best) !== before && !this.#isExhausted);
+    return { trace: this.#best, report: this.#report, runs: this.#runs, minimal: !this.#isExhausted };
   }
 
-  get #exhausted(): boolean {
+  get #isExhausted(): boolean {
     return this.#stopped || this.#runs >= (this.#options.maxRuns ?? 2_000);
   }
 
@@ -134,7 +135,7 @@ class Shrinker {
   /** Runs a candidate. If it violates the same invariant, it becomes the best trace so far. */
   *#try(candidate: Trace): Search<boolean> {
     this.#stopped ||= this.#options.isOver?.() === true;
-    if (this.#exhausted) return false;
+    if (this.#isExhausted) return false;
     this.#runs++;
     let report: RunReport;
     try {
@@ -165,10 +166,10 @@ class Shrinker {
    * Also tries a candidate with jittered timing. Removing an operation shifts the random numbers of all later ones, so
    * a timing-sensitive violation would otherwise keep many unrelated operations.
    */
-  *#tryVaried(candidate: Trace, variationsMax: number): Search<boolean> {
+  *#tryWithJitter(candidate: Trace, variationsMax: number): Search<boolean> {
     if (yield* this.#try(candidate)) return true;
-    const affordable = Math.floor(VARIED_EVENTS_MAX / Math.max(1, this.#report.events));
-    for (const variation of variationsOf(candidate, Math.min(affordable, variationsMax))) {
+    const affordable = Math.floor(MAX_VARIATION_EVENTS / Math.max(1, this.#report.events));
+    for (const variation of generateVariations(candidate, Math.min(affordable, variationsMax))) {
       if (yield* this.#try(variation)) return true;
     }
     return false;
@@ -178,7 +179,7 @@ class Shrinker {
    * Adds the operations after the fault phase, so that the trace no longer depends on the workload. A liveness
    * violation shows only while clients keep sending, so its trace stays as it is.
    */
-  *#complete(): Search<void> {
+  *#completeTrace(): Search<void> {
     const { trace } = this.#report;
     if (this.#best.complete !== true && trace !== null) yield* this.#try(trace);
   }
@@ -198,7 +199,7 @@ class Shrinker {
     };
     if (kind === 'fault') return yield* this.#reduce(steps, withSteps);
     const lastQuarter = steps().slice(-(steps().length >> 2));
-    if (lastQuarter.length > 1) yield* this.#tryVaried(withSteps(lastQuarter), VARIATIONS.mostOfAll);
+    if (lastQuarter.length > 1) yield* this.#tryWithJitter(withSteps(lastQuarter), VARIATIONS.mostOfAll);
     yield* this.#reduce(steps, withSteps, VARIATIONS.group);
   }
 
@@ -212,23 +213,23 @@ class Shrinker {
   ): Search<void> {
     if (items().length === 0 || (yield* this.#try(withItems([])))) return;
     for (let size = items().length >> 1; size >= 1; size = size >> 1) {
-      for (let end = items().length; end > 0 && !this.#exhausted; end -= size) {
+      for (let end = items().length; end > 0 && !this.#isExhausted; end -= size) {
         const now = items();
         const start = Math.max(0, end - size);
-        yield* this.#tryVaried(withItems([...now.slice(0, start), ...now.slice(end)]), variationsMax);
+        yield* this.#tryWithJitter(withItems([...now.slice(0, start), ...now.slice(end)]), variationsMax);
       }
     }
   }
 
-  /** Removes members, from the last one, with every step and frame that names them. */
+  /** Removes members from the highest ID down, with every step and frame that names them. */
   *#reduceMembers(): Search<void> {
     while (this.#best.members > 1) {
-      const gone = this.#best.members;
-      const members = gone - 1;
-      const script = this.#best.script.map((step) => without(step, gone)).filter((step) => step !== null);
-      const frames = this.#best.frames.filter((frame) => frame.from !== gone && frame.to !== gone);
+      const removed = this.#best.members;
+      const members = removed - 1;
+      const script = this.#best.script.map((step) => removeMember(step, removed)).filter((step) => step !== null);
+      const frames = this.#best.frames.filter((frame) => frame.from !== removed && frame.to !== removed);
       // A smaller cluster survives less damage. A violation beyond its budget proves nothing.
-      if (damagedBy(script).size > budgetFor(members).damagedMembers) return;
+      if (getDamagedMembers(script).size > budgetFor(members).damagedMembers) return;
       if (!(yield* this.#try({ ...this.#best, members, script, frames }))) return;
     }
   }
@@ -249,7 +250,7 @@ class Shrinker {
 
   /** Halves the time between two steps as often as possible. */
   *#closeGaps(): Search<void> {
-    for (let i = 0; i < this.#best.script.length && !this.#exhausted; i++) {
+    for (let i = 0; i < this.#best.script.length && !this.#isExhausted; i++) {
       for (;;) {
         const { script, troubleUs } = this.#best;
         const previousUs = script[i - 1]?.atUs ?? 0;
@@ -257,7 +258,7 @@ class Shrinker {
         if (gapUs < 2_000) break;
         const byUs = gapUs >> 1;
         const moved = script.map((step, j) => (j < i ? step : { ...step, atUs: step.atUs - byUs }));
-        const frames = this.#best.frames.map((frame) => sooner(frame, previousUs + gapUs, byUs));
+        const frames = this.#best.frames.map((frame) => shiftFrameEarlier(frame, previousUs + gapUs, byUs));
         if (!(yield* this.#try({ ...this.#best, script: moved, frames, troubleUs: troubleUs - byUs }))) break;
       }
     }
@@ -270,13 +271,13 @@ function asPlayed(trace: Trace, { trace: played, violation, hashes }: RunReport)
   return trace.complete === true ? played : { ...trace, frames: played.frames, violation, hashes };
 }
 
-/** Names a frame for a script whose steps from `stepUs` on happen earlier. */
-function sooner(frame: TracedFrame, stepUs: number, byUs: number): TracedFrame {
+/** Adjusts a frame's `sinceUs` for a script whose steps from `stepUs` on happen `byUs` earlier. */
+function shiftFrameEarlier(frame: TracedFrame, stepUs: number, byUs: number): TracedFrame {
   const { sinceUs = 0 } = frame;
   return { ...frame, sinceUs: sinceUs < stepUs ? Math.min(sinceUs, stepUs - byUs) : sinceUs - byUs };
 }
 
-function damagedBy(script: readonly ScriptStep[]): Set<number> {
+function getDamagedMembers(script: readonly ScriptStep[]): Set<number> {
   const damaged = new Set<number>();
   for (const step of script) {
     if (step.do !== 'fault' || FAULTS[step.fault.type].costs === 'nothing' || !('member' in step.fault)) continue;
@@ -285,16 +286,16 @@ function damagedBy(script: readonly ScriptStep[]): Set<number> {
   return damaged;
 }
 
-function sizeOf({ script, frames, members, troubleUs }: Trace): string {
+function sizeSignature({ script, frames, members, troubleUs }: Trace): string {
   return [script.length, frames.length, members, troubleUs].join(' ');
 }
 
-/** Returns the step for a cluster without that member, or null if nothing of it is left. */
-function without(step: ScriptStep, gone: number): ScriptStep | null {
-  if (step.do === 'operation') return step.operation.member === gone ? null : step;
+/** Returns the step for a cluster without the member `removed`, or null if nothing of the step is left. */
+function removeMember(step: ScriptStep, removed: number): ScriptStep | null {
+  if (step.do === 'operation') return step.operation.member === removed ? null : step;
   const { fault } = step;
-  if ('member' in fault) return fault.member === gone ? null : step;
+  if ('member' in fault) return fault.member === removed ? null : step;
   if (fault.type !== 'partition') return step;
-  const links = fault.links.filter((link) => !link.includes(gone));
+  const links = fault.links.filter((link) => !link.includes(removed));
   return links.length === 0 ? null : { ...step, fault: { ...fault, links } };
 }

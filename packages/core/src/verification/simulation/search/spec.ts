@@ -18,7 +18,10 @@ export interface ScenarioOptions<Types extends ProtocolTypes> {
    * edition in which it was recorded.
    */
   readonly replicas: Protocol<Types> | ((seed: number, members?: number, edition?: number) => Protocol<Types>);
-  /** Increment it when `replicas` maps a seed to a different cluster, so that saved traces keep theirs. Default: 1. */
+  /**
+   * The version of the seed-to-cluster mapping. Increment it when `replicas` maps a seed to a different cluster, so
+   * that saved traces keep their cluster. Default: 1.
+   */
   readonly edition?: number;
   /** Number of clients. Default: 3. */
   readonly clients?: number;
@@ -67,7 +70,7 @@ export interface Rule {
   readonly rule: string;
 }
 
-/** An invariant, checked after every event. `holds` returns true, or a sentence that describes the violation. */
+/** An invariant, checked after every event. `holds` returns true, or a message that describes the violation. */
 export interface Always<Types extends ProtocolTypes> {
   readonly name: string;
   readonly holds: (view: View<Types>) => true | string;
@@ -93,7 +96,7 @@ export interface Spec<Types extends ProtocolTypes> {
   readonly options: ScenarioOptions<Types>;
   readonly workload: Workload<Types['request']> | null;
   readonly faults: { readonly sources: readonly FaultSource[]; readonly swarm: boolean };
-  /** A fault that happens once more in some seeds, after the members have become idle. */
+  /** An extra fault that some seeds inject after the members have become idle. */
   readonly afterwards: FaultSource | null;
   readonly rules: ReadonlySet<string> | null;
   readonly always: readonly Always<Types>[];
@@ -111,7 +114,7 @@ export function createSpec<Types extends ProtocolTypes>(options: ScenarioOptions
   const { replicas, name } = rest;
   return {
     name: name ?? (typeof replicas === 'function' ? 'scenario' : replicas.name),
-    // Specs keep the name that traces store, because existing code reads and overrides it.
+    // Specs keep the old name `troubleUs`, which traces store, because existing code reads and overrides it.
     options: { ...rest, ...omitUndefined({ troubleUs: faultPhaseUs }) },
     workload: null,
     faults: { sources: [], swarm: false },

@@ -65,7 +65,7 @@ const trace: fc.Arbitrary<Trace> = fc.record({
 });
 
 describe('a trace', () => {
-  it('is the same after it was written and read', () => {
+  it('survives a round trip through its text format', () => {
     fc.assert(
       fc.property(trace, (each) => {
         expect(parseTrace(formatTrace(each))).toEqual(each);
@@ -98,8 +98,8 @@ describe('a trace', () => {
     ],
     [JSON.stringify({ ...TRACE, script: [{ atUs: 1, do: 'fault' }] }), 'invalid step 0 in its script'],
     [JSON.stringify({ ...TRACE, script: [{ ...TRACE.script[0], atUs: 'soon' }] }), 'invalid step 0 in its script'],
-  ])('that is %s is rejected with what is wrong', (text, said) => {
-    const message = expect.stringMatching(new RegExp(`${said}.*: give a file that`));
+  ])('with the text %s is rejected with a reason', (text, problem) => {
+    const message = expect.stringMatching(new RegExp(`${problem}.*: give a file that`));
     expect(() => parseTrace(text)).toThrow(expect.objectContaining({ code: 'MalformedTrace', message }));
   });
 });

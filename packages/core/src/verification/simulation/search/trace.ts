@@ -31,13 +31,13 @@ export interface TracedFrame extends Omit<FrameOverride, 'kind'> {
   readonly kind: string;
 }
 
-/** A recorded run; see the start of this file. */
+/** A recorded run: its client operations, faults and affected frames. */
 export interface Trace {
   readonly polder: 'trace';
   readonly version: (typeof TRACE_VERSIONS)[number];
   /** Name of the scenario in which the trace was recorded. */
   readonly scenario: string;
-  /** The scenario's edition at that time. Default: 1. */
+  /** Version of the scenario's seed-to-cluster mapping when the trace was recorded. Default: 1. */
   readonly edition?: number;
   /** The seed for all randomness that is not in the trace, such as timeouts and normal latencies. */
   readonly seed: number;
@@ -98,7 +98,7 @@ export function parseTrace(text: string): Trace {
     if (!Array.isArray(trace[field])) throw malformed(`has no list of ${field}`);
   }
   for (const [i, step] of (trace.script as Partial<ScriptStep>[]).entries()) {
-    const problem = problemOf(step);
+    const problem = validateStep(step);
     if (problem !== null) throw malformed(`has an invalid step ${i} in its script: ${problem}`);
   }
   return trace as Trace;
@@ -106,7 +106,7 @@ export function parseTrace(text: string): Trace {
 
 const OPERATION_NUMBERS = ['client', 'member', 'timeoutUs'] as const;
 
-function problemOf(step: Partial<ScriptStep>): string | null {
+function validateStep(step: Partial<ScriptStep>): string | null {
   if (!Number.isSafeInteger(step.atUs)) return 'it has no time';
   if (step.do === 'fault') return typeof step.fault?.type === 'string' ? null : 'it has no fault';
   if (step.do !== 'operation' || step.operation === undefined) return 'it is neither an operation nor a fault';
@@ -121,17 +121,17 @@ function malformed(what: string, cause?: unknown): PolderError {
   });
 }
 
-/** What a run notes for its trace. */
+/** What a run records for its trace. */
 interface Recording extends Pick<Trace, 'script' | 'violation' | 'hashes'> {
-  /** Whether everything so far is in the script. */
+  /** Whether the script contains every step so far. */
   readonly scripting: boolean;
   readonly frames: readonly FrameOverride[];
 }
 
 /** Builds the trace of a run. `plan` holds the run's parameters from the scenario or the replayed trace. */
-export function traceOf<Types extends ProtocolTypes>(
+export function buildTrace<Types extends ProtocolTypes>(
   simulation: Simulation<Types>,
-  { scripting, frames, script, violation, hashes }: Recording,
+  { scripting: isScriptComplete, frames, script, violation, hashes }: Recording,
   plan: Pick<Trace, 'scenario' | 'edition' | 'troubleUs' | 'complete'>,
 ): Trace {
   const { edition = 1 } = plan;
@@ -143,8 +143,8 @@ export function traceOf<Types extends ProtocolTypes>(
     ...(edition === 1 ? {} : { edition }),
     seed: simulation.seed,
     members: simulation.size,
-    troubleUs: scripting ? simulation.nowUs + 1 : plan.troubleUs,
-    complete: scripting || plan.complete === true,
+    troubleUs: isScriptComplete ? simulation.nowUs + 1 : plan.troubleUs,
+    complete: isScriptComplete || plan.complete === true,
     violation,
     hashes,
     script,
@@ -152,20 +152,20 @@ export function traceOf<Types extends ProtocolTypes>(
   };
 }
 
-/** Each pause becomes between half and twice as long, and a little longer, as some steps follow immediately. */
-const PER_THOUSAND = { least: 500, most: 2_000 } as const;
-const MORE_US = 100;
+/** Each gap between steps is scaled by 0.5 to 2, plus up to 100 µs so that zero gaps vary too. */
+const SCALE_PERMILLE = { least: 500, most: 2_000 } as const;
+const MAX_JITTER_US = 100;
 
 /**
  * Returns `count` variations of a trace: the same steps and frames with jittered timing. A violation often needs exact
  * timing, which a code change shifts, and the unchanged trace would then wrongly suggest that the bug is gone. Traces
  * that damage disks get no variations, because a cluster survives that only at certain moments.
  */
-export function* variationsOf(trace: Trace, count: number): Generator<Trace, void> {
+export function* generateVariations(trace: Trace, count: number): Generator<Trace, void> {
   if (trace.script.some((step) => step.do === 'fault' && FAULTS[step.fault.type].costs === 'damage')) return;
   const random = new RandomStreams(1);
-  const stretched = (us: number): number => {
-    const factor = PER_THOUSAND.least + random.below(CONCERN.plan, 0, PER_THOUSAND.most - PER_THOUSAND.least);
+  const stretch = (us: number): number => {
+    const factor = SCALE_PERMILLE.least + random.below(CONCERN.plan, 0, SCALE_PERMILLE.most - SCALE_PERMILLE.least);
     return Math.round((us * factor) / 1_000);
   };
   const moments = [...new Set([0, ...trace.script.map(({ atUs }) => atUs), trace.troubleUs])].sort((a, b) => a - b);
@@ -173,20 +173,20 @@ export function* variationsOf(trace: Trace, count: number): Generator<Trace, voi
     const moved = new Map<number, number>();
     let [beforeUs, nowUs] = [0, 0];
     for (const atUs of moments) {
-      nowUs += stretched(atUs - beforeUs) + random.below(CONCERN.plan, 1, MORE_US);
+      nowUs += stretch(atUs - beforeUs) + random.below(CONCERN.plan, 1, MAX_JITTER_US);
       moved.set(atUs, nowUs);
       beforeUs = atUs;
     }
-    const at = (us: number): number => {
+    const mapTime = (us: number): number => {
       const last = moments.findLast((atUs) => atUs <= us) ?? 0;
       return (moved.get(last) ?? 0) + us - last;
     };
     yield {
       ...trace,
-      troubleUs: at(trace.troubleUs),
-      script: trace.script.map((step) => ({ ...step, atUs: at(step.atUs) })),
+      troubleUs: mapTime(trace.troubleUs),
+      script: trace.script.map((step) => ({ ...step, atUs: mapTime(step.atUs) })),
       frames: trace.frames.map(({ sinceUs = 0, delaysUs, ...frame }) => {
-        return { ...frame, sinceUs: at(sinceUs), delaysUs: delaysUs.map(stretched) };
+        return { ...frame, sinceUs: mapTime(sinceUs), delaysUs: delaysUs.map(stretch) };
       }),
     };
   }

@@ -7,8 +7,8 @@ import { type Scenario, scenario } from './scenario.ts';
 
 const reads = direct('reads', 'none', () => ({ f: 'time', key: 'x', value: null }));
 
-/** Recorders of which some members drop operations. */
-function dropping(drops: (member: number, nowUs: number) => boolean): Scenario<ParticipantTypes> {
+/** Returns a scenario whose members ignore operations whenever `drops` returns true. */
+function droppingScenario(drops: (member: number, nowUs: number) => boolean): Scenario<ParticipantTypes> {
   const replicas = recorders(5, {
     create: (self) => {
       const recorder = new Recorder(self);
@@ -27,24 +27,24 @@ function dropping(drops: (member: number, nowUs: number) => boolean): Scenario<P
 
 describe('an operation that nobody answers', () => {
   it('violates Liveness in the absence of faults, with the name of the member and of the operation', () => {
-    const [found] = dropping((member) => member === 4).run({ seeds: 5 }).violations;
+    const [found] = droppingScenario((member) => member === 4).run({ seeds: 5 }).violations;
     expect(found?.rule).toBe('Liveness');
     expect(found?.sentence).toContain('member 4 never answered the operation "time x". Answer every operation');
   });
 
   it('is found after the faults, too', () => {
-    const { violations } = dropping((member) => member === 4)
+    const { violations } = droppingScenario((member) => member === 4)
       .faults(crash(), partition())
       .run({ seeds: 10 });
     expect(violations[0]?.sentence).toContain('member 4 never answered');
   });
 
-  it('is named if no operation succeeds', () => {
-    const { violation } = dropping(() => true).record(1);
+  it('is named in the violation if no operation succeeds', () => {
+    const { violation } = droppingScenario(() => true).record(1);
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: member \d never answered/);
   });
 
-  it('leaves the reason to the last answer if members reject everything', () => {
+  it('is not blamed if members reject everything: the last response is reported instead', () => {
     const replicas = recorders(3, {
       create: (self) => Object.assign(new Recorder(self), { onOperation: (id: number) => self.fail(id, 'no leader') }),
     });
@@ -52,11 +52,11 @@ describe('an operation that nobody answers', () => {
     expect(violation?.sentence).toMatch(/^no operation succeeded within .*: the last answer was "no leader"$/);
   });
 
-  it('is excused while members recover, and if a disk has lost what a member knew', () => {
-    // The faults end after 4 s. Members need half a second more.
-    const recovering = dropping((member, nowUs) => member === 4 && nowUs < 4_500_000);
+  it('is tolerated while members recover, and after a member has lost its disk', () => {
+    // The fault phase ends after 4 s. Member 4 needs another half second to recover.
+    const recovering = droppingScenario((member, nowUs) => member === 4 && nowUs < 4_500_000);
     expect(recovering.faults(pause()).run({ seeds: 10 }).violations).toEqual([]);
-    const damaged = dropping((member) => member === 4).faults(disk.lost());
+    const damaged = droppingScenario((member) => member === 4).faults(disk.lost());
     const reports = [1, 2, 3].map((seed) => damaged.record(seed));
     expect(reports.every(({ faults }) => faults.wipe !== undefined)).toBe(true);
     expect(reports.map(({ violation }) => violation)).toEqual([null, null, null]);

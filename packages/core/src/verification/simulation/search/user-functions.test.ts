@@ -6,68 +6,71 @@ import { type Check, check } from './check.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { milliseconds } from './spec.ts';
 
-type Mine = Scenario<ParticipantTypes>;
+type TestScenario = Scenario<ParticipantTypes>;
 
-const tells = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
+const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const settings = { paceUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
 
-function quick(options: Parameters<typeof recorders>[1] = {}, workload: Mine['spec']['workload'] = tells): Mine {
+function shortScenario(options: Parameters<typeof recorders>[1] = {}, workload: TestScenario['spec']['workload'] = broadcasts): TestScenario {
   const bare = scenario({ ...settings, replicas: recorders(3, options) });
   return workload === null ? bare : bare.workload(workload);
 }
 
-/** Scenarios in which one function returns this. */
-const givers: readonly (readonly [name: string, give: (returned: never) => Mine, answers: readonly unknown[]])[] = [
-  ['The check "Mine"', (mine) => quick().check(check('Mine', () => mine)), [{ result: 'valid', sentence: '' }]],
+/**
+ * One row per user-supplied function: its name in errors, a scenario in which it returns a given value, and its valid
+ * return values.
+ */
+const cases: readonly (readonly [name: string, give: (returned: never) => TestScenario, answers: readonly unknown[]])[] = [
+  ['The check "Mine"', (mine) => shortScenario().check(check('Mine', () => mine)), [{ result: 'valid', sentence: '' }]],
   [
     '`add` of the check "Mine"',
-    (mine) => quick().check({ begin: () => ({ name: 'Mine', add: () => mine, judge: () => VALID }) } satisfies Check),
+    (mine) => shortScenario().check({ begin: () => ({ name: 'Mine', add: () => mine, judge: () => VALID }) } satisfies Check),
     [null],
   ],
-  ['`holds` of "Mine"', (mine) => quick().always({ name: 'Mine', holds: () => mine }), [true]],
-  ['`holds` of "Mine"', (mine) => quick({ always: [{ name: 'Mine', holds: () => mine }] }), [true]],
-  ['`holds` of "Mine"', (mine) => quick().eventually('Mine', { withinUs: 1_000, holds: () => mine }), [true]],
-  ['The function of `sometimes` "Mine"', (mine) => quick().sometimes('Mine', () => mine), [true, false]],
-  ['`settled`', (mine) => quick({ settled: () => mine }).eventually('Mine', { withinUs: 1_000 }), [null]],
-  ['`leads`', (mine) => quick({ leads: () => mine }).sometimes('Mine', leads), [true, false]],
+  ['`holds` of "Mine"', (mine) => shortScenario().always({ name: 'Mine', holds: () => mine }), [true]],
+  ['`holds` of "Mine"', (mine) => shortScenario({ always: [{ name: 'Mine', holds: () => mine }] }), [true]],
+  ['`holds` of "Mine"', (mine) => shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => mine }), [true]],
+  ['The function of `sometimes` "Mine"', (mine) => shortScenario().sometimes('Mine', () => mine), [true, false]],
+  ['`settled`', (mine) => shortScenario({ settled: () => mine }).eventually('Mine', { withinUs: 1_000 }), [null]],
+  ['`leads`', (mine) => shortScenario({ leads: () => mine }).sometimes('Mine', leads), [true, false]],
   ['`replicas`', (mine) => scenario({ ...settings, replicas: () => mine }), [recorders(1)]],
   [
     'The workload "mine"',
     (mine) =>
-      quick(
+      shortScenario(
         {},
         direct('mine', 'none', () => mine),
       ),
     [{ f: 'time', key: '', value: null }],
   ],
-  ['`next` of the workload "mine"', (mine) => quick({}, { ...tells, name: 'mine', next: () => mine }), [done(1)]],
-  ['`plan` of the fault "mine"', (mine) => quick().faults({ name: 'mine', weight: 1, plan: () => mine }), [[]]],
+  ['`next` of the workload "mine"', (mine) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => mine }), [done(1)]],
+  ['`plan` of the fault "mine"', (mine) => shortScenario().faults({ name: 'mine', weight: 1, plan: () => mine }), [[]]],
 ];
 
 const VALID = { result: 'valid', sentence: '' } as const;
 const leads = (view: { readonly simulation: { status(): unknown } }): boolean => view.simulation.status() !== null;
 
-describe('a function that a scenario is given', () => {
-  it.each(givers)('is named when it returns no answer: %s', (name, give, answers) => {
+describe('a user-supplied function of a scenario', () => {
+  it.each(cases)('is named in the error when it returns an invalid value: %s', (name, build, validValues) => {
     for (const wrong of [undefined, 0, Promise.resolve(true), () => true, { result: 'violated' }]) {
-      expect(() => give(wrong as never).run({ seeds: 1 })).toThrow(
+      expect(() => build(wrong as never).run({ seeds: 1 })).toThrow(
         expect.objectContaining({ code: 'NotAnAnswer', message: expect.stringContaining(`${name} returned `) }),
       );
     }
-    for (const answer of answers) expect(() => give(answer as never).run({ seeds: 1 })).not.toThrow();
+    for (const answer of validValues) expect(() => build(answer as never).run({ seeds: 1 })).not.toThrow();
   });
 
   it('cannot return a string for a liveness property, or false for an invariant', () => {
-    const sentence = quick().eventually('Mine', { withinUs: 1_000, holds: () => 'not yet' as never });
+    const sentence = shortScenario().eventually('Mine', { withinUs: 1_000, holds: () => 'not yet' as never });
     expect(() => sentence.run({ seeds: 1 })).toThrow('returned "not yet": it must return true or false');
-    const no = quick().always({ name: 'Mine', holds: () => false as never });
+    const no = shortScenario().always({ name: 'Mine', holds: () => false as never });
     expect(() => no.run({ seeds: 1 })).toThrow('returned false: it must return true, or a sentence');
-    const word = quick().check(check('Mine', () => 'invalid' as never));
+    const word = shortScenario().check(check('Mine', () => 'invalid' as never));
     expect(() => word.run({ seeds: 1 })).toThrow('returned "invalid": it must return { result:');
   });
 
-  it('may leave out the sentence of a judgement', () => {
-    const mine = (result: string): Mine => quick().check(check('Mine', () => ({ result }) as never));
+  it('may omit `sentence` from a check result', () => {
+    const mine = (result: string): TestScenario => shortScenario().check(check('Mine', () => ({ result }) as never));
     expect(mine('valid').run({ seeds: 1 }).violations).toEqual([]);
     expect(mine('invalid').run({ seeds: 1 }).violations).toMatchObject([{ rule: 'Mine' }]);
   });
@@ -81,7 +84,7 @@ describe('what a workload returns', () => {
       (known('')?.value as number[] | undefined)?.push(-1);
       return { f: 'tell', key: '', value: all };
     });
-    const { history } = quick({}, growing).record(1);
+    const { history } = shortScenario({}, growing).record(1);
     const asked = history.filter(({ type }) => type === 'invoke').map(({ value }) => (value as number[]).length);
     expect(asked.slice(0, 3)).toEqual([1, 2, 3]);
     expect(JSON.stringify(history)).not.toContain('-1');
@@ -91,13 +94,13 @@ describe('what a workload returns', () => {
 describe('a check', () => {
   it('sees the final states of the members, null for those that are down', () => {
     const seen: unknown[] = [];
-    const lasting = check<RecorderState>('Nothing is lost', (history, _, states) => {
+    const durability = check<RecorderState>('Nothing is lost', (history, _, states) => {
       seen.push(states.length);
       const told = history.filter(({ type }) => type === 'ok').map(({ value }) => JSON.stringify(value));
       const lost = told.find((value) => !states.some((state) => state?.heard.includes(value)));
       return lost === undefined ? VALID : { result: 'invalid', sentence: `${lost} is nowhere` };
     });
-    const keeping = (keeps: boolean): Mine => {
+    const createScenario = (keeps: boolean): TestScenario => {
       const create = (self: Self<Told>): Recorder => {
         const recorder = new Recorder(self);
         const onOperation = (id: number, { value }: Intent): void => {
@@ -106,20 +109,20 @@ describe('a check', () => {
         };
         return Object.assign(recorder, { onOperation });
       };
-      return quick({ create }).check(lasting);
+      return shortScenario({ create }).check(durability);
     };
-    expect(keeping(true).run({ seeds: 2 }).violations).toEqual([]);
+    expect(createScenario(true).run({ seeds: 2 }).violations).toEqual([]);
     expect([...new Set(seen)]).toEqual([3]);
-    expect(keeping(false).run({ seeds: 1 }).violations[0]?.sentence).toBe('1 is nowhere');
+    expect(createScenario(false).run({ seeds: 1 }).violations[0]?.sentence).toBe('1 is nowhere');
   });
 
-  it('may change the history that it gets, and no other check sees it', () => {
+  it('may mutate its history without affecting other checks', () => {
     const lengths: number[] = [];
     const first = check('First', (history) => {
       lengths.push((history as unknown[]).splice(0).length);
       return VALID;
     });
-    const { history } = quick().check(first, first).record(1);
+    const { history } = shortScenario().check(first, first).record(1);
     expect(lengths).toEqual([history.length, history.length]);
   });
 });

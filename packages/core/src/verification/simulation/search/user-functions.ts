@@ -2,7 +2,7 @@
 import { PolderError } from '../../../base/error.ts';
 import { rejectReturnValue, requirePlainJson } from '../errors.ts';
 import type { FaultSource } from '../faults/index.ts';
-import { copyOf } from '../json-codecs.ts';
+import { deepCopy } from '../json-codecs.ts';
 import type { Json, Protocol, ProtocolTypes } from '../protocol.ts';
 import type { Intent, Workload } from '../workloads/index.ts';
 import type { Judge, Judgement } from './check.ts';
@@ -12,38 +12,38 @@ import type { Trace } from './trace.ts';
 const RESULTS: readonly unknown[] = ['valid', 'invalid', 'unknown'] satisfies Judgement['result'][];
 const COMPLETIONS: readonly unknown[] = ['ok', 'fail', 'info'];
 
-export function judgementOf(judge: Judge, returned: unknown): Judgement {
-  const { result, sentence = 'the check does not say what is wrong', operations = [] } = fieldsOf(returned);
-  const isEvent = (each: unknown): boolean => Number.isInteger(fieldsOf(each)['index']);
+export function requireVerdict(checker: Judge, returned: unknown): Judgement {
+  const { result, sentence = 'the check does not say what is wrong', operations = [] } = asRecord(returned);
+  const isEvent = (each: unknown): boolean => Number.isInteger(asRecord(each)['index']);
   if (result === 'invalid' && !(Array.isArray(operations) && operations.every(isEvent))) {
-    rejectReturnValue(`The check "${judge.name}"`, returned, '`operations` that are a list of events of the history');
+    rejectReturnValue(`The check "${checker.name}"`, returned, '`operations` that are a list of events of the history');
   }
   if (RESULTS.includes(result) && typeof sentence === 'string') return { result, sentence, operations } as Judgement;
   const wanted = `{ result: 'valid' | 'invalid' | 'unknown', sentence: '…' }`;
-  return rejectReturnValue(`The check "${judge.name}"`, returned, wanted);
+  return rejectReturnValue(`The check "${checker.name}"`, returned, wanted);
 }
 
 /** Returns the description of the violation, or null if the invariant holds. */
-export function violationFrom(name: string, returned: unknown): string | null {
+export function requireInvariantResult(name: string, returned: unknown): string | null {
   if (returned === true) return null;
   if (typeof returned === 'string') return returned;
   return rejectReturnValue(`\`holds\` of "${name}"`, returned, 'true, or a sentence that describes the violation');
 }
 
 /** Returns what is missing, or null if nothing is. */
-export function missingOf(name: string, returned: unknown): string | null {
+export function requireStringOrNull(name: string, returned: unknown): string | null {
   if (returned === null || typeof returned === 'string') return returned;
   return rejectReturnValue(name, returned, 'null, or a sentence that says what is wrong');
 }
 
-export function checkedProtocol<Types extends ProtocolTypes>(returned: Protocol<Types>): Protocol<Types> {
-  if (typeof fieldsOf(returned)['begin'] === 'function') return returned;
+export function requireProtocol<Types extends ProtocolTypes>(returned: Protocol<Types>): Protocol<Types> {
+  if (typeof asRecord(returned)['begin'] === 'function') return returned;
   return rejectReturnValue('`replicas`', returned, 'a protocol, for example one made with `participants`');
 }
 
 /**
- * Returns the workload with its functions checked. Values are copied on their way in and out: the history keeps them,
- * and must not change when the workload changes its own.
+ * Wraps a workload so that its return values are validated. Values are copied in both directions, because the history
+ * must not change when the workload mutates its own objects.
  */
 export function checkedWorkload<Request>(workload: Workload<Request>): Workload<Request> {
   const { name, model, unrecorded } = workload;
@@ -52,9 +52,9 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
     model,
     ...(unrecorded === undefined ? {} : { unrecorded }),
     begin: ({ draw, fresh, known, last }) => {
-      const choice = { draw, fresh, known: (key: string) => copied(known(key)), last: () => copied(last()) };
+      const choice = { draw, fresh, known: (key: string) => copyWithValue(known(key)), last: () => copyWithValue(last()) };
       const returned = workload.begin(choice);
-      const { f, key, value } = fieldsOf(returned);
+      const { f, key, value } = asRecord(returned);
       if (typeof f !== 'string' || typeof key !== 'string') {
         rejectReturnValue(
           `The workload "${name}"`,
@@ -63,25 +63,25 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
         );
       }
       requirePlainJson(value, 'value', `The workload "${name}" asks for "${f}" with`);
-      return { f, key, value: copyOf(value) } as Intent;
+      return { f, key, value: deepCopy(value) } as Intent;
     },
     next: (intent, answers) => {
       const step = workload.next(intent, answers);
-      const { type, completion, changes } = fieldsOf(step);
+      const { type, completion, changes } = asRecord(step);
       const isStep =
         type === 'ask' ? typeof changes === 'boolean' : type === 'done' && COMPLETIONS.includes(completion);
-      return isStep ? step : rejectReturnValue(`\`next\` of the workload "${name}"`, step, STEPS);
+      return isStep ? step : rejectReturnValue(`\`next\` of the workload "${name}"`, step, EXPECTED_STEP);
     },
   };
 }
 
-function copied<Known extends { readonly value: Json } | null>(known: Known): Known {
-  return known === null ? known : { ...known, value: copyOf(known.value) };
+function copyWithValue<Known extends { readonly value: Json } | null>(known: Known): Known {
+  return known === null ? known : { ...known, value: deepCopy(known.value) };
 }
 
-const STEPS = `{ type: 'ask', request, changes: true | false }, or done(value, 'ok' | 'fail' | 'info')`;
+const EXPECTED_STEP = `{ type: 'ask', request, changes: true | false }, or done(value, 'ok' | 'fail' | 'info')`;
 
-/** Returns the source of faults with its function checked. */
+/** Wraps a fault source so that the result of `plan` is validated. */
 export function checkedSource(source: FaultSource): FaultSource {
   const { name, weight } = source;
   const plan: FaultSource['plan'] = (scene, draw) => {
@@ -93,16 +93,19 @@ export function checkedSource(source: FaultSource): FaultSource {
 }
 
 function isPlannedStep(step: unknown): boolean {
-  const { afterUs, act } = fieldsOf(step);
-  return Number.isFinite(afterUs) && typeof fieldsOf(act)['type'] === 'string';
+  const { afterUs, act } = asRecord(step);
+  return Number.isFinite(afterUs) && typeof asRecord(act)['type'] === 'string';
 }
 
-function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+function asRecord(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 }
 
-/** Returns the protocol for a seed, or for a trace. Throws `TraceDoesNotFit` if the trace has other members. */
-export function protocolOf<Types extends ProtocolTypes>(
+/**
+ * Returns the protocol for a seed or a trace. Throws `TraceDoesNotFit` if the trace has a different number of members
+ * or a newer edition.
+ */
+export function resolveProtocol<Types extends ProtocolTypes>(
   spec: Spec<Types>,
   seed: number,
   trace: Trace | null,
@@ -113,7 +116,7 @@ export function protocolOf<Types extends ProtocolTypes>(
     const sentence = `the trace is of edition ${edition} of scenario "${spec.name}", which is newer than this one`;
     throw new PolderError('TraceDoesNotFit', `${sentence}. Replay it with the version that recorded it`);
   }
-  const protocol = checkedProtocol(typeof replicas === 'function' ? replicas(seed, trace?.members, edition) : replicas);
+  const protocol = requireProtocol(typeof replicas === 'function' ? replicas(seed, trace?.members, edition) : replicas);
   if (trace !== null && trace.members !== protocol.members) {
     const sentence = `the trace has ${trace.members} members, scenario "${spec.name}" has ${protocol.members}`;
     const advice = `let \`replicas\` be a function (seed, members = ${protocol.members}), and set \`name\` to "${spec.name}"`;

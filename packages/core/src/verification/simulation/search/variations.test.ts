@@ -3,7 +3,7 @@ import type { Fault } from '../faults/index.ts';
 import { recorders } from '../participants/recorder.test-support.ts';
 import { direct } from '../workloads/index.ts';
 import { scenario } from './scenario.ts';
-import { type Trace, variationsOf } from './trace.ts';
+import { type Trace, generateVariations } from './trace.ts';
 
 const RULE = 'Nobody is paused late';
 
@@ -12,7 +12,7 @@ const late = scenario({ name: 'late', replicas: recorders(3) })
   .workload(direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() })))
   .always({ name: RULE, holds: ({ simulation }) => simulation.nowUs < 30_000 || 'a member is paused' });
 
-function traceOf(...faults: readonly Fault[]): Trace {
+function createTrace(...faults: readonly Fault[]): Trace {
   return {
     polder: 'trace',
     version: 2,
@@ -29,9 +29,9 @@ function traceOf(...faults: readonly Fault[]): Trace {
 }
 
 describe('a replay with variations', () => {
-  const trace = traceOf({ type: 'pause', member: 1 }, { type: 'resume', member: 1 });
+  const trace = createTrace({ type: 'pause', member: 1 }, { type: 'resume', member: 1 });
 
-  it('shows a bug that has moved to another moment', () => {
+  it('reproduces a bug whose timing has shifted', () => {
     expect(late.replay(trace).violation).toBeNull();
     const { violation, trace: varied } = late.replay(trace, { variations: 30 });
     expect(violation?.rule).toBe(RULE);
@@ -44,7 +44,7 @@ describe('a replay with variations', () => {
   });
 
   it('keeps the order of the steps, and moves frames with them', () => {
-    const variations = [...variationsOf(trace, 20)];
+    const variations = [...generateVariations(trace, 20)];
     expect(variations).toHaveLength(20);
     for (const { script, frames, troubleUs } of variations) {
       const [first = 0, second = 0] = script.map(({ atUs }) => atUs);
@@ -54,7 +54,7 @@ describe('a replay with variations', () => {
     }
   });
 
-  it('does not move damage to disks, which a cluster survives only at certain moments', () => {
-    expect([...variationsOf(traceOf({ type: 'wipe', member: 1 }), 20)]).toEqual([]);
+  it('does not vary traces with disk damage, which a cluster survives only at certain moments', () => {
+    expect([...generateVariations(createTrace({ type: 'wipe', member: 1 }), 20)]).toEqual([]);
   });
 });

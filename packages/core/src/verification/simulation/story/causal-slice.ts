@@ -7,24 +7,24 @@ import { hasProgramActions, programSlice } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
 /**
- * Returns the steps without which the violation cannot be understood, in order: its causal past, with everything that
- * members did there, and what broke. Returns all steps if there is no violation.
+ * Returns the steps needed to understand the violation, in order: its causal past, the members' reactions to those
+ * steps, and the faults. Returns all steps if there is no violation.
  */
 export function causalSlice(steps: readonly StoryStep[]): readonly StoryStep[] {
   const violation = steps.find(({ event }) => event.type === 'violation');
   if (violation === undefined) return steps;
-  if (hasProgramActions(steps)) return programSlice(steps, violation, successfulProbes(steps));
-  const past = pastOf(steps, violation);
-  const idle = idleStarts(steps, past);
-  const probes = successfulProbes(steps);
+  if (hasProgramActions(steps)) return programSlice(steps, violation, findSuccessfulProbes(steps));
+  const past = causalPast(steps, violation);
+  const idle = findIdleStarts(steps, past);
+  const probes = findSuccessfulProbes(steps);
   const rest = steps.filter(({ id, causes, asked }) => {
     const isIdle = idle.has(id) || causes.some((cause) => idle.has(cause));
     return !isIdle && !probes.has(asked);
   });
-  return relevant(steps, rest, past);
+  return filterRelevant(steps, rest, past);
 }
 
-function relevant(
+function filterRelevant(
   steps: readonly StoryStep[],
   rest: readonly StoryStep[],
   past: ReadonlySet<number>,
@@ -40,7 +40,7 @@ function relevant(
       case 'leads':
       case 'storing':
         return past.has(id) || isEffect(step);
-      // Messages that arrive matter only if their effect does. One that nobody received may be missing.
+      // A delivered message matters only if its effect does. An undelivered one may itself be the cause.
       case 'sent':
         return past.has(id) || (isEffect(step) && !arrived.has(id));
       case 'missed':
@@ -59,8 +59,8 @@ function relevant(
   });
 }
 
-/** Returns the IDs of everything that led to a step, and of the step itself. */
-function pastOf(steps: readonly StoryStep[], end: StoryStep): Set<number> {
+/** Returns the IDs of a step and of its causal past. */
+function causalPast(steps: readonly StoryStep[], end: StoryStep): Set<number> {
   const past = new Set<number>();
   const open = [end.id];
   for (let id = open.pop(); id !== undefined; id = open.pop()) {
@@ -72,7 +72,7 @@ function pastOf(steps: readonly StoryStep[], end: StoryStep): Set<number> {
 }
 
 /** Returns the initial starts of members, except those that immediately caused something. */
-function idleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): ReadonlySet<number> {
+function findIdleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): ReadonlySet<number> {
   const members = new Set<number>();
   const first = new Set<number>();
   for (const { id, member, event } of steps) {
@@ -87,11 +87,8 @@ function idleStarts(steps: readonly StoryStep[], past: ReadonlySet<number>): Rea
   return first;
 }
 
-/**
- * Returns the operations that clients began and finished after the fault phase. They do not explain a liveness
- * violation.
- */
-function successfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
+/** Returns the operations that began and succeeded after the fault phase. They do not explain a liveness violation. */
+function findSuccessfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
   const last = steps.at(-1)?.event;
   const healed = steps.findIndex(({ event }) => event.type === 'healed');
   if (last?.type !== 'violation' || last.rule !== 'Liveness' || healed < 0) return new Set();
@@ -99,7 +96,7 @@ function successfulProbes(steps: readonly StoryStep[]): ReadonlySet<number> {
   return new Set(answered.map(({ asked }) => asked).filter((asked) => asked > healed));
 }
 
-/** Whether a member handled something in this step. Its effects are steps of their own. */
+/** Whether a member handled an input in this step. Its effects are separate steps. */
 function isHandling(step: StoryStep | undefined): boolean {
   return step !== undefined && ['asked', 'received', 'timer', 'stored', 'started'].includes(step.event.type);
 }
@@ -111,12 +108,12 @@ const MAX_EVENTS = 400;
  * Minimizes an invalid history, and returns the positions of the remaining operations' invocations. An operation is
  * dropped if the check reports the same without it. Returns null if no check finds the history invalid.
  */
-export function neededOperations(
+export function minimizeHistory(
   history: readonly HistoryEvent[],
   checks: readonly Check[],
   model: string,
 ): ReadonlySet<number> | null {
-  const operations = pair(history);
+  const operations = groupByOperation(history);
   const check = checks.find((each) => maskedVerdict(history, each, model) !== null);
   if (check === undefined) return null;
   if (history.length > MAX_EVENTS) return new Set(operations.map(([invoked]) => invoked));
@@ -134,20 +131,22 @@ export function neededOperations(
   return new Set(kept.map(([invoked]) => invoked));
 }
 
-/** Returns the positions of the first events of the operations that have one of these events, by `index`. */
-export function operationsWith(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
+/**
+ * Returns the history positions of the invocations of the operations that contain an event with one of these `indexes`.
+ */
+export function findInvocations(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
   const wanted = new Set(indexes);
-  const found = pair(history).filter((positions) => positions.some((at) => wanted.has(history[at]?.index ?? -1)));
+  const found = groupByOperation(history).filter((positions) => positions.some((at) => wanted.has(history[at]?.index ?? -1)));
   return new Set(found.map(([invoked]) => invoked));
 }
 
 /** Returns a check's verdict on a history as an opaque string for comparison, or null. Event numbers are masked. */
 function maskedVerdict(history: readonly HistoryEvent[], check: Check, model: string): string | null {
-  const judge = check.begin(model);
+  const checker = check.begin(model);
   let sentence: string | null = null;
   try {
-    for (const event of history) sentence ??= judge.add(event);
-    const judgement = sentence === null ? judge.judge() : null;
+    for (const event of history) sentence ??= checker.add(event);
+    const judgement = sentence === null ? checker.judge() : null;
     if (judgement?.result === 'invalid') sentence = judgement.sentence;
   } catch {
     // A user's check may rely on operations that were left out, or on the members' states.
@@ -157,7 +156,7 @@ function maskedVerdict(history: readonly HistoryEvent[], check: Check, model: st
 }
 
 /** Returns the positions of each operation's events. */
-function pair(history: readonly HistoryEvent[]): (readonly [number, ...number[]])[] {
+function groupByOperation(history: readonly HistoryEvent[]): (readonly [number, ...number[]])[] {
   const open = new Map<number, number>();
   const operations: [number, ...number[]][] = [];
   for (const [position, { process, type }] of history.entries()) {
@@ -182,7 +181,7 @@ export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
   const seen = new Map<string, number>();
   const abridged: StoryMoment[] = [];
   let skipped: StoryMoment[] = [];
-  const count = (): void => {
+  const flushSkipped = (): void => {
     const last = skipped.at(-1);
     if (last !== undefined)
       abridged.push({
@@ -199,9 +198,9 @@ export function abridge(moments: readonly StoryMoment[]): StoryMoment[] {
       skipped.push(moment);
       continue;
     }
-    count();
+    flushSkipped();
     abridged.push(moment);
   }
-  count();
+  flushSkipped();
   return abridged;
 }

@@ -9,8 +9,8 @@ import {
   type SpaceTimeDrawing,
 } from '../../checkers/drawing/index.ts';
 import type { SourceLine } from '../program-action.ts';
-import { faultText, messageText, operationText, valueText } from './format.ts';
-import { formatLocation, linesNamedIn, tell } from './format-program.ts';
+import { formatFault, formatMessage, formatOperation, formatValue } from './format.ts';
+import { formatLocation, getMentionedLines, tell } from './format-program.ts';
 import { hasProgramActions } from './program-slice.ts';
 import type { StoryStep } from './step.ts';
 
@@ -25,8 +25,8 @@ export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTi
   const lanes = new Map<number, MemberState>();
   const changes: MemberChange[] = [];
   for (const step of steps) {
-    const label = labelOf(step);
-    for (const member of label === null ? [] : membersOf(step)) {
+    const label = formatLabel(step);
+    for (const member of label === null ? [] : lanesFor(step)) {
       const state = stateAfter(step, lanes.get(member) ?? 'follower');
       lanes.set(member, state);
       changes.push({ member, atUs: step.atUs, state, label: label ?? '' });
@@ -34,33 +34,33 @@ export function drawingOf(steps: readonly StoryStep[], members: number): SpaceTi
   }
   return {
     members: Array.from({ length: members }, (_, i) => i + 1),
-    messages: steps.flatMap((step) => messagesOf(step, received.get(step.id) ?? [], missed.has(step.id))),
+    messages: steps.flatMap((step) => toDrawnMessages(step, received.get(step.id) ?? [], missed.has(step.id))),
     changes,
   };
 }
 
-function messagesOf(
+function toDrawnMessages(
   { atUs, member, event }: StoryStep,
   received: readonly number[],
   isMissed: boolean,
 ): DrawnMessage[] {
   if (event.type !== 'sent') return [];
-  const message = { from: member, to: event.to, sentUs: atUs, label: messageText(event.message) };
+  const message = { from: member, to: event.to, sentUs: atUs, label: formatMessage(event.message) };
   const arrivals = isMissed ? [] : received.length > 0 ? received : event.arrivesUs;
   return arrivals.length === 0
     ? [{ ...message, receivedUs: null }]
     : arrivals.map((receivedUs) => ({ ...message, receivedUs }));
 }
 
-/** A partition belongs to the members that can reach the fewest others. */
-function membersOf({ member, event }: StoryStep): readonly number[] {
+/** Returns the members in whose lane a step is drawn. A partition is drawn at the member with the most cut links. */
+function lanesFor({ member, event }: StoryStep): readonly number[] {
   if (member !== 0) return [member];
   if (event.type !== 'fault' || event.fault.type !== 'partition') return [];
   const { links } = event.fault;
   const cut = (from: number): number => links.filter((link) => link[0] === from).length;
   const senders = [...new Set(links.map(([from]) => from))];
-  const most = Math.max(...senders.map(cut));
-  return senders.filter((from) => cut(from) === most).slice(0, 1);
+  const maxCut = Math.max(...senders.map(cut));
+  return senders.filter((from) => cut(from) === maxCut).slice(0, 1);
 }
 
 function stateAfter({ event }: StoryStep, before: MemberState): MemberState {
@@ -82,12 +82,12 @@ function stateAfter({ event }: StoryStep, before: MemberState): MemberState {
 }
 
 /** Returns the text beside the diagram, or null for steps without a line of their own. */
-function labelOf({ event }: StoryStep): string | null {
+function formatLabel({ event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':
-      return `← client p${event.client}: ${operationText(event.operation)}`;
+      return `← client p${event.client}: ${formatOperation(event.operation)}`;
     case 'answered':
-      return `→ client p${event.client}: ${event.completion === 'ok' ? valueText(event.value) : event.completion}`;
+      return `→ client p${event.client}: ${event.completion === 'ok' ? formatValue(event.value) : event.completion}`;
     case 'timer':
       return `timer ${event.name}`;
     case 'leads':
@@ -96,8 +96,8 @@ function labelOf({ event }: StoryStep): string | null {
     case 'stopped':
       return 'stops by itself';
     case 'fault':
-      if (event.fault.type === 'partition') return `partition: ${faultText(event.fault)}`;
-      return faultText(event.fault).replace(/^member \d+('s)? /, '');
+      if (event.fault.type === 'partition') return `partition: ${formatFault(event.fault)}`;
+      return formatFault(event.fault).replace(/^member \d+('s)? /, '');
     default:
       return null;
   }
@@ -120,16 +120,16 @@ export interface FormatStoryOptions {
 export function formatStory(steps: readonly StoryStep[], options: FormatStoryOptions): string {
   const isProgram = hasProgramActions(steps);
   const { members, widthColumns = 120, maxMoments = isProgram ? 60 : 40 } = options;
-  const told = tell(steps, maxMoments);
-  const times = told.map(({ atUs }) => formatMilliseconds(atUs));
+  const moments = tell(steps, maxMoments);
+  const times = moments.map(({ atUs }) => formatMilliseconds(atUs));
   const timeColumns = Math.max(...times.map((time) => time.length), 0);
   const indent = ' '.repeat(timeColumns + 4);
-  const lines = told.flatMap(({ text }, i) =>
+  const lines = moments.flatMap(({ text }, i) =>
     wrap(splitLongWords(text, widthColumns - indent.length), widthColumns - indent.length).map((line, j) =>
       j === 0 ? `  ${(times[i] ?? '').padStart(timeColumns)}  ${line}` : indent + line,
     ),
   );
-  if (isProgram) return [...lines, ...listing(linesNamedIn(steps, maxMoments))].join('\n');
+  if (isProgram) return [...lines, ...formatListing(getMentionedLines(steps, maxMoments))].join('\n');
   const diagram = drawSpaceTimeText({ ...drawingOf(steps, members), widthColumns: widthColumns - 2, maxMoments });
   return [
     ...lines,
@@ -146,7 +146,7 @@ function splitLongWords(text: string, columns: number): string {
   return text.replace(new RegExp(`\\S{${Math.max(1, columns)}}(?=\\S)`, 'gu'), '$& ');
 }
 
-function listing(named: readonly SourceLine[]): string[] {
+function formatListing(named: readonly SourceLine[]): string[] {
   const columns = Math.max(...named.map((line) => formatLocation(line).length));
   const lines = named.flatMap((line) =>
     line.code

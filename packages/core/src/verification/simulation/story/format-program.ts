@@ -7,18 +7,18 @@ import {
   describeChanges,
   formatList,
   formatProtocolSteps,
-  operationText,
+  formatOperation,
   type StoryMoment,
 } from './format.ts';
 import { hasProgramActions } from './program-slice.ts';
 import type { StoryEvent, StoryStep } from './step.ts';
 
 type ActionEvent = Extract<StoryEvent, { type: 'did' }>;
-type Of<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
+type ActionOfType<Type extends ProgramAction['type']> = Extract<ProgramAction, { type: Type }>;
 
 /** A message that takes longer has waited for something, such as a lost frame or a paused member. */
 const LATE_US = 20_000;
-const LONGEST_JSON_CHARACTERS = 400;
+const MAX_JSON_CHARACTERS = 400;
 
 interface Moment extends StoryMoment {
   /** The text without durations, which differ between occurrences. null if the moment is never collapsed. */
@@ -38,22 +38,22 @@ export function tell(steps: readonly StoryStep[], maxMoments: number = Number.PO
 
 /** Programs are repetitive, so their recurring moments are collapsed whenever there is a limit. */
 function formatProgramSteps(steps: readonly StoryStep[], maxMoments: number): Moment[] {
-  const all = momentsOf(steps);
+  const all = groupIntoMoments(steps);
   const same = (pattern: string): string => pattern;
-  let told =
+  let shown =
     maxMoments === Number.POSITIVE_INFINITY ? all : collapseRecurring(all, (pattern, faults) => `${faults} ${pattern}`);
-  if (told.length > maxMoments) told = collapseRecurring(all, same);
-  if (told.length > maxMoments) told = collapseRecurring(all, withoutValues);
-  if (told.length > maxMoments) {
-    const [first, last] = [told.slice(0, maxMoments >> 2), told.slice((maxMoments >> 2) - maxMoments)];
-    const text = `Until here, ${plural(told.length - maxMoments, 'moment')} left out.`;
-    told = [...first, { atUs: last[0]?.atUs ?? 0, text, pattern: null, isFault: false, lines: [] }, ...last];
+  if (shown.length > maxMoments) shown = collapseRecurring(all, same);
+  if (shown.length > maxMoments) shown = collapseRecurring(all, withoutValues);
+  if (shown.length > maxMoments) {
+    const [first, last] = [shown.slice(0, maxMoments >> 2), shown.slice((maxMoments >> 2) - maxMoments)];
+    const text = `Until here, ${plural(shown.length - maxMoments, 'moment')} left out.`;
+    shown = [...first, { atUs: last[0]?.atUs ?? 0, text, pattern: null, isFault: false, lines: [] }, ...last];
   }
-  return told;
+  return shown;
 }
 
-/** Returns the lines of the program that `tell` names, in the order of the files. */
-export function linesNamedIn(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
+/** Returns the source lines that the output of `tell` mentions, sorted by file and line. */
+export function getMentionedLines(steps: readonly StoryStep[], maxMoments: number): SourceLine[] {
   const named = formatProgramSteps(steps, maxMoments).flatMap(({ lines }) => lines);
   const distinct = [...new Map(named.map((line) => [formatLocation(line), line])).values()];
   return distinct.sort((a, b) => (a.file === b.file ? a.line - b.line : a.file < b.file ? -1 : 1));
@@ -65,26 +65,24 @@ export function formatLocation({ file, line }: SourceLine): string {
 
 // ── Moments ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function momentsOf(steps: readonly StoryStep[]): Moment[] {
+function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
   const groups: [StoryStep, ...StoryStep[]][] = [];
   for (const step of steps) {
     if (step.event.type === 'did' && isRedundant(step.event)) continue;
     const group = groups.at(-1);
-    if (group !== undefined && belongs(group, step)) group.push(step);
+    if (group !== undefined && isSameMoment(group, step)) group.push(step);
     else groups.push([step]);
   }
   return groups.map((group) => {
     const [first] = group;
-    const text = isOwn(first) ? ownText(group) : (otherText(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
-    const pattern = isOwn(first) ? ownText(group, () => '') : null;
+    const text = isProgramStep(first) ? formatActions(group) : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
+    const pattern = isProgramStep(first) ? formatActions(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
     return { atUs: first.atUs, text, pattern, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
   });
 }
 
-/**
- * A client's request is shown on arrival, and its response as the result. SQL statements stand for their file writes.
- */
+/** A client's request is shown on arrival, and its response as the result. SQL statements replace their file writes. */
 function isRedundant({ deed, byClient, tookUs }: ActionEvent): boolean {
   if (deed.type === 'file') return deed.isInternal === true;
   if (!byClient) return false;
@@ -92,77 +90,77 @@ function isRedundant({ deed, byClient, tookUs }: ActionEvent): boolean {
   return deed.type === 'response' && deed.error === undefined;
 }
 
-/** Whether the step is something that a program or a client does. */
-function isOwn({ event }: StoryStep): boolean {
+/** Whether the step is an action or a state change of a program or a client. */
+function isProgramStep({ event }: StoryStep): boolean {
   return event.type === 'did' || event.type === 'changed' || event.type === 'leads';
 }
 
-function belongs(group: readonly [StoryStep, ...StoryStep[]], next: StoryStep): boolean {
+function isSameMoment(group: readonly [StoryStep, ...StoryStep[]], next: StoryStep): boolean {
   const [first] = group;
   if (next.atUs !== first.atUs) return false;
   if (first.event.type === 'healed') return next.event.type === 'fault';
-  if (!isOwn(first) || !isOwn(next) || next.member !== first.member) return false;
+  if (!isProgramStep(first) || !isProgramStep(next) || next.member !== first.member) return false;
   const did = group.find(({ event }) => event.type === 'did');
   if (next.event.type !== 'did') return did?.event.type !== 'did' || !did.event.byClient;
   if (isExpiry(next.event.deed)) return false;
-  return did === undefined ? !next.event.byClient : subjectOf(did) === subjectOf(next);
+  return did === undefined ? !next.event.byClient : formatSubject(did) === formatSubject(next);
 }
 
 function isExpiry(deed: ProgramAction): boolean {
   return deed.type === 'timer' && deed.action === 'expire';
 }
 
-function subjectOf({ member, event }: StoryStep): string {
+function formatSubject({ member, event }: StoryStep): string {
   if (event.type !== 'did') return `Member ${member}`;
   const name = printable(event.name);
   if (event.forClient === undefined) return capitalize(name);
   return event.byClient ? `Client p${event.forClient}` : `For p${event.forClient}, ${name}`;
 }
 
-/** `formatDelay` formats the latency of a late message. */
-function ownText(steps: readonly StoryStep[], formatDelay: (us: number) => string = formatDuration): string {
+/** Formats the actions of one moment. `formatDelay` formats the latency of a late message. */
+function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) => string = formatDuration): string {
   let [received, lastLines]: string[] = [];
   const parts = steps.flatMap(({ event }) => {
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
     if (event.type === 'changed') {
       const first = event.changes.find(({ field, before }) => field === '' && before === null);
-      return first === undefined ? describeChanges(event.changes, jsonText) : `has the state ${jsonText(first.after)}`;
+      return first === undefined ? describeChanges(event.changes, formatJson) : `has the state ${formatJson(first.after)}`;
     }
     if (event.type !== 'did') return [];
-    // A request that is answered immediately is named only once, and so is a line that does several things.
+    // A request that is answered immediately is named only once, and so is a source line that does several things.
     if (event.deed.type === 'request' && event.deed.action === 'receive') received = event.deed.line;
-    const lines = linesText(event.lines);
+    const lines = formatCallChain(event.lines);
     const isNew = lines !== lastLines;
     lastLines = lines;
-    return actionText(event, received, formatDelay) + (isNew ? lines : '');
+    return formatAction(event, received, formatDelay) + (isNew ? lines : '');
   });
   const subject = steps.find(({ event }) => event.type === 'did') ?? (steps[0] as StoryStep);
-  return `${subjectOf(subject)} ${formatList(parts)}.`;
+  return `${formatSubject(subject)} ${formatList(parts)}.`;
 }
 
-/** Returns null for steps that are formatted as for every protocol. */
-function otherText({ member, event }: StoryStep): string | null {
+/** Formats client operations and file losses. Returns null for steps that `formatProtocolSteps` handles. */
+function formatOtherStep({ member, event }: StoryStep): string | null {
   switch (event.type) {
     case 'asked':
-      return `Client p${event.client}, at member ${member}, begins: ${operationText(event.operation, jsonText)}.`;
+      return `Client p${event.client}, at member ${member}, begins: ${formatOperation(event.operation, formatJson)}.`;
     case 'answered': {
-      const value = jsonText(event.value);
+      const value = formatJson(event.value);
       if (event.completion === 'ok') return `Client p${event.client} has its result: ${value}.`;
       const outcome = event.completion === 'fail' ? 'has failed' : 'may or may not have happened';
       return `The operation of client p${event.client} ${outcome}: ${value}.`;
     }
     case 'lost':
-      return lossText(member, event);
+      return formatLoss(member, event);
     default:
       return null;
   }
 }
 
-function lossText(member: number, event: Extract<StoryEvent, { type: 'lost' }>): string {
+function formatLoss(member: number, event: Extract<StoryEvent, { type: 'lost' }>): string {
   const { path, before, after, sync, lines } = event;
-  const had = before === null ? 'did not exist' : `held ${dataText(before)}`;
-  const has = after === null ? 'is gone' : `holds ${dataText(after)}`;
-  const change = `Its last change${linesText(lines)}`;
+  const had = before === null ? 'did not exist' : `held ${formatData(before)}`;
+  const has = after === null ? 'is gone' : `holds ${formatData(after)}`;
+  const change = `Its last change${formatCallChain(lines)}`;
   const why = {
     none: `${change} was not synced`,
     begun: `${change} was being synced at that moment`,
@@ -200,56 +198,56 @@ function collapseRecurring(
   });
 }
 
-/** Removes data, and all numbers except those of members, lines and statuses. */
+/** Removes data, and all numbers except member IDs, line numbers and HTTP statuses. */
 function withoutValues(pattern: string): string {
   return pattern.replace(/`[^`]*`/g, '').replace(/(?<!ember[ -]|:|line |with |gets |\d)\d+/g, '');
 }
 
 // ── Actions ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Returns what the member or client does, to follow its name. */
-function actionText(did: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
+/** Returns the verb phrase for an action, without its subject. */
+function formatAction(did: ActionEvent, received: string | undefined, formatDelay: (us: number) => string): string {
   const { deed } = did;
   switch (deed.type) {
     case 'file':
-      return fileText(deed);
+      return formatFileAction(deed);
     case 'request':
     case 'response':
     case 'socket':
-      return messageText(deed, did, received, formatDelay);
+      return formatMessageAction(deed, did, received, formatDelay);
     case 'timer': {
       const timer = `timer of ${formatDuration(Math.round(deed.afterMs * 1_000))}`;
       return { set: `sets a ${timer}`, clear: `clears a ${timer}`, expire: `is woken by its ${timer}` }[deed.action];
     }
     case 'print':
-      return `prints ${dataText(deed.data)}`;
+      return `prints ${formatData(deed.data)}`;
     case 'exit': {
       const how = deed.signal === null ? `exits with code ${deed.code}` : `is ended by ${deed.signal}`;
       return deed.child === null ? how : `loses its process ${deed.child}, which ${how}`;
     }
     case 'throw':
-      return `throws ${dataText(deed.data)}`;
+      return `throws ${formatData(deed.data)}`;
     case 'command': {
       if (deed.cutBefore !== undefined) {
-        return `begins ${dataText(deed.data)} on ${printable(deed.target)}, which is about to ${printable(deed.cutBefore)}`;
+        return `begins ${formatData(deed.data)} on ${printable(deed.target)}, which is about to ${printable(deed.cutBefore)}`;
       }
       const result = deed.error ?? deed.result;
       const outcome = result === undefined ? '' : `, which ${deed.error === undefined ? 'returns' : 'fails with'} `;
-      return `runs ${dataText(deed.data)} on ${printable(deed.target)}${outcome}${result === undefined ? '' : dataText(result)}`;
+      return `runs ${formatData(deed.data)} on ${printable(deed.target)}${outcome}${result === undefined ? '' : formatData(result)}`;
     }
     case 'mark':
-      return `reaches ${dataText(deed.name)}`;
+      return `reaches ${formatData(deed.name)}`;
     default:
       return deed satisfies never;
   }
 }
 
-function fileText({ action, data, offset, error, ...names }: Of<'file'>): string {
+function formatFileAction({ action, data, offset, error, ...names }: ActionOfType<'file'>): string {
   const [path, to] = [printable(names.path), printable(names.to ?? '')];
   if (error === 'ENOENT' && action === 'read') return `finds no file ${path}`;
   if (error !== undefined)
     return `fails to ${action === 'append' ? 'append to' : action} ${path} with ${printable(error)}`;
-  const content = dataText(data ?? '');
+  const content = formatData(data ?? '');
   const at = offset === undefined ? '' : ` at byte ${offset}`;
   return {
     read: `reads ${content} from ${path}${at}`,
@@ -263,14 +261,14 @@ function fileText({ action, data, offset, error, ...names }: Of<'file'>): string
   }[action];
 }
 
-function messageText(
-  deed: Of<'request' | 'response' | 'socket'>,
+function formatMessageAction(
+  deed: ActionOfType<'request' | 'response' | 'socket'>,
   { tookUs }: ActionEvent,
   received: string | undefined,
   formatDelay: (us: number) => string,
 ): string {
   const peer = printable(deed.peer);
-  const data = deed.data === undefined || deed.data === '' ? '' : ` ${dataText(deed.data)}`;
+  const data = deed.data === undefined || deed.data === '' ? '' : ` ${formatData(deed.data)}`;
   const line = deed.type === 'socket' ? '' : printable(deed.line);
   const error = 'error' in deed && deed.error !== undefined ? printable(deed.error) : null;
   if (deed.action === 'close') return `${error === null ? 'closes' : `loses (${error})`} its connection to ${peer}`;
@@ -291,15 +289,15 @@ function messageText(
 }
 
 /** Returns ` (store.js:8, called in line 30, called in service.js:21)`. */
-function linesText(lines: readonly SourceLine[]): string {
+function formatCallChain(lines: readonly SourceLine[]): string {
   const locations = lines.map((line, i) =>
     line.file === lines[i - 1]?.file ? `line ${line.line}` : formatLocation(line),
   );
   return lines.length === 0 ? '' : ` (${locations.join(', called in ')})`;
 }
 
-/** Quotes data so that line ends and the bytes of a torn write show. */
-function dataText(data: string): string {
+/** Quotes data so that line breaks and the bytes of a torn write are visible. */
+function formatData(data: string): string {
   if (data === '') return 'nothing';
   const marked = data.replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('`', "'");
   const zeros = (run: string): string => (run.length < 4 ? '\\0'.repeat(run.length) : `[${run.length} zero bytes]`);
@@ -307,8 +305,8 @@ function dataText(data: string): string {
   return `\`${printable(marked.replace(/\0+/g, zeros).replace(/[\p{Cc}\ufffd]/gu, '·'))}\``;
 }
 
-function jsonText(value: Json): string {
+function formatJson(value: Json): string {
   const text = printable(JSON.stringify(value));
-  const half = LONGEST_JSON_CHARACTERS >> 1;
-  return text.length <= LONGEST_JSON_CHARACTERS ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
+  const half = MAX_JSON_CHARACTERS >> 1;
+  return text.length <= MAX_JSON_CHARACTERS ? text : `${text.slice(0, half)}…${text.slice(-half)}`;
 }

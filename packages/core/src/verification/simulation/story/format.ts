@@ -7,16 +7,16 @@ import type { Intent } from '../workloads/index.ts';
 import { abridge } from './causal-slice.ts';
 import type { StateChange, StoryMessage, StoryStep } from './step.ts';
 
-/** Sentences about one moment. */
+/** The text for one point in time. */
 export interface StoryMoment {
   readonly atUs: number;
   readonly text: string;
 }
 
-/** What a member does because of something else. In sentences, its state comes first. */
+/** The kinds of a member's reactions to an input, in the order in which a sentence lists them. */
 const EFFECTS = ['changed', 'leads', 'storing', 'sent', 'answered'] as const;
-/** The longest time in which a member handles a request. After a longer wait, its reaction gets a line of its own. */
-const SOON_US = 100;
+/** A reaction within this time shares a line with the request. A later one gets its own line. */
+const SAME_LINE_US = 100;
 
 /** Like `tell`, for steps that are not program actions. */
 export function formatProtocolSteps(
@@ -37,8 +37,8 @@ function formatAllMoments(steps: readonly StoryStep[]): StoryMoment[] {
   for (let start = 0; start < steps.length; ) {
     const first = steps[start] as StoryStep;
     let end = start + 1;
-    while (end < steps.length && belongs(first, steps[end] as StoryStep)) end++;
-    moments.push({ atUs: first.atUs, text: momentText(steps.slice(start, end), lateUs) });
+    while (end < steps.length && isSameMoment(first, steps[end] as StoryStep)) end++;
+    moments.push({ atUs: first.atUs, text: formatMoment(steps.slice(start, end), lateUs) });
     start = end;
   }
   return moments;
@@ -47,13 +47,13 @@ function formatAllMoments(steps: readonly StoryStep[]): StoryMoment[] {
 /** Returns the latency above which a message is called late: several times the median. */
 function lateThresholdUs(steps: readonly StoryStep[]): number {
   const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
-  const usual = took.sort((a, b) => a - b)[took.length >> 1] ?? 0;
-  return 5 * usual;
+  const medianUs = took.sort((a, b) => a - b)[took.length >> 1] ?? 0;
+  return 5 * medianUs;
 }
 
-function belongs(first: StoryStep, { atUs, member, event }: StoryStep): boolean {
+function isSameMoment(first: StoryStep, { atUs, member, event }: StoryStep): boolean {
   if (first.event.type === 'healed') return event.type === 'fault' && atUs === first.atUs;
-  const latestUs = first.atUs + (first.event.type === 'asked' ? SOON_US : 0);
+  const latestUs = first.atUs + (first.event.type === 'asked' ? SAME_LINE_US : 0);
   return isEffect(event.type) && member === first.member && atUs <= latestUs && first.event.type !== 'fault';
 }
 
@@ -61,56 +61,56 @@ function isEffect(type: StoryStep['event']['type']): boolean {
   return EFFECTS.some((effect) => effect === type);
 }
 
-function momentText(steps: readonly StoryStep[], lateUs: number): string {
+function formatMoment(steps: readonly StoryStep[], lateUs: number): string {
   const [first, ...rest] = steps as [StoryStep, ...StoryStep[]];
-  if (first.event.type === 'healed') return healedText(rest);
+  if (first.event.type === 'healed') return formatHeal(rest);
   const effects = isEffect(first.event.type) ? steps : rest;
   const phrases = EFFECTS.flatMap((type) => effectPhrases(effects.filter(({ event }) => event.type === type)));
-  const opening = openingOf(first, lateUs);
+  const opening = formatOpening(first, lateUs);
   if (phrases.length === 0) return `${opening}.`;
   const subject = opening === '' || first.event.type === 'asked' ? `Member ${first.member}` : 'It';
   return `${opening === '' ? '' : `${opening}. `}${subject} ${formatList(phrases)}.`;
 }
 
-function healedText(repairs: readonly StoryStep[]): string {
-  const told = repairs.flatMap(({ event }) => (event.type === 'fault' ? faultText(event.fault) : []));
-  return told.length === 0 ? 'The faults end.' : `The faults end: ${formatList(told)}.`;
+function formatHeal(repairs: readonly StoryStep[]): string {
+  const phrases = repairs.flatMap(({ event }) => (event.type === 'fault' ? formatFault(event.fault) : []));
+  return phrases.length === 0 ? 'The faults end.' : `The faults end: ${formatList(phrases)}.`;
 }
 
 /** Returns the first sentence of a moment without its full stop. Empty if the moment consists of effects only. */
-function openingOf({ atUs, member, event }: StoryStep, lateUs: number): string {
+function formatOpening({ atUs, member, event }: StoryStep, lateUs: number): string {
   switch (event.type) {
     case 'asked':
-      return `Client p${event.client} asks member ${member}: ${operationText(event.operation)}`;
+      return `Client p${event.client} asks member ${member}: ${formatOperation(event.operation)}`;
     case 'unanswered': {
       const why = event.reason === 'down' ? `member ${member} is down` : 'it has waited too long';
       const then = event.completion === 'fail' ? '' : ', and does not know whether it happened';
-      return `Client p${event.client} gives up "${operationText(event.operation)}": ${why}${then}`;
+      return `Client p${event.client} gives up "${formatOperation(event.operation)}": ${why}${then}`;
     }
     case 'received': {
       const tookUs = atUs - event.sentUs;
       const late = tookUs === 0 || tookUs < lateUs ? '' : `, sent ${formatDuration(tookUs)} earlier`;
-      return `Member ${member} receives ${messageText(event.message) || 'a message'} from member ${event.from}${late}`;
+      return `Member ${member} receives ${formatMessage(event.message) || 'a message'} from member ${event.from}${late}`;
     }
     case 'missed':
-      return `Member ${member} is not running, so it misses ${messageText(event.message)} from member ${event.from}`;
+      return `Member ${member} is not running, so it misses ${formatMessage(event.message)} from member ${event.from}`;
     case 'timer':
       return `Member ${member}'s timer "${printable(event.name)}" expires`;
     case 'stored':
-      return `Member ${member}'s disk has stored ${printable(event.name)} = ${valueText(event.value)}`;
+      return `Member ${member}'s disk has stored ${printable(event.name)} = ${formatValue(event.value)}`;
     case 'started': {
       const lost = formatList(
-        Object.entries(event.lost).map(([name, value]) => `${printable(name)} = ${valueText(value)}`),
+        Object.entries(event.lost).map(([name, value]) => `${printable(name)} = ${formatValue(value)}`),
       );
       const found = isEmpty(event.stored)
         ? 'finds nothing on its disk'
-        : `reads ${valueText(event.stored)} from its disk`;
+        : `reads ${formatValue(event.stored)} from its disk`;
       return `Member ${member} ${found}${lost === '' ? '' : `. It had not finished storing ${lost}`}`;
     }
     case 'stopped':
       return `Member ${member} stops by itself: ${printable(event.reason)}`;
     case 'fault':
-      return capitalize(faultText(event.fault));
+      return capitalize(formatFault(event.fault));
     case 'violation':
       return describeViolation(printable(event.rule));
     default:
@@ -118,7 +118,7 @@ function openingOf({ atUs, member, event }: StoryStep, lateUs: number): string {
   }
 }
 
-/** Returns what a member does, to follow its name. All steps have the same type. */
+/** Returns the verb phrases for a member's effects. All steps must have the same type. */
 function effectPhrases(steps: readonly StoryStep[]): string[] {
   const phrases = new Map<string, number[]>();
   for (const step of steps) {
@@ -127,25 +127,25 @@ function effectPhrases(steps: readonly StoryStep[]): string[] {
     const phrase = effectPhrase(step);
     phrases.set(phrase, [...(phrases.get(phrase) ?? []), event.type === 'sent' ? event.to : 0]);
   }
-  return [...phrases].map(([phrase, to]) => phrase.replace('\u0000', () => membersText(to)));
+  return [...phrases].map(([phrase, to]) => phrase.replace('\u0000', () => formatMembers(to)));
 }
 
 function effectPhrase({ atUs, event }: StoryStep): string {
   switch (event.type) {
     case 'sent': {
-      // The receivers of the same message are filled in together.
-      const sends = `sends ${messageText(event.message)} to \u0000`;
+      // `\u0000` is a placeholder for the receivers, which are merged for identical messages.
+      const sends = `sends ${formatMessage(event.message)} to \u0000`;
       const delays = event.arrivesUs.map((us) => formatDuration(us - atUs));
       if (delays.length === 0) return `${sends} (lost${event.cut ? ', because the link is cut' : ''})`;
       return delays.length === 1 ? sends : `${sends} (it arrives ${delays.length} times, after ${formatList(delays)})`;
     }
     case 'answered': {
       const { client, completion, value, operation } = event;
-      if (completion === 'ok') return `answers client p${client}: ${valueText(value)}`;
-      return `tells client p${client} that "${operationText(operation)}" ${completion === 'fail' ? 'has failed' : 'may have happened'}`;
+      if (completion === 'ok') return `answers client p${client}: ${formatValue(value)}`;
+      return `tells client p${client} that "${formatOperation(operation)}" ${completion === 'fail' ? 'has failed' : 'may have happened'}`;
     }
     case 'storing':
-      return `begins to store ${printable(event.name)} = ${valueText(event.value)}`;
+      return `begins to store ${printable(event.name)} = ${formatValue(event.value)}`;
     case 'leads':
       if (!event.leads) return 'stops leading';
       return event.term === undefined ? 'becomes the leader' : `becomes the leader of term ${event.term}`;
@@ -158,27 +158,27 @@ export function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-const LONGEST_VALUE_COLUMNS = 100;
+const MAX_VALUE_COLUMNS = 100;
 /** Longer words, such as tokens, are truncated. */
-const LONGEST_WORD_COLUMNS = 40;
+const MAX_WORD_COLUMNS = 40;
 
-export function operationText({ f, key, value }: Intent, textOf: (value: Json) => string = valueText): string {
+export function formatOperation({ f, key, value }: Intent, format: (value: Json) => string = formatValue): string {
   const operation = { f, key, value, process: 0, outcome: 'info', invokedAt: 0, completedAt: 0 } as const;
   // Objects are easier to read without quotation marks.
-  if (isObject(value)) return `${printable(f)} ${printable(key)} ${textOf(setFieldsOf(value))}`;
+  if (isObject(value)) return `${printable(f)} ${printable(key)} ${format(omitEmptyFields(value))}`;
   return labelOperation(operation, false).action;
 }
 
-export function messageText({ kind, content }: StoryMessage): string {
-  return isEmpty(content) ? printable(kind) : `${printable(kind)} ${valueText(content)}`;
+export function formatMessage({ kind, content }: StoryMessage): string {
+  return isEmpty(content) ? printable(kind) : `${printable(kind)} ${formatValue(content)}`;
 }
 
-/** Returns what a member does to its state, such as `changes role from backup to primary`. */
+/** Returns verb phrases for state changes, such as `changes role from backup to primary`. */
 export function describeChanges(
   changes: readonly StateChange[],
-  textOf: (value: Json) => string = valueText,
+  format: (value: Json) => string = formatValue,
 ): string[] {
-  const phrases = changes.map((change) => changePhrase(change, textOf));
+  const phrases = changes.map((change) => changePhrase(change, format));
   const updates = phrases.filter(({ verb }) => verb === 'changes').map(({ object }) => object);
   const others = phrases.filter(({ verb }) => verb !== 'changes').map(({ verb, object }) => `${verb} ${object}`);
   return [...(updates.length === 0 ? [] : [`changes ${formatList(updates)}`]), ...others];
@@ -189,24 +189,24 @@ interface Phrase {
   readonly object: string;
 }
 
-function changePhrase({ field, before, after }: StateChange, textOf: (value: Json) => string): Phrase {
+function changePhrase({ field, before, after }: StateChange, format: (value: Json) => string): Phrase {
   const name = field === '' ? 'its state' : printable(field);
   if (Array.isArray(before) && Array.isArray(after)) {
     const [old, now] = [before, after].map((list: readonly Json[]) => list.map((item) => JSON.stringify(item)));
     const added = after.filter((_, i) => !old?.includes(now?.[i] ?? ''));
     const removed = before.filter((_, i) => !now?.includes(old?.[i] ?? ''));
     if (removed.length === 0 && added.length > 0) {
-      return { verb: 'adds', object: `${added.map(textOf).join(', ')} to ${name}` };
+      return { verb: 'adds', object: `${added.map(format).join(', ')} to ${name}` };
     }
     if (added.length === 0 && removed.length > 0) {
-      return { verb: 'removes', object: `${removed.map(textOf).join(', ')} from ${name}` };
+      return { verb: 'removes', object: `${removed.map(format).join(', ')} from ${name}` };
     }
   }
   if (before === null && isObject(after)) {
-    const fields = setFieldsOf(after);
-    return { verb: 'adds', object: isEmpty(fields) && textOf === valueText ? name : `${name} ${textOf(fields)}` };
+    const fields = omitEmptyFields(after);
+    return { verb: 'adds', object: isEmpty(fields) && format === formatValue ? name : `${name} ${format(fields)}` };
   }
-  return { verb: 'changes', object: `${name} from ${textOf(before)} to ${textOf(after)}` };
+  return { verb: 'changes', object: `${name} from ${format(before)} to ${format(after)}` };
 }
 
 function isEmpty(value: Json): boolean {
@@ -218,22 +218,22 @@ function isObject(value: Json): value is { readonly [name: string]: Json } {
 }
 
 /** Drops the empty fields, which make up most of a new object. */
-function setFieldsOf(value: { readonly [name: string]: Json }): Json {
+function omitEmptyFields(value: { readonly [name: string]: Json }): Json {
   return Object.fromEntries(
     Object.entries(value).filter(([, field]) => (Array.isArray(field) ? field.length > 0 : field)),
   );
 }
 
 /** Writes a value like JSON, but without quotation marks, and with `nothing` for null and empty values. */
-export function valueText(value: Json): string {
+export function formatValue(value: Json): string {
   if (value === null) return 'nothing';
-  if (typeof value !== 'object') return truncate(printable(String(value)), LONGEST_WORD_COLUMNS);
+  if (typeof value !== 'object') return truncate(printable(String(value)), MAX_WORD_COLUMNS);
   const isList = Array.isArray(value);
   const parts = isList
-    ? value.map(valueText)
-    : Object.entries(value).map(([name, part]) => `${printable(name)}: ${valueText(part)}`);
+    ? value.map(formatValue)
+    : Object.entries(value).map(([name, part]) => `${printable(name)}: ${formatValue(part)}`);
   if (parts.length === 0) return 'nothing';
-  return truncate(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, LONGEST_VALUE_COLUMNS);
+  return truncate(isList ? `[${parts.join(', ')}]` : `{${parts.join(', ')}}`, MAX_VALUE_COLUMNS);
 }
 
 /** Returns `a, b and c`. */
@@ -241,35 +241,35 @@ export function formatList(parts: readonly string[]): string {
   return parts.length < 2 ? parts.join('') : `${parts.slice(0, -1).join(', ')} and ${parts.at(-1)}`;
 }
 
-export function membersText(members: readonly number[]): string {
+export function formatMembers(members: readonly number[]): string {
   const names = [...new Set(members)].map(String);
   return `${names.length === 1 ? 'member' : 'members'} ${formatList(names)}`;
 }
 
-export function faultText(fault: Fault): string {
-  return fault.type === 'partition' ? cutText(fault.links) : describeFault(fault);
+export function formatFault(fault: Fault): string {
+  return fault.type === 'partition' ? formatPartition(fault.links) : describeFault(fault);
 }
 
-/** Says which members no longer reach which others. */
-function cutText(links: readonly (readonly [number, number])[]): string {
+/** Describes a partition: which members no longer reach which others. */
+function formatPartition(links: readonly (readonly [number, number])[]): string {
   const isCut = (from: number, to: number): boolean => links.some(([a, b]) => a === from && b === to);
   const isMutual = ([from, to]: readonly [number, number]): boolean => isCut(to, from);
-  const apart = grouped(links.filter((link) => isMutual(link)));
-  const told = apart
-    .filter(([these, those], i) => !apart.slice(0, i).some(([a, b]) => `${a}` === `${those}` && `${b}` === `${these}`))
+  const mutual = groupLinks(links.filter((link) => isMutual(link)));
+  const phrases = mutual
+    .filter(([senders, receivers], i) => !mutual.slice(0, i).some(([a, b]) => `${a}` === `${receivers}` && `${b}` === `${senders}`))
     .map(
-      ([these, those]) =>
-        `${membersText(these)} ${these.length === 1 ? 'is' : 'are'} cut off from ${membersText(those)}`,
+      ([senders, receivers]) =>
+        `${formatMembers(senders)} ${senders.length === 1 ? 'is' : 'are'} cut off from ${formatMembers(receivers)}`,
     );
-  const deaf = grouped(links.filter((link) => !isMutual(link)));
+  const oneWay = groupLinks(links.filter((link) => !isMutual(link)));
   return [
-    ...told,
-    ...deaf.map(([these, those]) => `messages from ${membersText(these)} no longer reach ${membersText(those)}`),
+    ...phrases,
+    ...oneWay.map(([senders, receivers]) => `messages from ${formatMembers(senders)} no longer reach ${formatMembers(receivers)}`),
   ].join('; ');
 }
 
-/** Joins the members whose links lead to the same others. */
-function grouped(links: readonly (readonly [number, number])[]): (readonly [number[], number[]])[] {
+/** Groups links into pairs of senders and receivers. Senders with the same receivers share a pair. */
+function groupLinks(links: readonly (readonly [number, number])[]): (readonly [number[], number[]])[] {
   const groups = new Map<string, readonly [number[], number[]]>();
   for (const from of [...new Set(links.map(([member]) => member))].sort((a, b) => a - b)) {
     const to = links.flatMap((link) => (link[0] === from ? link[1] : [])).sort((a, b) => a - b);

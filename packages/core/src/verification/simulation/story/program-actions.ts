@@ -8,16 +8,16 @@ type FileAction = Extract<ProgramAction<Data>, { type: 'file' }>;
 type Contents = (path: string) => Uint8Array | null;
 
 /** Data up to this length is kept whole. */
-const WHOLE_CHARACTERS = 240;
-/** Of longer data, this much is kept of each end, and on each side of a position that matters. */
-const AROUND_CHARACTERS = 40;
+const MAX_WHOLE_CHARACTERS = 240;
+/** Longer data is cut to this many characters at each end, and on each side of a relevant position. */
+const CONTEXT_CHARACTERS = 40;
 const MAX_EXCERPTS = 4;
-/** How many of the latest operations name the values that matter. */
+/** Keys and values of this many recent operations are kept visible in shortened data. */
 const RECENT_OPERATIONS = 6;
 
 /** What is known of a file that a program has changed. */
-interface Changed {
-  /** The lines of its last change. */
+interface ChangedFile {
+  /** The source lines of the last change. */
   lines: readonly SourceLine[];
   /** Whether the file belongs to a database, so that only its size is meaningful to readers. */
   readonly isInternal: boolean;
@@ -27,53 +27,53 @@ interface Changed {
 /** The actions of all members of one run. */
 export class ProgramActionLog {
   /** The keys and values of the latest operations, newest first. */
-  #wanted: readonly (readonly string[])[] = [];
+  #recentWords: readonly (readonly string[])[] = [];
   /** The data that was seen last, for each member and file or request. */
   readonly #latest = new Map<string, string>();
-  readonly #changed = new Map<number, Map<string, Changed>>();
+  readonly #changed = new Map<number, Map<string, ChangedFile>>();
   /** What the changed files of a member contained just before its crash. */
-  readonly #before = new Map<number, ReadonlyMap<string, Uint8Array | null>>();
+  readonly #contentsBeforeCrash = new Map<number, ReadonlyMap<string, Uint8Array | null>>();
 
   onOperation({ key, value }: Intent): void {
     const words = JSON.stringify([key, value]).match(/[\p{L}\p{N}_-]+/gu) ?? [];
-    this.#wanted = [words.filter((word) => word !== 'null'), ...this.#wanted].slice(0, RECENT_OPERATIONS);
+    this.#recentWords = [words.filter((word) => word !== 'null'), ...this.#recentWords].slice(0, RECENT_OPERATIONS);
   }
 
   /** Returns the action with its data as a string that is short enough for a story. */
-  add(member: number, deed: ProgramAction<Data>, lines: readonly SourceLine[]): ProgramAction {
-    if (deed.type === 'file' && deed.error === undefined) this.#onFile(member, deed, lines);
-    if (!('data' in deed) || deed.data === undefined) return deed as ProgramAction;
-    const whole = deed.type === 'file' ? textOf(deed.data) : readable(deed.data);
-    const subject = `${member} ${deed.type} ${'path' in deed ? deed.path : 'line' in deed ? deed.line : ''}`;
-    const data = this.#shortened(whole, this.#latest.get(subject));
+  add(member: number, action: ProgramAction<Data>, lines: readonly SourceLine[]): ProgramAction {
+    if (action.type === 'file' && action.error === undefined) this.#onFile(member, action, lines);
+    if (!('data' in action) || action.data === undefined) return action as ProgramAction;
+    const whole = action.type === 'file' ? decodeText(action.data) : toReadable(action.data);
+    const subject = `${member} ${action.type} ${'path' in action ? action.path : 'line' in action ? action.line : ''}`;
+    const data = this.#shorten(whole, this.#latest.get(subject));
     this.#latest.set(subject, whole);
-    return { ...deed, data };
+    return { ...action, data };
   }
 
   /** Call it just before a member crashes, and `lossesOf` afterwards. */
   beforeCrash(member: number, contents: Contents): void {
     const paths = [...(this.#changed.get(member)?.keys() ?? [])];
-    this.#before.set(member, new Map(paths.map((path) => [path, contents(path)])));
+    this.#contentsBeforeCrash.set(member, new Map(paths.map((path) => [path, contents(path)])));
   }
 
   /** Returns an event for each file that the crash has changed. */
   lossesOf(member: number, contents: Contents): StoryEvent[] {
     const losses: StoryEvent[] = [];
     for (const [path, { lines, sync, isInternal }] of this.#changed.get(member) ?? []) {
-      const [old, now] = [this.#before.get(member)?.get(path) ?? null, contents(path)];
-      if (!this.#before.has(member) || isSame(old, now)) continue;
-      const shown = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : textOf(bytes));
+      const [old, now] = [this.#contentsBeforeCrash.get(member)?.get(path) ?? null, contents(path)];
+      if (!this.#contentsBeforeCrash.has(member) || isSame(old, now)) continue;
+      const shown = (bytes: Uint8Array): string => (isInternal ? `[${bytes.length} bytes]` : decodeText(bytes));
       const [had, has] = [old, now].map((bytes) => (bytes === null ? undefined : shown(bytes)));
-      const before = had === undefined ? null : this.#shortened(had, has);
-      const after = has === undefined ? null : this.#shortened(has, had);
+      const before = had === undefined ? null : this.#shorten(had, has);
+      const after = has === undefined ? null : this.#shorten(has, had);
       losses.push({ type: 'lost', path, before, after, sync, lines });
     }
-    this.#before.delete(member);
+    this.#contentsBeforeCrash.delete(member);
     return losses;
   }
 
   #onFile(member: number, { action, path, to, isInternal = false }: FileAction, lines: readonly SourceLine[]): void {
-    const files = this.#changed.get(member) ?? new Map<string, Changed>();
+    const files = this.#changed.get(member) ?? new Map<string, ChangedFile>();
     this.#changed.set(member, files);
     const known = files.get(path);
     if (action === 'read') return;
@@ -88,24 +88,24 @@ export class ProgramActionLog {
   }
 
   /** Keeps both ends of a long string, the first difference from `other`, and the values of recent operations. */
-  #shortened(text: string, other: string | undefined): string {
-    if (text.length <= WHOLE_CHARACTERS) return text;
+  #shorten(text: string, other: string | undefined): string {
+    if (text.length <= MAX_WHOLE_CHARACTERS) return text;
     let same = 0;
     while (other !== undefined && same < text.length && text[same] === other[same]) same++;
-    const found = this.#wanted.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
+    const found = this.#recentWords.flat().map((word) => text.search(new RegExp(`(?<!\\w)${word}(?!\\w)`, 'u')));
     const positions = [...new Set([same, ...found])].filter((at) => at > 0 && at < text.length).slice(0, MAX_EXCERPTS);
     let [kept, end] = ['', 0];
     for (const at of [0, ...positions.sort((a, b) => a - b), text.length]) {
-      const start = Math.max(end, at - AROUND_CHARACTERS);
-      kept += (start > end ? '…' : '') + text.slice(start, at + AROUND_CHARACTERS);
-      end = at + AROUND_CHARACTERS;
+      const start = Math.max(end, at - CONTEXT_CHARACTERS);
+      kept += (start > end ? '…' : '') + text.slice(start, at + CONTEXT_CHARACTERS);
+      end = at + CONTEXT_CHARACTERS;
     }
     return kept;
   }
 }
 
 /** Reads bytes as UTF-8 if they are that. Otherwise each byte beyond ASCII becomes U+FFFD. */
-function textOf(data: Data): string {
+function decodeText(data: Data): string {
   if (typeof data === 'string') return data;
   const escaped = Array.from(data, (byte) => `%${byte.toString(16).padStart(2, '0')}`).join('');
   try {
@@ -119,12 +119,12 @@ function textOf(data: Data): string {
  * Returns only the size of mostly binary data, and strips colours and indentation from text. Files bypass this, so that
  * the effects of a crash stay visible.
  */
-function readable(data: Data): string {
-  const text = textOf(data)
+function toReadable(data: Data): string {
+  const text = decodeText(data)
     .replace(/\p{Cc}\[[\d;]*m/gu, '')
     .replace(/\n +/g, ' ');
-  const strange = text.match(/[^\P{Cc}\n\r\t]|\ufffd/gu)?.length ?? 0;
-  return strange > 8 && strange * 3 > text.length ? `[${data.length} bytes]` : text;
+  const unprintable = text.match(/[^\P{Cc}\n\r\t]|\ufffd/gu)?.length ?? 0;
+  return unprintable > 8 && unprintable * 3 > text.length ? `[${data.length} bytes]` : text;
 }
 
 function isSame(a: Uint8Array | null, b: Uint8Array | null): boolean {

@@ -11,58 +11,58 @@ export function hasProgramActions(steps: readonly StoryStep[]): boolean {
   return steps.some(({ event }) => event.type === 'did');
 }
 
-/** `ignored` are the operations, by the ID of their first step, that are known not to matter. */
+/** Returns the causal slice. `ignored` are the operations known to be irrelevant, by the ID of their first step. */
 export function programSlice(
   steps: readonly StoryStep[],
   violation: StoryStep,
   ignored: ReadonlySet<number>,
 ): readonly StoryStep[] {
-  const past = pastOf(steps, violation);
+  const past = causalPast(steps, violation);
   const operations = new Set([...past].map((id) => steps[id]?.asked ?? -1));
   operations.delete(-1);
-  const moments = new Set([...past].map((id) => momentOf(steps[id] as StoryStep)));
-  const bystanders = irrelevantOperations(steps, violation);
+  const moments = new Set([...past].map((id) => momentKey(steps[id] as StoryStep)));
+  const irrelevant = findIrrelevantOperations(steps, violation);
   let partitions = 0;
   const kept = steps.filter((step) => {
     const { id, asked, event } = step;
-    if (FRAMES.includes(event.type) || ignored.has(asked) || bystanders.has(asked) || isRoutine(event)) return false;
+    if (FRAMES.includes(event.type) || ignored.has(asked) || irrelevant.has(asked) || isNoise(event)) return false;
     if (event.type === 'healed' || event.type === 'lost' || event.type === 'stopped') return true;
     if (event.type === 'did' && event.deed.type === 'exit') return true;
-    if (event.type !== 'fault') return past.has(id) || operations.has(asked) || moments.has(momentOf(step));
+    if (event.type !== 'fault') return past.has(id) || operations.has(asked) || moments.has(momentKey(step));
     if (event.fault.type === 'partition') partitions++;
     // Without a partition, a heal repairs nothing.
     return event.fault.type !== 'heal' || partitions > 0;
   });
-  return withoutIdleEnd(withoutIdleTimers(withoutStartUp(kept)));
+  return withoutIdleHeal(withoutIdleTimers(withoutStartUp(kept)));
 }
 
 /**
- * Returns the operations that are irrelevant to a failed history check: all that it did not name if it named any, and
- * otherwise those that failed before they reached a program.
+ * Returns the operations that are irrelevant to a failed history check. If the check named operations, these are all
+ * the others. Otherwise they are the operations that failed before they reached a program.
  */
-function irrelevantOperations(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
-  if (!isAboutAnswers(steps, violation)) return new Set();
+function findIrrelevantOperations(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
+  if (!isHistoryViolation(steps, violation)) return new Set();
   const isExact = violation.event.type === 'violation' && violation.event.isExact === true;
   const candidates = steps.filter(({ event }) =>
     isExact ? event.type === 'asked' : event.type === 'answered' && event.completion === 'fail',
   );
-  const bystanders = new Set(candidates.map(({ asked }) => asked));
-  for (const id of violation.causes) bystanders.delete(steps[id]?.asked ?? -1);
+  const irrelevant = new Set(candidates.map(({ asked }) => asked));
+  for (const id of violation.causes) irrelevant.delete(steps[id]?.asked ?? -1);
   for (const { asked, event } of isExact ? [] : steps)
-    if (event.type === 'did' && !event.byClient) bystanders.delete(asked);
-  bystanders.delete(-1);
-  return bystanders;
+    if (event.type === 'did' && !event.byClient) irrelevant.delete(asked);
+  irrelevant.delete(-1);
+  return irrelevant;
 }
 
-function isAboutAnswers(steps: readonly StoryStep[], violation: StoryStep): boolean {
+function isHistoryViolation(steps: readonly StoryStep[], violation: StoryStep): boolean {
   return violation.causes.some((id) => steps[id]?.event.type.endsWith('answered'));
 }
 
 /**
- * Packages read their own files and package.json, which nobody changes. The beginning of a sync matters only to what a
- * crash loses.
+ * Whether an event is noise: access to package files, which never change, or the start of a sync, which matters only to
+ * what a crash loses.
  */
-function isRoutine(event: StoryEvent): boolean {
+function isNoise(event: StoryEvent): boolean {
   // The crash itself appears in the story when it strikes.
   if (event.type === 'fault') return event.fault.type === 'crashInCall';
   if (event.type !== 'did' || event.deed.type !== 'file') return false;
@@ -72,14 +72,14 @@ function isRoutine(event: StoryEvent): boolean {
   );
 }
 
-function momentOf({ member, atUs }: StoryStep): string {
+function momentKey({ member, atUs }: StoryStep): string {
   return `${member} ${atUs}`;
 }
 
 /** A program may remember anything, so an action depends on its causes and on everything that its member did before. */
-function pastOf(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
+function causalPast(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<number> {
   const wanted = new Set(violation.causes);
-  const members = new Set(isAboutAnswers(steps, violation) ? [] : steps.map(({ member }) => member));
+  const members = new Set(isHistoryViolation(steps, violation) ? [] : steps.map(({ member }) => member));
   const operations = new Set<number>();
   const past = new Set([violation.id]);
   for (let id = violation.id - 1; id >= 0; id--) {
@@ -101,28 +101,28 @@ function pastOf(steps: readonly StoryStep[], violation: StoryStep): ReadonlySet<
  */
 function withoutIdleTimers(steps: readonly StoryStep[]): readonly StoryStep[] {
   const keyOf = (member: number, { lines: [line] }: ActionEvent): string => `${member} ${line?.file}:${line?.line}`;
-  const lives = new Map<number, number>();
+  const incarnations = new Map<number, number>();
   const waiting = new Map<string, number[]>();
   const overlapping = new Set<string>();
   for (const { id, member, event } of steps) {
-    if (event.type === 'fault' && event.fault.type === 'restart') lives.set(member, id);
+    if (event.type === 'fault' && event.fault.type === 'restart') incarnations.set(member, id);
     if (event.type !== 'did' || event.deed.type !== 'timer') continue;
-    const key = `${lives.get(member)} ${keyOf(member, event)}`;
+    const key = `${incarnations.get(member)} ${keyOf(member, event)}`;
     const set = waiting.get(key) ?? [];
     waiting.set(key, set);
     if (event.deed.action === 'expire' && set.length > 1) overlapping.add(keyOf(member, event));
     if (event.deed.action === 'set') set.push(id);
     else set.shift();
   }
-  const undone = new Set([...waiting.values()].flat());
+  const pending = new Set([...waiting.values()].flat());
   return steps.filter(({ id, member, event }) => {
     if (event.type !== 'did' || event.deed.type !== 'timer') return true;
-    return event.deed.action === 'expire' || undone.has(id) || overlapping.has(keyOf(member, event));
+    return event.deed.action === 'expire' || pending.has(id) || overlapping.has(keyOf(member, event));
   });
 }
 
 /** The end of the fault phase matters only if it repairs something, or for a liveness violation. */
-function withoutIdleEnd(steps: readonly StoryStep[]): readonly StoryStep[] {
+function withoutIdleHeal(steps: readonly StoryStep[]): readonly StoryStep[] {
   const at = steps.findIndex(({ event }) => event.type === 'healed');
   const last = steps.at(-1)?.event;
   const matters = steps[at + 1]?.event.type === 'fault' || (last?.type === 'violation' && last.rule === 'Liveness');

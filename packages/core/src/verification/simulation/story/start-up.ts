@@ -4,7 +4,7 @@ import type { StoryStep } from './step.ts';
 const SCHEMA_OR_SETTING = /^\s*(?:alter|comment|create|drop|grant|pragma|revoke|set|show)\b/i;
 const CATALOG =
   /\b(?:information_schema|pg_catalog|sqlite_master|sqlite_schema)\b|\bfrom\s+"?pg_|migrations|SequelizeMeta/i;
-/** A query of the server, such as its version or a lock for migrations. */
+/** A query without a table, such as for the server's version or a migration lock. */
 const WITHOUT_TABLE =
   /^\s*select\s+(?:\*\s+from\s+)?(?:1\b|version\(|current_\w+\(|pg_(?:try_)?advisory_(?:un)?lock\()/i;
 const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
@@ -15,15 +15,15 @@ const TRANSACTION = /^\s*(?:begin|start transaction|commit)\b/i;
  * failed, or the same row was inserted twice.
  */
 export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[] {
-  const isWork = (step: StoryStep): boolean => statementOf(step) !== null && !isSetUp(step);
+  const isWork = (step: StoryStep): boolean => getStatement(step) !== null && !isSetUp(step);
   const hasRequests = steps.some(({ event }) => event.type === 'asked');
   const first = steps.findIndex((step) => isWork(step) && (step.asked >= 0 || !hasRequests));
   if (first < 0) return steps;
-  // The transaction of that statement has begun after the last commit.
-  const lastCommit = steps.slice(0, first).findLastIndex((step) => /^\s*commit\b/i.test(statementOf(step) ?? ''));
+  // The transaction of the first ordinary statement began after this commit.
+  const lastCommit = steps.slice(0, first).findLastIndex((step) => /^\s*commit\b/i.test(getStatement(step) ?? ''));
   const isLeftOut = (step: StoryStep, at: number): boolean => {
     if (at >= first || step.asked >= 0 || !isSetUp(step)) return false;
-    const statement = statementOf(step) ?? '';
+    const statement = getStatement(step) ?? '';
     if (TRANSACTION.test(statement)) return at <= lastCommit;
     // Settings of a transaction, such as its isolation level, matter to a race.
     return !/^\s*set\s+(?:transaction|local)\b/i.test(statement);
@@ -38,7 +38,7 @@ export function withoutStartUp(steps: readonly StoryStep[]): readonly StoryStep[
 /** Whether an `INSERT` is repeated without a `DELETE` in between. */
 function insertsTwice(steps: readonly StoryStep[]): boolean {
   const inserts = new Set<string>();
-  for (const statement of steps.flatMap((step) => statementOf(step) ?? [])) {
+  for (const statement of steps.flatMap((step) => getStatement(step) ?? [])) {
     if (inserts.has(statement)) return true;
     if (/^\s*delete\b/i.test(statement)) inserts.clear();
     if (/^\s*insert\b/i.test(statement)) inserts.add(statement);
@@ -46,12 +46,12 @@ function insertsTwice(steps: readonly StoryStep[]): boolean {
   return false;
 }
 
-function statementOf({ event }: StoryStep): string | null {
+function getStatement({ event }: StoryStep): string | null {
   return event.type === 'did' && event.deed.type === 'command' ? event.deed.data : null;
 }
 
 function isSetUp(step: StoryStep): boolean {
-  const statement = statementOf(step);
+  const statement = getStatement(step);
   return (
     statement !== null && [SCHEMA_OR_SETTING, CATALOG, WITHOUT_TABLE, TRANSACTION].some((it) => it.test(statement))
   );

@@ -23,7 +23,7 @@ export interface StateChange {
 }
 
 export type StoryEvent =
-  /** A client asked the member. Clients have the numbers of their processes in the history. */
+  /** A client invoked an operation at the member. `client` is its process ID in the history. */
   | { readonly type: 'asked'; readonly client: number; readonly operation: Intent }
   /** The member answered a client. */
   | {
@@ -33,7 +33,7 @@ export type StoryEvent =
       readonly completion: Completion;
       readonly value: Json;
     }
-  /** A client has no answer: it stopped waiting, or the member was down. */
+  /** A client got no response: it timed out, or the member was down. */
   | {
       readonly type: 'unanswered';
       readonly client: number;
@@ -62,9 +62,9 @@ export type StoryEvent =
   /** The value survives a crash from now on. */
   | { readonly type: 'stored'; readonly name: string; readonly value: Json }
   | { readonly type: 'changed'; readonly changes: readonly StateChange[] }
-  /** `term`: that of a new leader, if its state has one. */
+  /** The member became or stopped being the leader. `term` is set for a new leader whose state has one. */
   | { readonly type: 'leads'; readonly leads: boolean; readonly term?: number }
-  /** The member has read what it had stored. `lost`: what it was writing when it crashed, and that is gone. */
+  /** The member has read its stored values. `lost` has the writes in flight that the last crash lost. */
   | { readonly type: 'started'; readonly stored: Json; readonly lost: { readonly [name: string]: Json } }
   /** The member's program, or the code of a client at the member, did something. Long data is shortened with `…`. */
   | {
@@ -72,7 +72,7 @@ export type StoryEvent =
       /** What stories call the member, such as `member 4 (redis)`. */
       readonly name: string;
       readonly deed: ProgramAction;
-      /** The line that caused it, and the lines that called that one. */
+      /** The source line that caused the action, and its callers. */
       readonly lines: readonly SourceLine[];
       /** The client for whose operation it was done, if any. */
       readonly forClient?: number;
@@ -82,15 +82,15 @@ export type StoryEvent =
       /** The ID of the step that sent what this one receives, or -1. */
       readonly sent: number;
     }
-  /** A crash changed a file of the program. null: the file does not exist. */
+  /** A crash changed a file of the program. `before` or `after` is null if the file does not exist at that point. */
   | {
       readonly type: 'lost';
       readonly path: string;
       readonly before: string | null;
       readonly after: string | null;
-      /** How far the sync of the file's bytes had come. With `done`, only its name was not durable. */
+      /** How far the sync of the file's bytes had got. With `done`, only its directory entry was not durable. */
       readonly sync: 'none' | 'begun' | 'done';
-      /** The lines of the program's last change of the file. */
+      /** The source lines of the program's last change to the file. */
       readonly lines: readonly SourceLine[];
     }
   /** The member stopped by itself. */
@@ -99,7 +99,7 @@ export type StoryEvent =
   | { readonly type: 'fault'; readonly fault: Fault }
   /** The fault phase ended. From here on, the members must make progress. */
   | { readonly type: 'healed' }
-  /** `isExact`: the check itself has named the operations whose ends are the causes. */
+  /** A violation. With `isExact`, the check itself named the operations whose completions are the causes. */
   | { readonly type: 'violation'; readonly rule: string; readonly sentence: string; readonly isExact?: true };
 
 /** Something that happened in a run. */
@@ -107,11 +107,11 @@ export interface StoryStep {
   /** The step's position in the story, from 0. */
   readonly id: number;
   readonly atUs: number;
-  /** The member that did it, or to which it happened. 0: the network, or all members. */
+  /** The member that did it, or to which it happened. 0 stands for the network or all members. */
   readonly member: number;
   /** IDs of the earlier steps that led directly to this one. */
   readonly causes: readonly number[];
-  /** ID of the step in which a client asked for this, directly or indirectly. -1: no client did. */
+  /** ID of the client invocation that caused this step, directly or indirectly, or -1 if there is none. */
   readonly asked: number;
   readonly event: StoryEvent;
 }
@@ -119,13 +119,13 @@ export interface StoryStep {
 type Fields = { readonly [name: string]: Json };
 
 /** Returns the smallest parts of a state that differ. Lists are compared as a whole. */
-export function stateChanges(before: Json, after: Json, field = ''): StateChange[] {
+export function diffStates(before: Json, after: Json, field = ''): StateChange[] {
   if (!isFields(before) || !isFields(after)) {
     return JSON.stringify(before) === JSON.stringify(after) ? [] : [{ field, before, after }];
   }
   const names = [...new Set([...Object.keys(before), ...Object.keys(after)])];
   return names.flatMap((name) =>
-    stateChanges(before[name] ?? null, after[name] ?? null, field === '' ? name : `${field}.${name}`),
+    diffStates(before[name] ?? null, after[name] ?? null, field === '' ? name : `${field}.${name}`),
   );
 }
 

@@ -29,7 +29,8 @@ import {
 type Message = { readonly type: 'ask' | 'have'; readonly id: number; readonly f: string; readonly value: Json };
 
 /**
- * A register at member 1, to which the others forward. It forgets what it had not stored, and repeats what comes twice.
+ * A register at member 1, to which the others forward. It acknowledges writes before they are durable, and does not
+ * deduplicate requests.
  */
 class Register implements Participant<Message> {
   state: { value: Json } = { value: null };
@@ -44,16 +45,16 @@ class Register implements Participant<Message> {
   }
 
   onOperation(id: number, { f, value }: Intent): void {
-    if (this.#self.member === 1) this.#self.ok(id, this.#act(f, value));
+    if (this.#self.member === 1) this.#self.ok(id, this.#apply(f, value));
     else this.#self.send(1, { type: 'ask', id, f, value });
   }
 
   onMessage(from: number, { type, id, f, value }: Message): void {
-    if (type === 'ask') this.#self.send(from, { type: 'have', id, f, value: this.#act(f, value) });
+    if (type === 'ask') this.#self.send(from, { type: 'have', id, f, value: this.#apply(f, value) });
     else this.#self.ok(id, value);
   }
 
-  #act(f: string, value: Json): Json {
+  #apply(f: string, value: Json): Json {
     if (f !== 'write') return this.state.value;
     this.state.value = value;
     this.#self.store('value', value);
@@ -77,27 +78,27 @@ function operation(atUs: number, client: number, member: number, f: string, valu
   return { atUs, do: 'operation', operation: { client, member, timeoutUs: 500_000, f, key: 'x', value } };
 }
 
-function traceOf(script: readonly ScriptStep[], frames: readonly TracedFrame[] = []): Trace {
+function createTrace(script: readonly ScriptStep[], frames: readonly TracedFrame[] = []): Trace {
   const head = { polder: 'trace', version: 1, scenario: 'register', seed: 1, members: 2 } as const;
   return { ...head, troubleUs: 60_000, violation: null, hashes: [], script, frames };
 }
 
-function storyOf<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
+function recordStory<Types extends ProtocolTypes>({ spec }: Scenario<Types>, options: RunOptions, seed = 1) {
   const run = new Run(spec, seed, options);
-  const account = new StoryRecorder(run);
+  const recorder = new StoryRecorder(run);
   const report = run.play();
-  account.observe();
-  return { steps: account.steps, report };
+  recorder.observe();
+  return { steps: recorder.steps, report };
 }
 
-const told = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
+const format = (steps: readonly StoryStep[]): string => formatStory(steps, { members: 2 });
 
 describe('a story', () => {
   it('follows a request through its member, messages, states and durable values to the response', () => {
-    const { steps } = storyOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', 7)]) });
+    const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', 7)]) });
     const asked = steps.findIndex(({ event }) => event.type === 'asked');
-    const ofOperation = steps.filter((step) => step.asked === asked);
-    expect(ofOperation.map(({ member, event }) => [member, event.type])).toEqual([
+    const operationSteps = steps.filter((step) => step.asked === asked);
+    expect(operationSteps.map(({ member, event }) => [member, event.type])).toEqual([
       [2, 'asked'],
       [2, 'sent'],
       [1, 'received'],
@@ -108,27 +109,27 @@ describe('a story', () => {
       [2, 'answered'],
       [1, 'stored'],
     ]);
-    expect(ofOperation[1]?.event).toMatchObject({ to: 1, message: { kind: 'ask', content: { f: 'write', value: 7 } } });
-    expect(ofOperation[5]?.event).toEqual({
+    expect(operationSteps[1]?.event).toMatchObject({ to: 1, message: { kind: 'ask', content: { f: 'write', value: 7 } } });
+    expect(operationSteps[5]?.event).toEqual({
       type: 'changed',
       changes: [{ field: 'value', before: null, after: 7 }],
     });
-    expect(ofOperation[7]).toMatchObject({ causes: [asked, ofOperation[6]?.id], event: { client: 0, value: 7 } });
+    expect(operationSteps[7]).toMatchObject({ causes: [asked, operationSteps[6]?.id], event: { client: 0, value: 7 } });
   });
 
   it('shows what a crash lost, and which operations and messages it left unanswered', () => {
     const crash = { atUs: 5_020, do: 'fault', fault: { type: 'crash', member: 1, power: true } } as const;
     const script = [operation(5_000, 0, 1, 'write', 7), crash, operation(6_000, 1, 2, 'read', null)];
-    const { steps } = storyOf(register, { trace: traceOf(script) });
+    const { steps } = recordStory(register, { trace: createTrace(script) });
     expect(steps.find(({ event }) => event.type === 'missed')).toMatchObject({ member: 1, event: { from: 2 } });
     const restarted = steps.findLast(({ member, event }) => member === 1 && event.type === 'started');
     expect(restarted?.event).toEqual({ type: 'started', stored: {}, lost: { value: 7 } });
   });
 
-  it('is cut to what the violation depends on, and explains it', () => {
+  it('is sliced to what the violation depends on, and explains it', () => {
     const twice = { from: 2, to: 1, kind: 'ask', nth: 0, delaysUs: [300, 20_000] };
-    const { steps, report } = storyOf(register, {
-      trace: traceOf(
+    const { steps, report } = recordStory(register, {
+      trace: createTrace(
         [
           operation(1_000, 0, 2, 'write', 1),
           operation(9_000, 1, 1, 'read', null),
@@ -146,7 +147,7 @@ describe('a story', () => {
       ['write', 2],
       ['read', null],
     ]);
-    const text = told(slice).replace(/\s+/g, ' ');
+    const text = format(slice).replace(/\s+/g, ' ');
     expect(text).toContain(
       'sends ask {id: 1, f: write, value: 1} to member 1 (it arrives 2 times, after 300 µs and 20 ms)',
     );
@@ -160,10 +161,10 @@ describe('a story', () => {
     expect(text).toContain('This violates the invariant "Linearizability".');
   });
 
-  it('fits into its width, and keeps control characters of users from the terminal', () => {
+  it('fits into its width, and escapes control characters in user data', () => {
     const nasty = `\u001b[31m${'long '.repeat(100)}\u202e`;
-    const { steps } = storyOf(register, { trace: traceOf([operation(5_000, 0, 2, 'write', nasty)]) });
-    const text = told(steps);
+    const { steps } = recordStory(register, { trace: createTrace([operation(5_000, 0, 2, 'write', nasty)]) });
+    const text = format(steps);
     expect(text).toContain('\\u{1b}[31m');
     expect(text).not.toContain('\u001b');
     expect(text).not.toContain('\u202e');
@@ -172,7 +173,7 @@ describe('a story', () => {
 
   it('leaves out the beginning of a long story, and collapses recurring moments', () => {
     const script = Array.from({ length: 60 }, (_, i) => operation(5_000 + i * 500, 0, 1, 'read', null));
-    const text = told(storyOf(register, { trace: traceOf(script) }).steps);
+    const text = format(recordStory(register, { trace: createTrace(script) }).steps);
     expect(text).toMatch(/Until here, \d+ more moments like those before\./);
   });
 });
@@ -186,7 +187,7 @@ describe.each<[string, Scenario<ProtocolTypes>, string]>([
   const short = { spec: { ...spec, options: { ...spec.options, faultPhaseUs: 300_000 } } } as Scenario<ProtocolTypes>;
 
   it('shows the content of messages and the members’ states, and changes nothing in the run', () => {
-    const { steps, report } = storyOf(short, {}, 4);
+    const { steps, report } = recordStory(short, {}, 4);
     expect(report.hash).toBe(new Run(short.spec, 4).play().hash);
     const messages = steps.flatMap(({ event }) => (event.type === 'received' ? [event.message] : []));
     expect(messages.filter(({ content }) => content !== null).length).toBeGreaterThan(messages.length / 4);

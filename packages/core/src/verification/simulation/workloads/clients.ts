@@ -20,7 +20,7 @@ export interface ClientsOptions<Request> {
   readonly timeoutUs: number;
   readonly onOperation: (operation: ScriptedOperation) => void;
   readonly onEvent: (event: HistoryEvent) => void;
-  /** Called when a client stops waiting for the answer to this request. */
+  /** Called when a client times out on this request. */
   readonly onGivenUp?: (client: number, request: number) => void;
   /** Called when a client's operation times out, or ends with an unknown outcome. */
   readonly onUnanswered?: (client: number) => void;
@@ -30,7 +30,7 @@ export interface ClientsOptions<Request> {
 export interface ScriptedOperation extends Intent {
   readonly client: number;
   readonly member: number;
-  /** How long the client waits for the answer, in microseconds. */
+  /** How long the client waits for the response, in microseconds. */
   readonly timeoutUs: number;
 }
 
@@ -45,10 +45,10 @@ interface Client {
   leaves: boolean;
   /** The simulation's ID of the request that the client waits for, or 0. */
   waitsFor: number;
-  /** Whether the present request may have changed something, even if it fails. */
+  /** Whether the current request may change state, so that its outcome is unknown if no response arrives. */
   changes: boolean;
   answers: Json[];
-  /** Counts operations, so that a timer of an earlier operation is recognized and ignored. */
+  /** A generation counter, by which stale timers of earlier operations are ignored. */
   turn: number;
   /** The client's last successful operation on each key. */
   known: { readonly key: string; readonly f: string; readonly value: Json }[];
@@ -69,11 +69,11 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
   #clients: Client[];
   #history: HistoryEvent[] = [];
   #lastValue = 0;
-  /** Whether clients choose operations themselves. Otherwise they only perform those that `perform` gives them. */
-  #active = false;
-  #concern: number = CONCERN.client;
+  /** Whether clients generate operations themselves. Otherwise they only run those passed to `perform`. */
+  #isActive = false;
+  #randomStream: number = CONCERN.client;
   /** The value of the last unsuccessful response. */
-  #lastReason: Json = null;
+  #lastFailure: Json = null;
 
   constructor(simulation: Simulation<Types>, options: ClientsOptions<Types['request']>) {
     super();
@@ -83,7 +83,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     this.#clients = Array.from({ length: options.clients }, (_, process) => ({
       process,
       intent: null,
-      member: 1 + (process % this.#askedMembers),
+      member: 1 + (process % this.#frontendMembers),
       referred: 0,
       leaves: false,
       waitsFor: 0,
@@ -98,12 +98,12 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     return this.#history;
   }
 
-  /** The reason that members gave last for not doing an operation, or null. */
+  /** The value of the last unsuccessful response, or null. */
   get lastReason(): Json {
-    return this.#lastReason;
+    return this.#lastFailure;
   }
 
-  /** Returns the member that a process of the history asked last. */
+  /** Returns the member that a process of the history contacted last. */
   memberOf(process: number): number {
     return this.#client(process % this.#options.clients).member;
   }
@@ -113,33 +113,33 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     return this.#clients.find(({ waitsFor }) => waitsFor === request)?.process ?? null;
   }
 
-  /** Whether any client still waits for an answer. */
+  /** Whether any client still waits for a response. */
   get waiting(): boolean {
     return this.#clients.some((client) => client.intent !== null);
   }
 
   /**
-   * Lets clients choose operations from now on. As `prober`, they use separate random numbers and values, so that they
-   * do the same after a run and after its replay.
+   * Starts generating operations. As `prober`, clients use separate random numbers and values, so that they behave the
+   * same after a run and after its replay.
    */
   begin(as: 'client' | 'prober' = 'client'): void {
-    this.#active = true;
-    this.#concern = as === 'client' ? CONCERN.client : CONCERN.prober;
+    this.#isActive = true;
+    this.#randomStream = as === 'client' ? CONCERN.client : CONCERN.prober;
     if (as === 'prober') this.#lastValue = Math.max(this.#lastValue, FIRST_PROBE_VALUE);
-    for (const [i, client] of this.#clients.entries()) if (client.intent === null) this.#think(i);
+    for (const [i, client] of this.#clients.entries()) if (client.intent === null) this.#scheduleNext(i);
   }
 
   /** Stops clients from beginning new operations. */
   stop(): void {
-    this.#active = false;
+    this.#isActive = false;
   }
 
-  /** Lets all clients go on at this member. */
+  /** Points all clients at this member. */
   moveTo(member: number): void {
     for (const client of this.#clients) Object.assign(client, { member, leaves: false });
   }
 
-  /** Lets a client begin this operation now. If the client still waits, it gives up its previous operation. */
+  /** Makes a client invoke this operation now. A pending operation of that client ends with an unknown outcome. */
   perform(operation: ScriptedOperation): void {
     const client = this.#client(operation.client);
     if (client.intent !== null) this.#finish(operation.client, client, 'info', client.intent.value);
@@ -154,7 +154,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
       this.#options.onGivenUp?.(i, client.waitsFor);
       if (!client.changes) this.#options.onUnanswered?.(i);
       this.#finish(i, client, client.changes ? 'info' : 'fail', client.intent.value);
-    } else if (this.#active) this.#decide(i, client);
+    } else if (this.#isActive) this.#generateOperation(i, client);
   }
 
   onOutcome(id: number, outcome: Types['outcome']): void {
@@ -167,7 +167,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
       client.answers.push(value);
       return this.#continue(i, client);
     }
-    this.#lastReason = value;
+    this.#lastFailure = value;
     // The request did not happen, so it can be retried. The limit ends redirect loops while no leader is known.
     if (completion === 'fail' && ask !== 0 && client.referred < this.#simulation.size) {
       client.referred++;
@@ -181,23 +181,23 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     this.#clients = field(json(), this.#clients);
     this.#history = field(json(), this.#history);
     this.#lastValue = field(varint, this.#lastValue);
-    this.#active = field(bool, this.#active);
-    this.#concern = field(varint, this.#concern);
-    this.#lastReason = field(json(), this.#lastReason);
+    this.#isActive = field(bool, this.#isActive);
+    this.#randomStream = field(varint, this.#randomStream);
+    this.#lastFailure = field(json(), this.#lastFailure);
   }
 
-  get #askedMembers(): number {
+  get #frontendMembers(): number {
     return this.#simulation.protocol.askedMembers ?? this.#simulation.size;
   }
 
-  #decide(i: number, client: Client): void {
-    const draw = (bound: number): number => this.#simulation.decisions.below(this.#concern, i, bound);
+  #generateOperation(i: number, client: Client): void {
+    const draw = (bound: number): number => this.#simulation.decisions.below(this.#randomStream, i, bound);
     // Most requests go to the member that answered the last one, as with a real connection.
-    const size = this.#askedMembers;
+    const size = this.#frontendMembers;
     const elsewhere = client.leaves ? 1 + (client.member % size) : 1 + draw(size);
     const member = draw(4) > 0 && !client.leaves ? client.member : elsewhere;
-    const { timeoutUs: longestUs } = this.#options;
-    const timeoutUs = (longestUs >> 2) + draw(longestUs - (longestUs >> 2));
+    const { timeoutUs: maxTimeoutUs } = this.#options;
+    const timeoutUs = (maxTimeoutUs >> 2) + draw(maxTimeoutUs - (maxTimeoutUs >> 2));
     const intent = this.#options.workload.begin({
       draw,
       fresh: () => ++this.#lastValue,
@@ -242,7 +242,7 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     if (type === 'info') client.process += this.#options.clients;
     client.intent = null;
     client.waitsFor = 0;
-    if (this.#active) this.#think(i);
+    if (this.#isActive) this.#scheduleNext(i);
   }
 
   #remember(client: Client, { f, key }: Intent, value: Json): void {
@@ -250,10 +250,10 @@ export class Clients<Types extends ProtocolTypes> extends Archived implements Ac
     client.known.push({ key, f, value });
   }
 
-  #think(i: number): void {
+  #scheduleNext(i: number): void {
     const client = this.#client(i);
     client.turn++;
-    const thinkUs = 1 + this.#simulation.decisions.below(this.#concern, i, this.#options.thinkUs);
+    const thinkUs = 1 + this.#simulation.decisions.below(this.#randomStream, i, this.#options.thinkUs);
     this.#simulation.timer(this.#owner, this.#simulation.nowUs + thinkUs, this.#token(i, client));
   }
 

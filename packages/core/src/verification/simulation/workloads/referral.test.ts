@@ -4,14 +4,14 @@ import type { RunReport } from '../search/run-state.ts';
 import { scenario } from '../search/scenario.ts';
 import { direct } from './workload.ts';
 
-/** Runs three members without faults. `refer` returns the member that a refusal names, or null to accept. */
-function run(refer: (member: number) => number | null): RunReport {
+/** Runs three members without faults. `redirect` returns the member to redirect to, or null to accept the operation. */
+function run(redirect: (member: number) => number | null): RunReport {
   const create = (self: Self<Message>) => ({
     state: null,
     onStart: () => {},
     onMessage: () => {},
     onOperation(id: number): void {
-      const other = refer(self.member);
+      const other = redirect(self.member);
       if (other === null) self.ok(id, self.member);
       else self.fail(id, 'not the leader', other);
     },
@@ -25,20 +25,20 @@ function run(refer: (member: number) => number | null): RunReport {
 it('clients follow a redirect, as the same operation', () => {
   const { operations, history } = run((member) => (member === 2 ? null : 2));
   expect(operations.ok).toBeGreaterThan(50);
-  // Only members that are still starting reject without a name.
+  // Only members that are still starting reject without a redirect.
   expect(operations.fail).toBeLessThanOrEqual(3);
   expect(new Set(history.flatMap(({ type, value }) => (type === 'ok' ? [value] : [])))).toEqual(new Set([2]));
 });
 
-it('an operation fails if members refer it to each other, or to nobody', () => {
-  for (const refer of [(member: number) => 1 + (member % 3), () => 0]) {
-    const { operations, violation } = run(refer);
+it('an operation fails if members redirect it in a loop, or reject it without a redirect', () => {
+  for (const redirect of [(member: number) => 1 + (member % 3), () => 0]) {
+    const { operations, violation } = run(redirect);
     expect(operations).toMatchObject({ ok: 0, info: 0 });
     expect(operations.fail).toBeGreaterThan(50);
     expect(violation?.rule).toBe('Liveness');
   }
 });
 
-it('a refusal cannot name a member that does not exist', () => {
+it('a redirect cannot name a member that does not exist', () => {
   expect(run(() => 4).violation).toMatchObject({ rule: 'No crash' });
 });

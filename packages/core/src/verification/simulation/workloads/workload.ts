@@ -10,7 +10,7 @@ export interface Intent {
 
 /** The next step of an operation: another request, or the end. */
 export type Step<Request> =
-  /** `changes` says whether the request may change the state if its answer never comes. */
+  /** `changes` says whether the request may change state. If so, a missing response leaves the outcome unknown. */
   | { readonly type: 'ask'; readonly request: Request; readonly changes: boolean }
   | { readonly type: 'done'; readonly completion: Completion; readonly value: Json };
 
@@ -36,8 +36,8 @@ export interface Workload<Request> {
   /** Chooses the client's next operation. */
   begin(choice: Choice): Intent;
   /**
-   * Returns the next request of an operation, or its end, given the answers so far. Only the last request may change
-   * anything.
+   * Returns the next request of an operation, or its end, given the responses so far. Only the last request may change
+   * state.
    */
   next(intent: Intent, answers: readonly Json[]): Step<Request>;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { append, seeded, withFile } from './disk.test-support.ts';
+import { append, seeded, diskWithFile } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 const contents = (disk: SimulatedDisk, file: string): string | null => {
@@ -10,7 +10,7 @@ const contents = (disk: SimulatedDisk, file: string): string | null => {
 
 describe('a full disk', () => {
   it('accepts no bytes and no new files, but still syncs, reads and removes', () => {
-    const disk = withFile('abc');
+    const disk = diskWithFile('abc');
     disk.setFull(true);
     expect(append(disk, 'a', 'def')).toMatchObject({ type: 'error', code: 'ENOSPC' });
     expect(append(disk, 'b', 'x')).toMatchObject({ type: 'error', code: 'ENOSPC' });
@@ -20,8 +20,8 @@ describe('a full disk', () => {
     expect(disk.execute({ type: 'remove', file: 'a' })).toEqual({ type: 'done' });
   });
 
-  it('stays full when its member restarts, until it gets room', () => {
-    const disk = withFile('abc');
+  it('stays full when its member restarts, until space is freed', () => {
+    const disk = diskWithFile('abc');
     disk.setFull(true);
     disk.crash(seeded(1, 3));
     expect(append(disk, 'a', 'x')).toMatchObject({ code: 'ENOSPC' });
@@ -33,7 +33,7 @@ describe('a full disk', () => {
 
 describe('a failing append', () => {
   it('leaves half of its bytes, and only the next append fails', () => {
-    const disk = withFile('abc');
+    const disk = diskWithFile('abc');
     disk.failNext('append', 'EIO');
     expect(append(disk, 'a', 'wxyz')).toMatchObject({ type: 'error', code: 'EIO' });
     expect(contents(disk, 'a')).toBe('abcwx');
@@ -43,7 +43,7 @@ describe('a failing append', () => {
 
 describe('a misdirected write', () => {
   it('lands over existing bytes and leaves zeros where it belonged', () => {
-    const disk = withFile('abcdef');
+    const disk = diskWithFile('abcdef');
     disk.misdirectNext('a', 1);
     expect(append(disk, 'a', 'XY')).toEqual({ type: 'done' });
     expect(contents(disk, 'a')).toBe('aXYdef\0\0');
@@ -54,14 +54,14 @@ describe('a misdirected write', () => {
   it('is as durable as any other: a crash may lose it before its sync, but not after', () => {
     const outcomes = new Set<string | null>();
     for (let seed = 0; seed < 40; seed++) {
-      const disk = withFile('abcdef');
+      const disk = diskWithFile('abcdef');
       disk.misdirectNext('a', 0);
       append(disk, 'a', 'XY');
       disk.crash(seeded(seed, 3));
       outcomes.add(contents(disk, 'a'));
     }
     expect(outcomes).toContain('abcdef');
-    const disk = withFile('abcdef');
+    const disk = diskWithFile('abcdef');
     disk.misdirectNext('a', 0);
     append(disk, 'a', 'XY');
     disk.execute({ type: 'sync', file: 'a' });
@@ -70,8 +70,8 @@ describe('a misdirected write', () => {
   });
 });
 
-describe('what would survive a power loss', () => {
-  it('is the synced bytes of each file whose name was synced', () => {
+describe('the durable size of a file', () => {
+  it('counts its synced bytes, once its name is synced', () => {
     const disk = new SimulatedDisk();
     append(disk, 'a', 'abc');
     disk.execute({ type: 'sync', file: 'a' });
@@ -91,37 +91,37 @@ describe('what would survive a power loss', () => {
 });
 
 describe('a disk with planned failures', () => {
-  const troubled = (): SimulatedDisk => {
-    const disk = withFile('abcdef');
+  const createFaultyDisk = (): SimulatedDisk => {
+    const disk = diskWithFile('abcdef');
     disk.misdirectNext('a', 1);
     disk.failNext('sync', 'EIO');
     disk.setFull(true);
     return disk;
   };
-  const behaviour = (disk: SimulatedDisk): unknown[] => {
+  const exercise = (disk: SimulatedDisk): unknown[] => {
     const results: unknown[] = [append(disk, 'a', 'XY'), disk.execute({ type: 'sync', file: 'a' })];
     disk.setFull(false);
     return [...results, append(disk, 'a', 'XY'), contents(disk, 'a')];
   };
 
-  it('has the same ones after it was saved and loaded', () => {
-    const disk = troubled();
+  it('keeps them after a save and load', () => {
+    const disk = createFaultyDisk();
     const writer = new ByteWriter();
     disk.save(writer);
     const copy = new SimulatedDisk();
     copy.load(new ByteReader(writer.finish()));
-    const seen = behaviour(disk);
+    const seen = exercise(disk);
     expect(seen.slice(0, 2)).toEqual([
       expect.objectContaining({ code: 'ENOSPC' }),
       expect.objectContaining({ code: 'EIO' }),
     ]);
     expect(seen.at(-1)).toBe('aXYdef\0\0');
-    expect(behaviour(copy)).toEqual(seen);
+    expect(exercise(copy)).toEqual(seen);
   });
 
-  it('has none after the faults end', () => {
-    const disk = troubled();
+  it('drops them when the faults end', () => {
+    const disk = createFaultyDisk();
     disk.calm();
-    expect(behaviour(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);
+    expect(exercise(disk)).toEqual([{ type: 'done' }, { type: 'done' }, { type: 'done' }, 'abcdefXYXY']);
   });
 });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter, utf8 } from '../../../base/bytes.ts';
-import { append, seeded, withFile } from './disk.test-support.ts';
+import { append, seeded, diskWithFile } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 describe('a simulated disk', () => {
@@ -20,11 +20,11 @@ describe('a simulated disk', () => {
     expect(disk.execute({ type: 'size', file: 'b' })).toMatchObject({ type: 'error', code: 'ENOENT' });
   });
 
-  it('keeps synced bytes through every crash, and a part of those after them', () => {
+  it('keeps synced bytes through every crash, and some of the unsynced ones', () => {
     const lengths = new Set<number>();
     let garbled = 0;
     for (let seed = 0; seed < 200; seed++) {
-      const disk = withFile('synced');
+      const disk = diskWithFile('synced');
       append(disk, 'a', '+'.repeat(700));
       disk.crash(seeded(seed, 2));
       const bytes = disk.contents('a') ?? new Uint8Array(0);
@@ -53,7 +53,7 @@ describe('a simulated disk', () => {
   it('renames atomically: after a crash, the file has the old name or the new one', () => {
     const outcomes = new Set<string>();
     for (let seed = 0; seed < 20; seed++) {
-      const disk = withFile('x');
+      const disk = diskWithFile('x');
       disk.execute({ type: 'rename', file: 'a', to: 'b' });
       disk.crash(seeded(seed, 2));
       outcomes.add(JSON.stringify(disk.execute({ type: 'list' })));
@@ -64,7 +64,7 @@ describe('a simulated disk', () => {
   it('may undo a removal and a truncation that were not synced', () => {
     const outcomes = new Set<string>();
     for (let seed = 0; seed < 40; seed++) {
-      const disk = withFile('abc');
+      const disk = diskWithFile('abc');
       disk.execute({ type: 'truncate', file: 'a', length: 1 });
       disk.execute({ type: 'remove', file: 'a' });
       disk.crash(seeded(seed, 2));
@@ -74,7 +74,7 @@ describe('a simulated disk', () => {
   });
 
   it('loses what a failed sync should have written, and the next sync does not restore it (R24)', () => {
-    const disk = withFile('a');
+    const disk = diskWithFile('a');
     append(disk, 'a', 'lost');
     disk.failNext('sync', 'EIO');
     expect(disk.execute({ type: 'sync', file: 'a' })).toMatchObject({ type: 'error', code: 'EIO' });
@@ -84,16 +84,16 @@ describe('a simulated disk', () => {
     expect(disk.contents('a')).toEqual(utf8('a'));
   });
 
-  it('lets a chosen bit rot', () => {
-    const disk = withFile('abc');
+  it('flips a chosen durable bit', () => {
+    const disk = diskWithFile('abc');
     disk.corrupt('a', 1, 0);
     disk.crash(seeded(1, 2));
     expect(disk.contents('a')).toEqual(utf8('acc'));
   });
 
-  it('crashes to the same bytes after it was saved and loaded', () => {
+  it('has the same contents after a crash as its saved and loaded copy', () => {
     for (let seed = 0; seed < 50; seed++) {
-      const disk = withFile('abc');
+      const disk = diskWithFile('abc');
       append(disk, 'a', 'x'.repeat(600));
       append(disk, 'b', 'new');
       disk.execute({ type: 'rename', file: 'b', to: 'c' });

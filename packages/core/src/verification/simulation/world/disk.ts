@@ -42,8 +42,8 @@ interface Write {
 export type DiskFile = Content;
 
 /**
- * A change of a name that is not durable yet. `to` is null if the file was not renamed; `content` is null if it was
- * removed. A name that ends in a slash is a directory, and a rename takes along all names that begin with it.
+ * A directory entry change that is not durable yet. `to` is null if the file was not renamed; `content` is null if it
+ * was removed. A name that ends in a slash is a directory, and renaming it also renames everything under it.
  */
 interface NameChange {
   readonly file: string;
@@ -64,7 +64,7 @@ const CHANGE = messages<Change>(['truncate', 'write', 'overwrite'], {
 });
 
 /** Returns a random integer from 0 to `bound` - 1. */
-export type Draws = (bound: number) => number;
+export type RandomBelow = (bound: number) => number;
 
 /** A simulated disk, which faults can damage. */
 export class SimulatedDisk extends Archived {
@@ -72,16 +72,16 @@ export class SimulatedDisk extends Archived {
   #durableNames = new Map<string, Content>();
   #nameChanges: NameChange[] = [];
   #failures: Failure[] = [];
-  /** For some files: where the next append lands instead of at the end. */
+  /** By file name, the offset at which the next append lands instead of at the end. */
   #misdirected = new Map<string, number>();
   #full = false;
-  // The next two concern only programs, whose runs are never saved.
+  // `#steps` and `#interruption` are not saved: only programs use them, and their runs are never saved.
   #steps = { latest: 0, most: 0 };
   #interruption: { readonly step: number; readonly power: boolean } | null = null;
 
   /**
    * Applies an operation and returns its result. Call it when the operation completes, in order for each file. With
-   * `opened`, an operation on bytes concerns that file, whatever its name means now.
+   * `opened`, a data operation applies to that open file, even if it was renamed or removed.
    */
   execute(operation: DiskOperation | Write, opened?: DiskFile): DiskResult {
     const type = operation.type === 'write' ? 'append' : operation.type;
@@ -151,7 +151,7 @@ export class SimulatedDisk extends Archived {
   }
 
   /**
-   * Notes a crash point inside a synchronous call. The caller numbers those of each event from 1. Returns the crash
+   * Records a crash point inside a synchronous call. The caller numbers them from 1 in each event. Returns the crash
    * that the caller must perform there, or null.
    */
   onStep(step: number): { readonly power: boolean } | null {
@@ -215,10 +215,10 @@ export class SimulatedDisk extends Archived {
    * Applies a power loss: each unsynced change of a name is kept or lost, and each file keeps a part of its unsynced
    * bytes.
    */
-  crash(draws: Draws): void {
+  crash(random: RandomBelow): void {
     const names = this.#durableNames;
     for (const { file, to, content } of this.#nameChanges) {
-      if (draws(2) === 0) continue;
+      if (random(2) === 0) continue;
       if (content !== null && to === null) names.set(file, content);
       else names.delete(file);
       if (content !== null && to !== null) names.set(to, content);
@@ -228,7 +228,7 @@ export class SimulatedDisk extends Archived {
     for (const content of names.values()) {
       if (seen.has(content)) continue;
       seen.add(content);
-      content.crash(draws);
+      content.crash(random);
     }
     this.#names = new Map(names);
     this.#durableNames = names;
@@ -238,7 +238,7 @@ export class SimulatedDisk extends Archived {
   }
 
   archive(field: Archive): void {
-    // Several names may belong to one content, so each content is saved once, under a number.
+    // Several names may link to one content, so each content is saved once, under an index.
     const contents: Content[] = [];
     const numbered: Codec<Content> = {
       encode: (writer, content) => {
@@ -281,7 +281,7 @@ export class SimulatedDisk extends Archived {
     opened?: Content,
   ): DiskResult {
     const content = opened ?? this.#names.get(operation.file);
-    if (content === undefined) return missing(operation.file);
+    if (content === undefined) return notFoundError(operation.file);
     switch (operation.type) {
       case 'sync':
         content.sync();
@@ -320,7 +320,7 @@ export class SimulatedDisk extends Archived {
 
   #unlink(file: string, to: string | null): DiskResult {
     const content = this.#names.get(file);
-    if (content === undefined) return missing(file);
+    if (content === undefined) return notFoundError(file);
     this.#names.delete(file);
     if (to !== null) this.#names.set(to, content);
     if (to !== null) moveInside(this.#names, file, to);
@@ -338,7 +338,7 @@ function moveInside(names: Map<string, Content>, from: string, to: string): void
   }
 }
 
-function missing(file: string): DiskResult {
+function notFoundError(file: string): DiskResult {
   return { type: 'error', code: 'ENOENT', message: `no file is named ${file}` };
 }
 
@@ -363,7 +363,7 @@ class Content extends Archived {
     return this.#durable.length;
   }
 
-  /** Writes the bytes at `offset`, while the file grows by zeros. */
+  /** Performs a misdirected append: writes the bytes at `offset`, and extends the file with zeros. */
   appendAt(offset: number, bytes: Uint8Array): void {
     this.append(new Uint8Array(bytes.length));
     const inside = bytes.slice(0, Math.max(0, this.visible.length - offset));
@@ -377,7 +377,7 @@ class Content extends Archived {
   }
 
   sync(): void {
-    for (const change of this.#changes) this.#keep(change);
+    for (const change of this.#changes) this.#persist(change);
     this.#changes = [];
   }
 
@@ -392,17 +392,17 @@ class Content extends Archived {
   }
 
   /**
-   * Keeps the first part of the changes. The first change that is lost may survive in part. So may later writes inside
-   * of the file, because the system writes their sectors in any order.
+   * Keeps a random prefix of the unsynced changes. The first lost change may be torn. Later overwrites may also survive
+   * in part, because the kernel writes sectors in any order.
    */
-  crash(draws: Draws): void {
-    const survivors = draws(this.#changes.length + 1);
-    for (const change of this.#changes.slice(0, survivors)) this.#keep(change);
+  crash(random: RandomBelow): void {
+    const survivors = random(this.#changes.length + 1);
+    for (const change of this.#changes.slice(0, survivors)) this.#persist(change);
     const torn = this.#changes[survivors];
-    if (torn?.type === 'write') this.#tear(torn.offset, torn.bytes, draws);
+    if (torn?.type === 'write') this.#tear(torn.offset, torn.bytes, random);
     for (const change of this.#changes.slice(survivors)) {
       if (change.type === 'truncate') break;
-      if (change.type === 'overwrite') this.#keepSomeSectors(change.offset, change.bytes, draws);
+      if (change.type === 'overwrite') this.#persistSomeSectors(change.offset, change.bytes, random);
     }
     this.#changes = [];
     this.visible.copy(this.#durable);
@@ -414,37 +414,37 @@ class Content extends Archived {
     this.#changes = field(list(CHANGE), this.#changes);
   }
 
-  #keep(change: Change): void {
+  #persist(change: Change): void {
     if (change.type === 'truncate') this.#durable.resize(change.length);
     else this.#durable.write(change.offset, change.bytes);
   }
 
-  #keepSomeSectors(offset: number, bytes: Uint8Array, draws: Draws): void {
-    if (draws(2) === 0) return;
+  #persistSomeSectors(offset: number, bytes: Uint8Array, random: RandomBelow): void {
+    if (random(2) === 0) return;
     const end = Math.min(offset + bytes.length, this.#durable.length);
     for (let at = offset; at < end; ) {
       const next = Math.min(end, at + SECTOR_BYTES - (at % SECTOR_BYTES));
-      if (draws(2) === 1) this.#durable.write(at, bytes.subarray(at - offset, next - offset));
+      if (random(2) === 1) this.#durable.write(at, bytes.subarray(at - offset, next - offset));
       at = next;
     }
   }
 
-  #tear(offset: number, bytes: Uint8Array, draws: Draws): void {
-    const mode = draws(4);
+  #tear(offset: number, bytes: Uint8Array, random: RandomBelow): void {
+    const mode = random(4);
     if (mode === 0) return;
     const torn = bytes.slice();
-    const cut = draws(bytes.length + 1);
+    const cut = random(bytes.length + 1);
     if (mode === 1) return this.#durable.write(offset, torn.subarray(0, cut));
     if (mode === 2) {
       // The sector in which the write stopped contains garbage.
       const end = Math.min(bytes.length, cut + SECTOR_BYTES - ((offset + cut) % SECTOR_BYTES));
-      for (let i = cut; i < end; i++) torn[i] = draws(256);
+      for (let i = cut; i < end; i++) torn[i] = random(256);
       return this.#durable.write(offset, torn.subarray(0, end));
     }
     // The new length reached the disk before some of the sectors did.
     let hole = false;
     for (let i = 0; i < torn.length; i++) {
-      if (i === 0 || (offset + i) % SECTOR_BYTES === 0) hole = draws(2) === 0;
+      if (i === 0 || (offset + i) % SECTOR_BYTES === 0) hole = random(2) === 0;
       if (hole) torn[i] = 0;
     }
     this.#durable.write(offset, torn);
@@ -483,7 +483,7 @@ class GrowableBytes extends Archived {
     return this.#bytes.slice(Math.min(start, this.#length), Math.min(end, this.#length));
   }
 
-  /** Takes over the bytes of another array. */
+  /** Replaces the contents with a copy of `other`. */
   copy(other: GrowableBytes): void {
     this.#assign(other.#bytes.subarray(0, other.#length));
   }

@@ -11,11 +11,11 @@ export type WorldEvent =
   | { readonly type: 'frame'; readonly from: number; readonly member: number; readonly frame: Uint8Array }
   /** The oldest operation of the member's disk completes. */
   | { readonly type: 'disk'; readonly member: number; readonly epoch: number }
-  /** The member wakes up, if it still wants to at `atUs`. */
+  /** The member's wake-up for `atUs` is due, unless it has been replaced or cancelled. */
   | { readonly type: 'wake'; readonly member: number; readonly epoch: number; readonly atUs: number }
   /** The member handles everything that has arrived as one batch. */
   | { readonly type: 'turn'; readonly member: number; readonly epoch: number }
-  /** A client's request arrives. `id` is the simulation's. */
+  /** A client's request arrives. The simulation assigns `id`. */
   | {
       readonly type: 'request';
       readonly member: number;
@@ -42,7 +42,7 @@ export interface QueuedFrame extends QueuedEvent {
   readonly event: Extract<WorldEvent, { type: 'frame' }>;
 }
 
-/** The numbers under which kinds are hashed. */
+/** The numeric code of each event kind, for hashing and encoding. */
 export const EVENT_KINDS: { readonly [type in WorldEvent['type']]: number } = {
   frame: 1,
   disk: 2,
@@ -82,7 +82,7 @@ export class EventQueue extends Archived {
   push(timeUs: number, event: WorldEvent): void {
     const sequence = event.type === 'timer' ? ++this.#timerSequence : ++this.#sequence;
     this.#heap.push({ timeUs, sequence, event });
-    this.#rise(this.#heap.length - 1);
+    this.#siftUp(this.#heap.length - 1);
   }
 
   /** Returns the time of the next event, or `Infinity` if there is none. */
@@ -97,7 +97,7 @@ export class EventQueue extends Archived {
 
   remove(queued: QueuedEvent): void {
     const rest = this.#heap.filter((other) => other !== queued);
-    this.#heap = rest.sort((a, b) => (before(a, b) ? -1 : 1));
+    this.#heap = rest.sort((a, b) => (isBefore(a, b) ? -1 : 1));
   }
 
   pop(): QueuedEvent | null {
@@ -106,12 +106,12 @@ export class EventQueue extends Archived {
     const last = defined(this.#heap.pop(), 'a heap with a first has a last');
     if (this.#heap.length > 0) {
       this.#heap[0] = last;
-      this.#sink();
+      this.#siftDown();
     }
     return first;
   }
 
-  /** Drops the frames that are on their way to a member. */
+  /** Drops the frames in flight to a member. */
   dropFramesTo(member: number): void {
     this.#heap = this.#heap.filter(({ event }) => event.type !== 'frame' || event.member !== member);
     this.reschedule(({ timeUs }) => timeUs);
@@ -121,7 +121,7 @@ export class EventQueue extends Archived {
   reschedule(timeOf: (queued: QueuedEvent) => number): void {
     this.#heap = this.#heap.map((queued) => ({ ...queued, timeUs: timeOf(queued) }));
     // A sorted array is a valid heap.
-    this.#heap.sort((a, b) => (before(a, b) ? -1 : 1));
+    this.#heap.sort((a, b) => (isBefore(a, b) ? -1 : 1));
   }
 
   archive(field: Archive): void {
@@ -130,18 +130,18 @@ export class EventQueue extends Archived {
     // Sorted, so that equal queues give equal bytes whatever the shape of their heaps. A sorted array is a valid heap.
     this.#heap = field(
       list(QUEUED),
-      [...this.#heap].sort((a, b) => (before(a, b) ? -1 : 1)),
+      [...this.#heap].sort((a, b) => (isBefore(a, b) ? -1 : 1)),
     );
   }
 
-  #rise(start: number): void {
+  #siftUp(start: number): void {
     const heap = this.#heap;
     const item = heap[start] as QueuedEvent;
     let i = start;
     while (i > 0) {
       const parent = (i - 1) >> 1;
       const above = heap[parent] as QueuedEvent;
-      if (!before(item, above)) break;
+      if (!isBefore(item, above)) break;
       heap[i] = above;
       i = parent;
     }
@@ -149,21 +149,21 @@ export class EventQueue extends Archived {
   }
 
   /** Sifts the root down to a leaf, and back up if that was too far (bottom-up heapsort). */
-  #sink(): void {
+  #siftDown(): void {
     const heap = this.#heap;
     const item = heap[0] as QueuedEvent;
     let i = 0;
     for (let child = 1; child < heap.length; child = 2 * i + 1) {
-      if (child + 1 < heap.length && before(heap[child + 1] as QueuedEvent, heap[child] as QueuedEvent)) child++;
+      if (child + 1 < heap.length && isBefore(heap[child + 1] as QueuedEvent, heap[child] as QueuedEvent)) child++;
       heap[i] = heap[child] as QueuedEvent;
       i = child;
     }
     heap[i] = item;
-    this.#rise(i);
+    this.#siftUp(i);
   }
 }
 
-function before(a: QueuedEvent, b: QueuedEvent): boolean {
+function isBefore(a: QueuedEvent, b: QueuedEvent): boolean {
   if (a.timeUs !== b.timeUs) return a.timeUs < b.timeUs;
   const timerA = a.event.type === 'timer';
   return timerA === (b.event.type === 'timer') ? a.sequence < b.sequence : timerA;

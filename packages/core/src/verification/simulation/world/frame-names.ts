@@ -5,7 +5,7 @@
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { json, jsonMap } from '../json-codecs.ts';
 
-/** The name of a frame among those of its kind on its link. */
+/** Identifies a frame among those of the same kind on the same link. */
 export interface FrameName {
   /** The virtual time from which frames are counted, in microseconds. Default: 0, the start of the run. */
   readonly sinceUs?: number;
@@ -26,12 +26,12 @@ interface LatestFrame extends Required<FrameName> {
   readonly atUs: number;
 }
 
-/** Names frames while a run is recorded. A stream is the number of a link and a kind. */
+/** Names frames while a run is recorded. A stream is the ID of a combination of link and frame kind. */
 export class FrameNames extends Archived {
   #latest = new Map<number, LatestFrame>();
   #stepUs = 0;
 
-  /** Notes that a client or a fault acts now. Frames that are sent next are probably its consequence. */
+  /** Records that a client or a fault acts now. The frames sent next are probably its consequence. */
   onStep(nowUs: number): void {
     this.#stepUs = nowUs;
   }
@@ -40,7 +40,7 @@ export class FrameNames extends Archived {
   next(stream: number, nowUs: number): FrameName {
     const before = this.#latest.get(stream);
     const sameMoment = before?.atUs === nowUs;
-    const sinceUs = sameMoment ? before.sinceUs : this.#between(before?.atUs ?? -1, nowUs);
+    const sinceUs = sameMoment ? before.sinceUs : this.#pickSinceUs(before?.atUs ?? -1, nowUs);
     const name = { sinceUs, nth: sameMoment ? before.nth + 1 : 0 };
     this.#latest.set(stream, { ...name, atUs: nowUs });
     return name;
@@ -52,7 +52,7 @@ export class FrameNames extends Archived {
   }
 
   /** Returns a moment after the previous frame: the latest step, or else the middle between the two frames. */
-  #between(previousUs: number, nowUs: number): number {
+  #pickSinceUs(previousUs: number, nowUs: number): number {
     return this.#stepUs > previousUs ? this.#stepUs : nowUs - ((nowUs - previousUs - 1) >> 1);
   }
 }
@@ -64,21 +64,21 @@ interface PlannedFrame {
   readonly sinceUs: number;
   readonly nth: number;
   readonly delaysUs: readonly number[];
-  /** The frame's number since the start of the run. null until the counting has begun. */
+  /** The frame's index in its stream since the start of the run. null until `sinceUs` is reached. */
   number: number | null;
   fate: FrameFate;
 }
 
 /** The planned frames of one stream. */
 interface PlannedStream {
-  /** In the order in which the counting begins. */
+  /** The frames, sorted by `sinceUs`. */
   readonly frames: readonly PlannedFrame[];
-  /** How many of them have a number. */
+  /** How many of the frames have been assigned a `number`. */
   counting: number;
   readonly byNumber: Map<number, PlannedFrame>;
 }
 
-/** In a replay: the frames that the trace names. */
+/** Matches the frames that a trace names to the frames sent during its replay. */
 export class PlannedFrames extends Archived {
   readonly #overrides: readonly FrameOverride[];
   readonly #streamOf: (override: FrameOverride) => number;
@@ -92,7 +92,7 @@ export class PlannedFrames extends Archived {
     this.#frames = overrides.map(({ sinceUs = 0, nth, delaysUs }) => {
       return { sinceUs, nth, delaysUs, number: null, fate: 'missing' };
     });
-    this.#streams = this.#sorted();
+    this.#streams = this.#groupByStream();
   }
 
   /** The fate of each frame that the trace names. */
@@ -101,16 +101,16 @@ export class PlannedFrames extends Archived {
   }
 
   /**
-   * Returns the delays that the trace gives the frame sent now, or null if it does not name it. Call it for every frame
-   * with its number in its stream.
+   * Returns the trace's delays for the frame that is being sent, or null if the trace does not name it. Call it for
+   * every frame, with its index in its stream.
    */
   delaysOf(stream: number, number: number, nowUs: number, isCut: boolean): readonly number[] | null {
     const planned = this.#streams.get(stream);
     if (planned === undefined) return null;
     for (; (planned.frames[planned.counting]?.sinceUs ?? Infinity) <= nowUs; planned.counting++) {
-      const begun = planned.frames[planned.counting] as PlannedFrame;
-      begun.number = number + begun.nth;
-      planned.byNumber.set(begun.number, begun);
+      const reached = planned.frames[planned.counting] as PlannedFrame;
+      reached.number = number + reached.nth;
+      planned.byNumber.set(reached.number, reached);
     }
     const frame = planned.byNumber.get(number);
     if (frame === undefined) return null;
@@ -122,19 +122,19 @@ export class PlannedFrames extends Archived {
     const frames = field(json<readonly PlannedFrame[]>(), this.#frames);
     if (frames === this.#frames) return;
     this.#frames = frames;
-    this.#streams = this.#sorted();
+    this.#streams = this.#groupByStream();
   }
 
-  #sorted(): Map<number, PlannedStream> {
-    const ofStream = new Map<number, PlannedFrame[]>();
+  #groupByStream(): Map<number, PlannedStream> {
+    const byStream = new Map<number, PlannedFrame[]>();
     for (const [i, frame] of this.#frames.entries()) {
       const stream = this.#streamOf(this.#overrides[i] as FrameOverride);
-      const others = ofStream.get(stream);
-      if (others === undefined) ofStream.set(stream, [frame]);
+      const others = byStream.get(stream);
+      if (others === undefined) byStream.set(stream, [frame]);
       else others.push(frame);
     }
     return new Map(
-      [...ofStream].map(([stream, unsorted]) => {
+      [...byStream].map(([stream, unsorted]) => {
         const frames = unsorted.sort((a, b) => a.sinceUs - b.sinceUs);
         const counted = frames.filter(({ number }) => number !== null);
         const byNumber = new Map(counted.map((frame) => [frame.number as number, frame]));

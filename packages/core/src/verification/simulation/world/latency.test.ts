@@ -5,10 +5,10 @@ import { generalRaft } from '../../protocols/raft/searches.ts';
 import { checkLatency, exponential, type Latency, minusLogarithm, REGIONS, sampleUs } from './latency.ts';
 
 const WORDS = Array.from({ length: 20_000 }, (_, n) => draw(11, 1, 0, n));
-const samplesOf = (latency: Latency, from = 1, to = 2): number[] =>
+const sortedSamples = (latency: Latency, from = 1, to = 2): number[] =>
   WORDS.map((word) => sampleUs(latency, from, to, word)).sort((a, b) => a - b);
-const meanOf = (samples: readonly number[]): number => samples.reduce((sum, us) => sum + us, 0) / samples.length;
-const shareAbove = (samples: readonly number[], us: number): number =>
+const mean = (samples: readonly number[]): number => samples.reduce((sum, us) => sum + us, 0) / samples.length;
+const fractionAbove = (samples: readonly number[], us: number): number =>
   samples.filter((sample) => sample > us).length / samples.length;
 
 afterEach(() => vi.restoreAllMocks());
@@ -16,7 +16,7 @@ afterEach(() => vi.restoreAllMocks());
 describe('logarithms and exponentials computed by arithmetic', () => {
   const word = fc.integer({ min: 0, max: 0xffffffff });
 
-  it('are right to one part in a hundred million', () => {
+  it('have a relative error below 1e-8', () => {
     fc.assert(
       fc.property(word, (drawn) => {
         const exact = -Math.log((drawn + 1) / 0x100000000);
@@ -30,7 +30,7 @@ describe('logarithms and exponentials computed by arithmetic', () => {
     );
   });
 
-  it('are right at the limits: the largest draw gives no time, the smallest a finite one', () => {
+  it('handle the limits: the largest random value gives zero, the smallest a finite result', () => {
     expect(minusLogarithm(0xffffffff)).toBe(0);
     expect(minusLogarithm(0)).toBeCloseTo(32 * Math.LN2, 9);
     expect(exponential(0)).toBe(1);
@@ -39,23 +39,23 @@ describe('logarithms and exponentials computed by arithmetic', () => {
 });
 
 describe('latencies', () => {
-  it('that are uniform reach both limits and nothing beyond', () => {
-    const samples = samplesOf({ type: 'uniform', minUs: 100, maxUs: 119 });
+  it('from a uniform distribution reach both limits and nothing beyond', () => {
+    const samples = sortedSamples({ type: 'uniform', minUs: 100, maxUs: 119 });
     expect([samples[0], samples.at(-1)]).toEqual([100, 119]);
     expect(new Set(samples).size).toBe(20);
-    expect(meanOf(samples)).toBeCloseTo(109.5, 0);
+    expect(mean(samples)).toBeCloseTo(109.5, 0);
   });
 
-  it('that are exponential have the mean and the tail of the theory', () => {
-    const samples = samplesOf({ type: 'exponential', minUs: 200, meanUs: 1_000 });
+  it('from an exponential distribution have the theoretical mean and tail', () => {
+    const samples = sortedSamples({ type: 'exponential', minUs: 200, meanUs: 1_000 });
     expect(samples[0]).toBeGreaterThanOrEqual(200);
-    expect(meanOf(samples) / 1_200).toBeCloseTo(1, 1.5);
+    expect(mean(samples) / 1_200).toBeCloseTo(1, 1.5);
     for (const us of [500, 1_000, 3_000]) {
-      expect(Math.abs(shareAbove(samples, 200 + us) - Math.exp(-us / 1_000))).toBeLessThan(0.01);
+      expect(Math.abs(fractionAbove(samples, 200 + us) - Math.exp(-us / 1_000))).toBeLessThan(0.01);
     }
   });
 
-  it("that are mixtures take each part by its share, with the part's own distribution", () => {
+  it("from a mixture pick each part by its weight, and follow that part's distribution", () => {
     const mixture: Latency = {
       type: 'mixture',
       parts: [
@@ -63,30 +63,30 @@ describe('latencies', () => {
         { perMillion: 100_000, latency: { type: 'exponential', minUs: 1_000, meanUs: 1_000 } },
       ],
     };
-    const samples = samplesOf(mixture);
-    expect(Math.abs(shareAbove(samples, 500) - 0.1)).toBeLessThan(0.01);
+    const samples = sortedSamples(mixture);
+    expect(Math.abs(fractionAbove(samples, 500) - 0.1)).toBeLessThan(0.01);
     const [body, tail] = [samples.filter((us) => us < 500), samples.filter((us) => us >= 500)];
     expect([body[0], body.at(-1)]).toEqual([100, 199]);
-    expect(meanOf(body) / 149.5).toBeCloseTo(1, 1);
-    expect(meanOf(tail) / 2_000).toBeCloseTo(1, 1);
+    expect(mean(body) / 149.5).toBeCloseTo(1, 1);
+    expect(mean(tail) / 2_000).toBeCloseTo(1, 1);
   });
 
-  it('that were measured have the measured quantiles', () => {
-    const samples = samplesOf({ type: 'measured', quantilesUs: [100, 200, 400, 800, 10_000] });
-    const at = (part: number): number => samples[Math.floor(part * samples.length)] as number;
+  it('from measurements have the measured quantiles', () => {
+    const samples = sortedSamples({ type: 'measured', quantilesUs: [100, 200, 400, 800, 10_000] });
+    const quantile = (fraction: number): number => samples[Math.floor(fraction * samples.length)] as number;
     expect(samples[0]).toBe(100);
-    for (const [part, us] of [
+    for (const [fraction, us] of [
       [0.25, 200],
       [0.5, 400],
       [0.75, 800],
     ] as const) {
-      expect(Math.abs(at(part) / us - 1)).toBeLessThan(0.05);
+      expect(Math.abs(quantile(fraction) / us - 1)).toBeLessThan(0.05);
     }
     expect(samples.at(-1)).toBeLessThanOrEqual(10_000);
     expect(sampleUs({ type: 'measured', quantilesUs: [7] }, 1, 2, 0xffffffff)).toBe(7);
   });
 
-  it('of links are those between the places of the members', () => {
+  it('of links depend on the sites of the two members', () => {
     const fixed = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
     const between = [
       [fixed(1), fixed(50)],
@@ -99,15 +99,15 @@ describe('latencies', () => {
     expect(() => sampleUs(links, 1, 4, 0)).toThrow('every member has a site');
   });
 
-  it('that are Pareto have the median, the mean and the heavy tail of the theory', () => {
+  it('from a Pareto distribution have the theoretical median, mean and heavy tail', () => {
     const alpha = 2.5;
-    const samples = samplesOf({ type: 'pareto', minUs: 1_000, alphaThousandths: 2_500 });
+    const samples = sortedSamples({ type: 'pareto', minUs: 1_000, alphaThousandths: 2_500 });
     expect(samples[0]).toBeGreaterThanOrEqual(1_000);
     expect((samples[samples.length >> 1] ?? 0) / (1_000 * 2 ** (1 / alpha))).toBeCloseTo(1, 1.5);
-    expect(meanOf(samples) / ((alpha * 1_000) / (alpha - 1))).toBeCloseTo(1, 1.5);
+    expect(mean(samples) / ((alpha * 1_000) / (alpha - 1))).toBeCloseTo(1, 1.5);
     for (const times of [2, 4, 10]) {
       const theory = times ** -alpha;
-      expect(Math.abs(shareAbove(samples, times * 1_000) / theory - 1)).toBeLessThan(times < 10 ? 0.1 : 0.3);
+      expect(Math.abs(fractionAbove(samples, times * 1_000) / theory - 1)).toBeLessThan(times < 10 ? 0.1 : 0.3);
     }
   });
 
@@ -116,14 +116,14 @@ describe('latencies', () => {
     expect(sampleUs({ type: 'exponential', minUs: 0, meanUs: 1e9 }, 1, 2, 0)).toBe(600_000_000);
   });
 
-  it('between regions are half the round trip plus a share, and the same in both directions', () => {
+  it('between regions are half the round trip plus jitter, and the same in both directions', () => {
     const latency: Latency = { type: 'regions', regions: ['virginia', 'sydney', 'virginia'], jitterPercent: 10 };
-    const samples = samplesOf(latency);
+    const samples = sortedSamples(latency);
     expect(samples[0]).toBeGreaterThanOrEqual(99_000);
     expect(samples.at(-1)).toBeLessThan(99_000 * 1.1);
     expect(samples.at(-1)).toBeGreaterThan(99_000 * 1.099);
-    expect(samplesOf(latency, 2, 1)).toEqual(samples);
-    expect(samplesOf(latency, 1, 3)[0]).toBe(500);
+    expect(sortedSamples(latency, 2, 1)).toEqual(samples);
+    expect(sortedSamples(latency, 1, 3)[0]).toBe(500);
     for (const a of REGIONS) {
       for (const b of REGIONS) {
         const there = sampleUs({ type: 'regions', regions: [a, b], jitterPercent: 0 }, 1, 2, 7);
@@ -151,7 +151,7 @@ describe('latencies', () => {
     );
   });
 
-  it('are rejected if nothing can be drawn from them', () => {
+  it('are rejected if their distribution is invalid', () => {
     expect(() => checkLatency({ type: 'uniform', minUs: 2, maxUs: 1 })).toThrow('must not be empty');
     expect(() => checkLatency({ type: 'pareto', minUs: 2, alphaThousandths: 499 })).toThrow('at least 0.5');
     expect(() => checkLatency({ type: 'measured', quantilesUs: [] })).toThrow('non-empty and ascending');
@@ -163,7 +163,7 @@ describe('latencies', () => {
 });
 
 describe('a whole run', () => {
-  it('is the same without the functions whose results differ between engines (D3)', () => {
+  it('uses no Math function whose results differ between engines (D3)', () => {
     const { hash } = generalRaft().record(3);
     const differing = ['log', 'log2', 'log10', 'log1p', 'exp', 'expm1', 'pow', 'sin', 'cos', 'tan', 'cbrt'] as const;
     for (const name of [...differing, 'random' as const]) {
@@ -174,7 +174,7 @@ describe('a whole run', () => {
     expect(generalRaft().record(3).hash).toBe(hash);
   });
 
-  it('ends when its call returns, without resolving any promise (D4)', async () => {
+  it('is synchronous: no promise resolves while it runs (D4)', async () => {
     let resolved = false;
     const waiting = Promise.resolve().then(() => {
       resolved = true;

@@ -19,7 +19,7 @@ export type Latency =
    * Member i + 1 is in `regions[i]`. Each frame takes half of the regions' round trip, and up to `jitterPercent` more.
    */
   | { readonly type: 'regions'; readonly regions: readonly Region[]; readonly jitterPercent: number }
-  /** One of several distributions, chosen by its share; for example, usual latencies and a tail. */
+  /** One of several distributions, chosen by weight; for example, usual latencies and a tail. */
   | { readonly type: 'mixture'; readonly parts: readonly MixturePart[] }
   /**
    * Measured latencies, as evenly spaced quantiles in ascending order, from the minimum to the maximum. Values between
@@ -35,7 +35,7 @@ export type Latency =
 
 /** One part of a mixture of latencies. */
 export interface MixturePart {
-  /** The part's share, per million. The last part takes what is left. */
+  /** The part's probability, per million. The last part takes the remainder. */
   readonly perMillion: number;
   readonly latency: Latency;
 }
@@ -58,7 +58,7 @@ const ROUND_TRIP_MS: readonly (readonly number[])[] = [
 ];
 
 /** The longest time that any frame takes, which limits heavy tails. */
-const LONGEST_US = 600_000_000;
+const MAX_LATENCY_US = 600_000_000;
 const TWO_TO_32 = 0x100000000;
 const LN_2 = 0.6931471805599453;
 
@@ -68,9 +68,9 @@ export function sampleUs(latency: Latency, from: number, to: number, word: numbe
     case 'uniform':
       return latency.minUs + Math.floor((word / TWO_TO_32) * (latency.maxUs - latency.minUs + 1));
     case 'exponential':
-      return bounded(latency.minUs + Math.floor(minusLogarithm(word) * latency.meanUs));
+      return clampLatency(latency.minUs + Math.floor(minusLogarithm(word) * latency.meanUs));
     case 'pareto':
-      return bounded(
+      return clampLatency(
         Math.floor(latency.minUs * exponential((minusLogarithm(word) * 1_000) / latency.alphaThousandths)),
       );
     case 'regions': {
@@ -82,15 +82,15 @@ export function sampleUs(latency: Latency, from: number, to: number, word: numbe
     case 'measured':
       return sampleMeasuredUs(latency.quantilesUs, word);
     case 'links':
-      return sampleUs(linkOf(latency, from, to), from, to, word);
+      return sampleUs(getLinkLatency(latency, from, to), from, to, word);
     default:
       return unreachable(latency);
   }
 }
 
 /**
- * Uses one random number for two choices: its position among the shares selects the part, and its position within the
- * share selects the value.
+ * Uses one random number for two choices: the weight interval that contains it selects the part, and its position
+ * within that interval selects the value.
  */
 function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number, word: number): number {
   let left = word;
@@ -105,14 +105,14 @@ function sampleMixtureUs(parts: readonly MixturePart[], from: number, to: number
 }
 
 function sampleMeasuredUs(quantilesUs: readonly number[], word: number): number {
-  const place = (word / TWO_TO_32) * (quantilesUs.length - 1);
-  const index = Math.floor(place);
+  const position = (word / TWO_TO_32) * (quantilesUs.length - 1);
+  const index = Math.floor(position);
   const low = defined(quantilesUs[index], 'a measured latency has quantiles');
   const high = quantilesUs[index + 1] ?? low;
-  return low + Math.floor((place - index) * (high - low));
+  return low + Math.floor((position - index) * (high - low));
 }
 
-function linkOf({ placeOf, between }: Extract<Latency, { type: 'links' }>, from: number, to: number): Latency {
+function getLinkLatency({ placeOf, between }: Extract<Latency, { type: 'links' }>, from: number, to: number): Latency {
   const row = between[defined(placeOf[from - 1], 'every member has a site')];
   const column = defined(placeOf[to - 1], 'every member has a site');
   return defined(row?.[column], 'every pair of sites has a link');
@@ -146,8 +146,8 @@ function roundTripMs({ regions }: Extract<Latency, { type: 'regions' }>, from: n
   return knownRoundTripMs(...(ends as [Region, Region]));
 }
 
-function bounded(us: number): number {
-  return us < LONGEST_US ? us : LONGEST_US;
+function clampLatency(us: number): number {
+  return us < MAX_LATENCY_US ? us : MAX_LATENCY_US;
 }
 
 /** Returns -ln of a number in (0, 1], which is given as a random number of 32 bits. */

@@ -7,11 +7,11 @@ const SECOND_US = 1_000_000;
 const EPOCH_MS = Date.UTC(2024, 0, 1);
 
 const ppm = fc.integer({ min: -MAX_DRIFT_PPM, max: MAX_DRIFT_PPM });
-/** Changes of pace, each so long after the one before. */
+/** Changes of drift, each `afterUs` after the previous one. */
 const changes = fc.array(fc.record({ afterUs: fc.nat(10 * SECOND_US), driftPpm: ppm }), { maxLength: 6 });
 type Changes = readonly { readonly afterUs: number; readonly driftPpm: number }[];
 
-function changed(list: Changes): { clock: MemberClock; nowUs: number } {
+function applyChanges(list: Changes): { clock: MemberClock; nowUs: number } {
   const clock = new MemberClock();
   let nowUs = 0;
   for (const { afterUs, driftPpm } of list) {
@@ -56,10 +56,10 @@ describe("a member's clock", () => {
     );
   });
 
-  it('knows the first moment at which it will show a time', () => {
+  it('computes the earliest time at which it will show a given value', () => {
     fc.assert(
       fc.property(changes, fc.nat(100 * SECOND_US), (list, aheadUs) => {
-        const { clock, nowUs } = changed(list);
+        const { clock, nowUs } = applyChanges(list);
         const localUs = clock.monotonicUs(nowUs) + aheadUs;
         const atUs = clock.whenUs(localUs);
         expect(atUs).toBeGreaterThanOrEqual(nowUs);
@@ -82,7 +82,7 @@ describe("a member's clock", () => {
   it('is restored from its saved bytes', () => {
     fc.assert(
       fc.property(changes, fc.integer({ min: -100_000, max: 100_000 }), fc.nat(SECOND_US), (list, stepMs, laterUs) => {
-        const { clock, nowUs } = changed(list);
+        const { clock, nowUs } = applyChanges(list);
         clock.step(stepMs);
         const writer = new ByteWriter();
         clock.save(writer);
@@ -97,7 +97,7 @@ describe("a member's clock", () => {
     );
   });
 
-  it('cannot run more than nine tenths faster or slower, so that it never stands still', () => {
+  it('cannot drift by more than 90 %, so it never stands still', () => {
     expect(() => new MemberClock().setDrift(0, MAX_DRIFT_PPM + 1)).toThrow('at most nine tenths');
   });
 });

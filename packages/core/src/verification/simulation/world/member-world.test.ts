@@ -6,8 +6,8 @@ import { MemberWorld } from './member-world.ts';
 import { LOCAL_LATENCY, SimulatedNetwork } from './network.ts';
 import { RandomStreams } from './random-streams.ts';
 
-/** A member's world alone, and the moments at which its wishes come true. */
-class Alone {
+/** A `MemberWorld` without a process, which records when its wake-ups and disk operations happen. */
+class Harness {
   nowUs = 0;
   readonly queue = new EventQueue();
   readonly world: MemberWorld;
@@ -42,78 +42,78 @@ describe("a member's wake-up", () => {
   it.each([
     [100_000, 909_091],
     [-100_000, 1_111_112],
-  ])('comes by its own clock: at %i ppm a second is %i µs of the world', (driftPpm, atUs) => {
-    const alone = new Alone();
-    alone.world.setDrift(driftPpm);
-    alone.world.clock.wakeAt(1_000_000);
-    alone.run(2_000_000);
-    expect(alone.wokenAtUs).toEqual([atUs]);
+  ])('follows its own clock: at %i ppm, a second takes %i µs of virtual time', (driftPpm, atUs) => {
+    const harness = new Harness();
+    harness.world.setDrift(driftPpm);
+    harness.world.clock.wakeAt(1_000_000);
+    harness.run(2_000_000);
+    expect(harness.wokenAtUs).toEqual([atUs]);
   });
 
   it("happens once, as soon as the clock shows its time, even if the clock's speed changes", () => {
     const changes = fc.array(fc.record({ afterUs: fc.nat(300_000), driftPpm: ppm }), { maxLength: 5 });
     fc.assert(
-      fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (list, wishUs) => {
-        const alone = new Alone();
-        const { clock } = alone.world;
-        clock.wakeAt(wishUs);
-        // What the clock shows just before and at each wake-up, under the pace of that moment.
+      fc.property(changes, fc.integer({ min: 1, max: 1_000_000 }), (list, wakeAtUs) => {
+        const harness = new Harness();
+        const { clock } = harness.world;
+        clock.wakeAt(wakeAtUs);
+        // The clock's readings just before and at each wake-up, with the drift at that time.
         const shown: (readonly [number, number])[] = [];
         const note = (): void => {
-          for (const atUs of alone.wokenAtUs.slice(shown.length)) {
-            shown.push([alone.world.time.monotonicUs(atUs - 1), alone.world.time.monotonicUs(atUs)]);
+          for (const atUs of harness.wokenAtUs.slice(shown.length)) {
+            shown.push([harness.world.time.monotonicUs(atUs - 1), harness.world.time.monotonicUs(atUs)]);
           }
         };
         for (const { afterUs, driftPpm } of list) {
-          alone.run(alone.nowUs + afterUs);
+          harness.run(harness.nowUs + afterUs);
           note();
-          alone.world.setDrift(driftPpm);
+          harness.world.setDrift(driftPpm);
         }
-        alone.run(alone.nowUs + 2_000_000);
+        harness.run(harness.nowUs + 2_000_000);
         note();
         expect(shown).toHaveLength(1);
         const [[before, at]] = shown as [readonly [number, number]];
-        expect(at).toBeGreaterThanOrEqual(wishUs);
-        expect(before).toBeLessThan(wishUs);
+        expect(at).toBeGreaterThanOrEqual(wakeAtUs);
+        expect(before).toBeLessThan(wakeAtUs);
       }),
     );
   });
 
   it('is replaced by a later request, and can be cancelled', () => {
-    const alone = new Alone();
-    alone.world.clock.wakeAt(100);
-    alone.world.clock.wakeAt(500);
-    alone.run(1_000);
-    expect(alone.wokenAtUs).toEqual([500]);
-    alone.world.clock.wakeAt(1_500);
-    alone.world.clock.wakeAt(Number.POSITIVE_INFINITY);
-    alone.run(2_000);
-    expect(alone.wokenAtUs).toEqual([500]);
+    const harness = new Harness();
+    harness.world.clock.wakeAt(100);
+    harness.world.clock.wakeAt(500);
+    harness.run(1_000);
+    expect(harness.wokenAtUs).toEqual([500]);
+    harness.world.clock.wakeAt(1_500);
+    harness.world.clock.wakeAt(Number.POSITIVE_INFINITY);
+    harness.run(2_000);
+    expect(harness.wokenAtUs).toEqual([500]);
   });
 
-  it('ends with the process that asked for it', () => {
-    const alone = new Alone();
-    alone.world.clock.wakeAt(100);
-    alone.world.crash();
-    alone.run(1_000);
-    expect(alone.wokenAtUs).toEqual([]);
+  it('is cancelled when its process crashes', () => {
+    const harness = new Harness();
+    harness.world.clock.wakeAt(100);
+    harness.world.crash();
+    harness.run(1_000);
+    expect(harness.wokenAtUs).toEqual([]);
   });
 });
 
 describe("a member's disk", () => {
-  const tokens = (alone: Alone): number[] => alone.completed.map(({ token }) => token);
+  const tokens = (harness: Harness): number[] => harness.completed.map(({ token }) => token);
 
-  it('that is slow takes several times as long and keeps its order', () => {
-    const alone = new Alone();
-    alone.world.setDiskSlowness(100);
-    for (const token of [1, 2, 3]) alone.world.disk.submit(token, { type: 'list' });
-    alone.world.setDiskSlowness(1);
-    // Behind what is slow, however fast itself.
-    alone.world.disk.submit(4, { type: 'list' });
-    alone.run(1_000_000);
-    expect(tokens(alone)).toEqual([1, 2, 3, 4]);
+  it('takes several times as long when slow, and keeps its order', () => {
+    const harness = new Harness();
+    harness.world.setDiskSlowness(100);
+    for (const token of [1, 2, 3]) harness.world.disk.submit(token, { type: 'list' });
+    harness.world.setDiskSlowness(1);
+    // This operation is fast, but queues behind the slow ones.
+    harness.world.disk.submit(4, { type: 'list' });
+    harness.run(1_000_000);
+    expect(tokens(harness)).toEqual([1, 2, 3, 4]);
     let lastUs = 0;
-    for (const { atUs, token } of alone.completed) {
+    for (const { atUs, token } of harness.completed) {
       const times = token === 4 ? 1 : 100;
       expect(atUs - lastUs).toBeGreaterThanOrEqual(10 * times);
       expect(atUs - lastUs).toBeLessThanOrEqual(90 * times);
@@ -122,28 +122,28 @@ describe("a member's disk", () => {
   });
 
   it('cannot be faster than normal, or more than ten thousand times slower', () => {
-    expect(() => new Alone().world.setDiskSlowness(0)).toThrow('a slow disk');
-    expect(() => new Alone().world.setDiskSlowness(10_001)).toThrow('a slow disk');
+    expect(() => new Harness().world.setDiskSlowness(0)).toThrow('a slow disk');
+    expect(() => new Harness().world.setDiskSlowness(10_001)).toThrow('a slow disk');
   });
 
   it('is replaced by an empty one after a wipe', () => {
-    const alone = new Alone();
-    alone.world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('x') });
-    alone.run(1_000);
-    alone.world.crash(false);
-    alone.world.wipe();
-    expect(alone.world.files.contents('log')).toBeNull();
+    const harness = new Harness();
+    harness.world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('x') });
+    harness.run(1_000);
+    harness.world.crash(false);
+    harness.world.wipe();
+    expect(harness.world.files.contents('log')).toBeNull();
   });
 
-  it("and the wake-up are restored from saved bytes, with the slowness and the clock's speed", () => {
-    const alone = new Alone();
-    alone.world.setDrift(-50_000);
-    alone.world.setDiskSlowness(7);
-    alone.world.clock.wakeAt(1_000);
+  it("is restored from saved bytes with its slowness, the wake-up and the clock drift", () => {
+    const harness = new Harness();
+    harness.world.setDrift(-50_000);
+    harness.world.setDiskSlowness(7);
+    harness.world.clock.wakeAt(1_000);
     const writer = new ByteWriter();
-    alone.world.save(writer);
+    harness.world.save(writer);
     const bytes = writer.finish();
-    const copy = new Alone();
+    const copy = new Harness();
     copy.world.load(new ByteReader(bytes));
     const again = new ByteWriter();
     copy.world.save(again);

@@ -114,7 +114,7 @@ export class MemberWorld extends Archived implements World {
     return this.#files;
   }
 
-  /** Operations in progress continue at the new speed. */
+  /** Sets the disk's slowdown factor. Operations in progress continue at the new speed. */
   setDiskSlowness(times: number): void {
     assert(times >= 1 && times <= 10_000, 'a slow disk is up to 10,000 times slower');
     const ratio = times / this.#slowness;
@@ -144,7 +144,7 @@ export class MemberWorld extends Archived implements World {
     return this.#stalledPrefix !== null;
   }
 
-  /** Call it before `completeDisk`. Returns true, and keeps the oldest operation back, if a stall concerns it. */
+  /** Call it before `completeDisk`. If the oldest operation is stalled, holds it back and returns true. */
   holdIfStalled(): boolean {
     const next = this.#inFlight[0];
     if (this.#stalledPrefix === null || next === undefined) return false;
@@ -159,7 +159,7 @@ export class MemberWorld extends Archived implements World {
     this.#held = [];
   }
 
-  /** Ends what faults have done to the disk and the clocks. Data that is lost or damaged stays so. */
+  /** Ends all disk and clock faults. Lost or corrupted data is not restored. */
   repair(): void {
     this.files.calm();
     this.setDiskStall(null);

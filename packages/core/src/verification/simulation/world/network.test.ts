@@ -7,8 +7,8 @@ import type { Latency } from './latency.ts';
 import { damageFrame, type NetworkConditions, NORMAL_NETWORK, SimulatedNetwork } from './network.ts';
 import { RandomStreams } from './random-streams.ts';
 
-const EXACT: Latency = { type: 'uniform', minUs: 500, maxUs: 500 };
-const WILD: NetworkConditions = {
+const FIXED_LATENCY: Latency = { type: 'uniform', minUs: 500, maxUs: 500 };
+const BAD_CONDITIONS: NetworkConditions = {
   latency: { type: 'pareto', minUs: 100, alphaThousandths: 1_300 },
   lossPerMillion: 150_000,
   duplicatePerMillion: 150_000,
@@ -25,18 +25,18 @@ interface Arrival {
   readonly frame: Uint8Array;
 }
 
-class Wire {
+class TestNetwork {
   readonly queue = new EventQueue();
   readonly network: SimulatedNetwork;
 
-  constructor(calm: Latency = EXACT, seed = 1) {
+  constructor(baseLatency: Latency = FIXED_LATENCY, seed = 1) {
     this.network = new SimulatedNetwork({
       members: 3,
       queue: this.queue,
       random: new RandomStreams(seed),
       kindOf: (frame) => frame[0] ?? 0,
       damage: damageFrame,
-      calm,
+      calm: baseLatency,
     });
   }
 
@@ -50,7 +50,7 @@ class Wire {
     return arrivals;
   }
 
-  /** Frames of three kinds on every link, one each 100 µs. */
+  /** Sends frames of three kinds over the links, one every 100 µs. */
   chatter(count: number, fromUs = 0): void {
     for (let i = 0; i < count; i++) {
       const from = 1 + (i % 3);
@@ -73,18 +73,18 @@ class Wire {
   }
 }
 
-describe('a narrow link', () => {
+describe('a link with limited bandwidth', () => {
   const frame = new Uint8Array(100);
 
-  it('carries one frame after the other, each for as long as its bytes take', () => {
-    const wire = new Wire();
+  it('transmits frames serially, in a time proportional to their size', () => {
+    const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
     expect(wire.arrivals().map(({ atUs }) => atUs)).toEqual([100_500, 200_500, 300_500, 400_500]);
   });
 
   it('delays no frames on other links or in the other direction', () => {
-    const wire = new Wire();
+    const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     for (let i = 0; i < 4; i++) wire.network.send(0, 1, 2, frame);
     wire.network.send(0, 2, 1, frame);
@@ -93,8 +93,8 @@ describe('a narrow link', () => {
     expect(others.map(({ atUs }) => atUs)).toEqual([100_500, 100_500]);
   });
 
-  it('is free again once it has carried what was sent', () => {
-    const wire = new Wire();
+  it('adds no queueing delay once earlier frames have been transmitted', () => {
+    const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 1_000 });
     wire.network.send(0, 1, 2, frame);
     wire.network.send(1_000_000, 1, 2, frame);
@@ -107,8 +107,8 @@ describe('a frame in flight', () => {
     { what: 'is lost', atUs: [], counts: { lost: 1, duplicated: 0 } },
     { what: 'arrives later', atUs: [900], counts: { lost: 0, duplicated: 0 } },
     { what: 'arrives twice', atUs: [500, 900], counts: { lost: 0, duplicated: 1 } },
-  ])('$what if it is redirected so, and the others arrive as before', ({ atUs, counts }) => {
-    const wire = new Wire();
+  ])('$what when it is rescheduled, and other frames are unaffected', ({ atUs, counts }) => {
+    const wire = new TestNetwork();
     for (const to of [2, 3]) wire.network.send(0, 1, to, new Uint8Array([0]));
     const chosen = wire.network.inFlight.find(({ event }) => event.member === 2);
     if (chosen === undefined) expect.fail('nothing is in flight');
@@ -121,7 +121,7 @@ describe('a frame in flight', () => {
 });
 
 describe('a damaged frame', () => {
-  it('is noticed by the checksum of the transport, whichever bit has flipped', () => {
+  it('is detected by the transport’s checksum, whichever bit has flipped', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), fc.nat(0xffffffff), (frame, word) => {
         expect(damageFrame(frame, word)).toBeNull();
@@ -131,7 +131,7 @@ describe('a damaged frame', () => {
   });
 
   it('is lost, and counts as both damaged and lost', () => {
-    const wire = new Wire();
+    const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, corruptPerMillion: 1_000_000 });
     wire.chatter(50);
     expect(wire.arrivals()).toEqual([]);
@@ -141,7 +141,7 @@ describe('a damaged frame', () => {
 
 describe('a late frame', () => {
   it('arrives after frames that were sent later', () => {
-    const wire = new Wire();
+    const wire = new TestNetwork();
     wire.network.setWeather({ ...NORMAL_NETWORK, spikePerMillion: 300_000, spikeUs: 20_000 });
     wire.chatter(300);
     const onLink = wire.arrivals().filter(({ from, member }) => from === 1 && member === 2);
@@ -151,34 +151,34 @@ describe('a late frame', () => {
   });
 });
 
-describe('what happened to frames', () => {
-  it.each([1, 2, 3])('is the same to the microsecond in a replay with calm weather (seed %i)', (seed) => {
-    const calm: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
-    const recorded = new Wire(calm, seed);
+describe('a replay of network faults', () => {
+  it.each([1, 2, 3])('reproduces every arrival to the microsecond under normal conditions (seed %i)', (seed) => {
+    const baseLatency: Latency = { type: 'uniform', minUs: 100, maxUs: 600 };
+    const recorded = new TestNetwork(baseLatency, seed);
     const overrides: FrameOverride[] = [];
     recorded.network.record = overrides;
     recorded.chatter(200);
-    recorded.network.setWeather(WILD);
+    recorded.network.setWeather(BAD_CONDITIONS);
     recorded.chatter(1_000, 20_000);
     recorded.network.setWeather(NORMAL_NETWORK);
     recorded.chatter(200, 120_000);
-    const played = new Wire(calm, seed);
+    const played = new TestNetwork(baseLatency, seed);
     played.network.playBack(overrides);
     played.chatter(200);
     played.chatter(1_000, 20_000);
     played.chatter(200, 120_000);
     expect(overrides.length).toBeGreaterThan(300);
     expect(played.arrivals()).toEqual(recorded.arrivals());
-    // Of damaged frames a trace says only that they are lost.
+    // A trace records corrupted frames only as lost.
     const { damaged: _, ...counts } = recorded.network.counts;
     expect(played.network.counts).toMatchObject(counts);
   });
 
-  it('to a frame that is named does not affect others', () => {
-    const plain = new Wire({ type: 'uniform', minUs: 100, maxUs: 600 });
+  it('affects only the frames that the trace names', () => {
+    const plain = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     plain.chatter(60);
     const before = plain.arrivals();
-    const changed = new Wire({ type: 'uniform', minUs: 100, maxUs: 600 });
+    const changed = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     changed.network.playBack([{ from: 1, to: 2, kind: 0, nth: 0, delaysUs: [] }]);
     changed.chatter(60);
     const after = changed.arrivals();
@@ -189,18 +189,18 @@ describe('what happened to frames', () => {
   });
 });
 
-describe('a network from its bytes', () => {
+describe('a network loaded from a save', () => {
   it('continues like the saved one, with its conditions, cuts, queues and held frames', () => {
-    const wire = new Wire({ type: 'uniform', minUs: 100, maxUs: 600 });
-    // So narrow that frames wait for one another beyond the moment of the save.
-    wire.network.setWeather({ ...WILD, bytesPerSecond: 2_000 });
+    const wire = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
+    // The bandwidth is so low that frames are still queued when the network is saved.
+    wire.network.setWeather({ ...BAD_CONDITIONS, bytesPerSecond: 2_000 });
     wire.network.block(2, 3);
     wire.chatter(500);
     wire.network.filter = () => 'hold';
     wire.network.send(50_000, 1, 2, new Uint8Array([2, 7, 7]));
     wire.network.filter = null;
     const bytes = wire.save();
-    const copy = new Wire({ type: 'uniform', minUs: 100, maxUs: 600 });
+    const copy = new TestNetwork({ type: 'uniform', minUs: 100, maxUs: 600 });
     copy.load(bytes);
     expect(copy.save()).toEqual(bytes);
     expect(copy.network.isBlocked(2, 3)).toBe(true);
@@ -216,7 +216,7 @@ describe('a network from its bytes', () => {
 
 describe('the network', () => {
   it('rejects frames to oneself, to unknown members and of a 65th kind', () => {
-    const { network } = new Wire();
+    const { network } = new TestNetwork();
     expect(() => network.send(0, 1, 1, utf8('x'))).toThrow('does not send to itself');
     expect(() => network.send(0, 1, 4, utf8('x'))).toThrow('a member of the cluster');
     expect(() => network.send(0, 1, 2, new Uint8Array([64]))).toThrow('at most 64 kinds');

@@ -20,7 +20,10 @@ export interface NetworkConditions {
   readonly latency: Latency | null;
   readonly lossPerMillion: number;
   readonly duplicatePerMillion: number;
-  /** Probability that a bit of a frame flips. If the checksum notices, the frame is lost; otherwise it is delivered. */
+  /**
+   * Probability that a bit of a frame flips. If the checksum detects it, the frame is dropped; otherwise it is
+   * delivered.
+   */
   readonly corruptPerMillion: number;
   /** Probability that a frame takes `spikeUs` longer, so that it arrives after many frames that were sent later. */
   readonly spikePerMillion: number;
@@ -63,7 +66,7 @@ export interface NetworkOptions {
   readonly queue: EventQueue;
   readonly random: RandomStreams;
   readonly kindOf: (frame: Uint8Array) => number;
-  /** Damages a frame. Returns what a member reads, or null if it notices the damage. */
+  /** Corrupts a frame. Returns what the receiver reads, or null if it detects the corruption. */
   readonly damage: (frame: Uint8Array, word: number) => Uint8Array | null;
   /** The latency in the absence of faults. */
   readonly calm: Latency;
@@ -89,7 +92,7 @@ export class SimulatedNetwork extends Archived {
   #blocked: Uint8Array;
   /** Number of frames that were sent, for each kind on each link. */
   readonly #sentOfKind: Uint32Array;
-  /** When each link has carried everything that was sent so far. */
+  /** For each link, the time at which it finishes transmitting the frames queued so far. */
   readonly #freeAtUs: Float64Array;
   #held: HeldFrame[] = [];
   #sent = 0;
@@ -121,14 +124,14 @@ export class SimulatedNetwork extends Archived {
     this.#freeAtUs = new Float64Array(links);
   }
 
-  /** What has happened to frames so far. `lost` includes frames on cut links and damaged frames that were noticed. */
+  /** Frame statistics so far. `lost` includes frames on cut links and frames whose corruption was detected. */
   get counts(): { sent: number; lost: number; duplicated: number; damaged: number } {
     return { sent: this.#sent, lost: this.#lost, duplicated: this.#duplicated, damaged: this.#damaged };
   }
 
-  setWeather(weather: NetworkConditions): void {
-    if (weather.latency !== null) checkLatency(weather.latency);
-    this.#conditions = weather;
+  setWeather(conditions: NetworkConditions): void {
+    if (conditions.latency !== null) checkLatency(conditions.latency);
+    this.#conditions = conditions;
   }
 
   /** Reschedules frames that a network fault has delayed, so that they arrive with normal latency. */
@@ -199,7 +202,7 @@ export class SimulatedNetwork extends Archived {
     if (atUs.length === 0) this.#lost++;
     if (atUs.length > 1) this.#duplicated++;
     const { from, member, frame } = queued.event;
-    for (const each of atUs) this.#arrive(each, from, member, frame);
+    for (const each of atUs) this.#scheduleArrival(each, from, member, frame);
   }
 
   get heldCount(): number {
@@ -239,27 +242,27 @@ export class SimulatedNetwork extends Archived {
       if (name !== null) this.record?.push({ from, to, kind, ...name, delaysUs: planned });
       return this.#deliverPlanned(nowUs, from, to, frame, planned);
     }
-    const calmUs = sampleUs(this.#options.calm, from, to, this.#random.word(CONCERN.networkLatency, stream, nth));
-    if (this.#planned !== null) return this.#arrive(nowUs + calmUs, from, to, frame);
+    const normalUs = sampleUs(this.#options.calm, from, to, this.#random.word(CONCERN.networkLatency, stream, nth));
+    if (this.#planned !== null) return this.#scheduleArrival(nowUs + normalUs, from, to, frame);
     const arrived = this.#applyConditions(nowUs, from, to, frame, stream, nth);
-    if (name === null || (arrived.length === 1 && arrived[0] === calmUs)) return;
+    if (name === null || (arrived.length === 1 && arrived[0] === normalUs)) return;
     this.record?.push({ from, to, kind, ...name, delaysUs: arrived });
   }
 
   #deliverPlanned(nowUs: number, from: number, to: number, frame: Uint8Array, delaysUs: readonly number[]): void {
     if (delaysUs.length === 0) this.#lost++;
     if (delaysUs.length > 1) this.#duplicated++;
-    for (const delayUs of delaysUs) this.#arrive(nowUs + delayUs, from, to, frame);
+    for (const delayUs of delaysUs) this.#scheduleArrival(nowUs + delayUs, from, to, frame);
   }
 
   /** Applies the network conditions to a frame. Returns the delay of each copy that arrives. */
   #applyConditions(nowUs: number, from: number, to: number, frame: Uint8Array, stream: number, nth: number): number[] {
-    const weather = this.#conditions;
-    if (this.#happens(CONCERN.networkLoss, stream, nth, weather.lossPerMillion)) {
+    const conditions = this.#conditions;
+    if (this.#occurs(CONCERN.networkLoss, stream, nth, conditions.lossPerMillion)) {
       this.#lost++;
       return [];
     }
-    if (this.#happens(CONCERN.networkCorrupt, stream, nth, weather.corruptPerMillion)) {
+    if (this.#occurs(CONCERN.networkCorrupt, stream, nth, conditions.corruptPerMillion)) {
       this.#damaged++;
       const damaged = this.#options.damage(frame, this.#random.word(CONCERN.networkCorrupt, stream, -1 - nth));
       if (damaged === null) {
@@ -267,15 +270,15 @@ export class SimulatedNetwork extends Archived {
         return [];
       }
       const delayUs = this.#delayUs(nowUs, from, to, damaged, CONCERN.networkLatency, stream, nth);
-      this.#arrive(nowUs + delayUs, from, to, damaged);
+      this.#scheduleArrival(nowUs + delayUs, from, to, damaged);
       return [delayUs];
     }
     const delaysUs = [this.#delayUs(nowUs, from, to, frame, CONCERN.networkLatency, stream, nth)];
-    if (this.#happens(CONCERN.networkDuplicate, stream, nth, weather.duplicatePerMillion)) {
+    if (this.#occurs(CONCERN.networkDuplicate, stream, nth, conditions.duplicatePerMillion)) {
       this.#duplicated++;
       delaysUs.push(this.#delayUs(nowUs, from, to, frame, CONCERN.networkCopy, stream, nth));
     }
-    for (const delayUs of delaysUs) this.#arrive(nowUs + delayUs, from, to, frame);
+    for (const delayUs of delaysUs) this.#scheduleArrival(nowUs + delayUs, from, to, frame);
     return delaysUs;
   }
 
@@ -290,21 +293,21 @@ export class SimulatedNetwork extends Archived {
   ): number {
     const { latency, spikePerMillion, spikeUs, bytesPerSecond } = this.#conditions;
     let delayUs = sampleUs(latency ?? this.#options.calm, from, to, this.#random.word(concern, stream, nth));
-    if (this.#happens(CONCERN.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
+    if (this.#occurs(CONCERN.networkSpike, stream, nth, spikePerMillion)) delayUs += spikeUs;
     if (bytesPerSecond === 0) return delayUs;
     const link = this.#link(from, to);
-    const carriedUs = Math.ceil((frame.length * 1_000_000) / bytesPerSecond);
-    const freeAtUs = Math.max(this.#freeAtUs[link] as number, nowUs) + carriedUs;
+    const transmitUs = Math.ceil((frame.length * 1_000_000) / bytesPerSecond);
+    const freeAtUs = Math.max(this.#freeAtUs[link] as number, nowUs) + transmitUs;
     this.#freeAtUs[link] = freeAtUs;
     return delayUs + freeAtUs - nowUs;
   }
 
-  #arrive(atUs: number, from: number, to: number, frame: Uint8Array): void {
+  #scheduleArrival(atUs: number, from: number, to: number, frame: Uint8Array): void {
     this.observer?.onCopy(atUs);
     this.#queue.push(atUs, { type: 'frame', from, member: to, frame });
   }
 
-  #happens(concern: number, stream: number, nth: number, perMillion: number): boolean {
+  #occurs(concern: number, stream: number, nth: number, perMillion: number): boolean {
     return perMillion > 0 && scaled(this.#random.word(concern, stream, nth), 1_000_000) < perMillion;
   }
 

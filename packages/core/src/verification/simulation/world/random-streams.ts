@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { draw, type Random, scaled } from '../../../base/random.ts';
 import { type Archive, Archived, sortedMap, varint } from '../../../consensus/codecs.ts';
 
-/** Numbers of the simulation's own random streams. Those of replicas are below 1,000. */
+/** IDs of the simulation's own random streams, one per purpose (a *concern*). Replicas use IDs below 1,000. */
 export const CONCERN = {
   networkLoss: 1001,
   networkLatency: 1002,
@@ -56,7 +56,7 @@ export class RandomStreams extends Archived {
     return scaled(draw(this.#seed, concern, key, n), bound);
   }
 
-  /** Returns the nth random number of a stream whose position the caller counts, with 32 bits. */
+  /** Returns the nth 32-bit random value of a stream. The caller keeps track of `n`. */
   word(concern: number, key: number, n: number): number {
     return draw(this.#seed, concern, key, n);
   }

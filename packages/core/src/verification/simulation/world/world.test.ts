@@ -60,14 +60,14 @@ describe('the simulated network', () => {
   });
 });
 
-interface Made {
+interface MemberHarness {
   readonly world: MemberWorld;
   readonly queue: EventQueue;
   readonly complete: () => unknown[];
   readonly pass: (untilUs: number) => void;
 }
 
-function makeMember(): Made {
+function makeMember(): MemberHarness {
   const queue = new EventQueue();
   const random = new RandomStreams(3);
   let nowUs = 0;
@@ -82,10 +82,10 @@ function makeMember(): Made {
     }
     return completed;
   };
-  const pass = (untilUs: number): void => {
+  const advanceTo = (untilUs: number): void => {
     nowUs = untilUs;
   };
-  return { world, queue, complete, pass };
+  return { world, queue, complete, pass: advanceTo };
 }
 
 describe("a member's simulated world", () => {
@@ -100,7 +100,7 @@ describe("a member's simulated world", () => {
     ]);
   });
 
-  it('completes nothing after a crash that was submitted before it, and keeps what was synced', () => {
+  it('drops operations that were pending at a crash, and keeps synced data', () => {
     const { world, complete } = makeMember();
     world.disk.submit(1, { type: 'append', file: 'log', bytes: utf8('abc') });
     world.disk.submit(2, { type: 'sync', file: 'log' });
@@ -112,13 +112,13 @@ describe("a member's simulated world", () => {
     expect(world.files.contents('log')?.slice(0, 3)).toEqual(utf8('abc'));
   });
 
-  it('wakes the member once, at the time that it asked for last', () => {
-    const { world, queue, pass } = makeMember();
+  it('wakes the member once, at the time of its latest request', () => {
+    const { world, queue, pass: advanceTo } = makeMember();
     world.clock.wakeAt(500);
     world.clock.wakeAt(200);
     const wakes: number[] = [];
     for (let queued = queue.pop(); queued !== null; queued = queue.pop()) {
-      pass(queued.timeUs);
+      advanceTo(queued.timeUs);
       if (queued.event.type === 'wake' && world.takeWake(queued.event.atUs)) wakes.push(queued.timeUs);
     }
     expect(wakes).toEqual([200]);
