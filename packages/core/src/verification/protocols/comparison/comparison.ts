@@ -19,7 +19,7 @@ export interface Compared {
   readonly regions: Latencies;
   /** For each fault, the longest time without any response. */
   readonly outagesUs: Readonly<Record<Trouble, number>>;
-  /** Messages per write, by size. */
+  /** Messages per write, by cluster size. */
   readonly growth: readonly { readonly members: number; readonly messages: number }[];
   /** The theoretical values from the papers, or null. */
   readonly theory:
@@ -38,9 +38,9 @@ export function* comparing(contestant: Contestant): Generator<string, Compared> 
   yield 'latencies across regions';
   const regions = measureLatency(contestant, members, 'regions');
   const outages = new Map<Trouble, number>();
-  for (const trouble of TROUBLES) {
-    yield trouble;
-    outages.set(trouble, measureOutage(contestant, members, trouble));
+  for (const fault of TROUBLES) {
+    yield fault;
+    outages.set(fault, measureOutage(contestant, members, fault));
   }
   const growth = [{ members, messages: commit.messages }];
   for (const size of sizes.slice(1)) {

@@ -1,4 +1,4 @@
-/** The built-in protocols of a comparison. Any other simulated protocol can take part as a `Contestant`. */
+/** A protocol to compare. `CONTESTANTS` has the built-in ones; any other simulated protocol can be added. */
 import { utf8 } from '../../../base/bytes.ts';
 import { DEFAULT_TIMING } from '../../../consensus/timing.ts';
 import { pbftShape } from '../../../driver/pbft/driver.ts';
@@ -24,7 +24,7 @@ export interface Contestant<Types extends ProtocolTypes = ProtocolTypes> {
 export interface Theory {
   /** Number of messages until the write is committed and every member knows it, in a cluster of n. */
   readonly messages: { readonly formula: string; readonly of: (members: number) => number };
-  /** Number of message delays between the caller's member and the answer. */
+  /** Number of message delays from the request to the response, at the caller's member. */
   readonly delays: number;
   /** How many member failures the protocol tolerates, as a formula. */
   readonly tolerates: string;
@@ -44,7 +44,7 @@ const RAFT_THEORY: Theory = {
   tolerates: 'f of 2f + 1 stop',
 };
 
-const LED: Theory = {
+const PAXOS_THEORY: Theory = {
   messages: { formula: '3(n − 1)', of: (members) => 3 * (members - 1) },
   delays: 2,
   tolerates: 'f of 2f + 1 stop',
@@ -63,7 +63,7 @@ const PAXOS: typeof RAFT = {
   protocol: (members) => paxos(members, { timing: DEFAULT_TIMING }) as never,
   write: put,
   sizes: MAJORITY_SIZES,
-  theory: LED,
+  theory: PAXOS_THEORY,
 };
 
 const PBFT: typeof RAFT = {

@@ -1,4 +1,4 @@
-/** Counts what a protocol sends and syncs. It changes nothing. */
+/** Counts of what a protocol sends and syncs. */
 import type { World } from '../../../world/world.ts';
 import type { Protocol, ProtocolTypes } from '../../simulation/protocol.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
@@ -18,7 +18,7 @@ export class Meter {
     return { messages: this.#messages, bytes: this.#bytes, syncs: this.#syncs };
   }
 
-  /** Returns the same protocol, whose members sync through this meter. */
+  /** Wraps a protocol so that this meter counts its members' syncs. */
   over<Types extends ProtocolTypes>(protocol: Protocol<Types>): Protocol<Types> {
     return {
       ...protocol,
@@ -26,7 +26,7 @@ export class Meter {
         const run = protocol.begin(context);
         const createProcess = run.createProcess.bind(run);
         run.createProcess = (environment) =>
-          createProcess({ ...environment, world: this.#counting(environment.world) });
+          createProcess({ ...environment, world: this.#countSyncs(environment.world) });
         return run;
       },
     };
@@ -42,7 +42,7 @@ export class Meter {
     };
   }
 
-  #counting({ clock, network, random, disk }: World): World {
+  #countSyncs({ clock, network, random, disk }: World): World {
     return {
       clock,
       network,

@@ -5,7 +5,7 @@ import type { Contestant } from './contestant.ts';
 
 /** The timeout after which a client retries. */
 const RETRY_TIMEOUT_US = 1_000_000;
-const PAUSE_US = 10_000;
+const RETRY_DELAY_US = 10_000;
 
 export interface Write {
   readonly askedUs: number;
@@ -13,21 +13,21 @@ export interface Write {
 }
 
 export class Writers {
-  /** The successful writes, by the time of their answers. */
+  /** The successful writes, in the order of their responses. */
   readonly done: Write[] = [];
   readonly #simulation: Simulation<ProtocolTypes>;
   readonly #contestant: Contestant;
-  readonly #paceUs: number;
+  readonly #thinkTimeUs: number;
   readonly #owner: number;
-  readonly #asked = new Map<number, { readonly member: number; readonly atUs: number }>();
+  readonly #pending = new Map<number, { readonly member: number; readonly atUs: number }>();
   #writes = 0;
-  #isOver = false;
+  #isStopped = false;
 
-  /** `paceUs`: time between an answer and the next write. */
-  constructor(simulation: Simulation<ProtocolTypes>, contestant: Contestant, paceUs = 0) {
+  /** `thinkTimeUs` is the time between a response and the next write. */
+  constructor(simulation: Simulation<ProtocolTypes>, contestant: Contestant, thinkTimeUs = 0) {
     this.#simulation = simulation;
     this.#contestant = contestant;
-    this.#paceUs = paceUs;
+    this.#thinkTimeUs = thinkTimeUs;
     this.#owner = simulation.attach({
       onTimer: (member) => this.#write(member),
       onOutcome: (id, outcome) => this.#onOutcome(id, outcome),
@@ -37,34 +37,34 @@ export class Writers {
   }
 
   begin(members: readonly number[]): void {
-    this.#isOver = false;
+    this.#isStopped = false;
     for (const member of members) this.#simulation.timer(this.#owner, this.#simulation.nowUs, member);
   }
 
   end(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
   }
 
   #write(member: number): void {
-    if (this.#isOver) return;
+    if (this.#isStopped) return;
     const { nowUs } = this.#simulation;
-    for (const [id, asked] of this.#asked) {
-      if (asked.member !== member) continue;
-      if (nowUs < asked.atUs + RETRY_TIMEOUT_US) return;
-      this.#asked.delete(id);
+    for (const [id, request] of this.#pending) {
+      if (request.member !== member) continue;
+      if (nowUs < request.atUs + RETRY_TIMEOUT_US) return;
+      this.#pending.delete(id);
     }
     const id = this.#simulation.ask(member, this.#contestant.write(++this.#writes));
-    if (id !== 0) this.#asked.set(id, { member, atUs: nowUs });
+    if (id !== 0) this.#pending.set(id, { member, atUs: nowUs });
     this.#simulation.timer(this.#owner, nowUs + RETRY_TIMEOUT_US, member);
   }
 
   #onOutcome(id: number, outcome: unknown): void {
-    const asked = this.#asked.get(id);
-    if (asked === undefined) return;
-    this.#asked.delete(id);
+    const request = this.#pending.get(id);
+    if (request === undefined) return;
+    this.#pending.delete(id);
     const { nowUs, protocol } = this.#simulation;
     const isDone = protocol.answerOf(outcome).completion === 'ok';
-    if (isDone) this.done.push({ askedUs: asked.atUs, answeredUs: nowUs });
-    this.#simulation.timer(this.#owner, nowUs + (isDone ? this.#paceUs : PAUSE_US), asked.member);
+    if (isDone) this.done.push({ askedUs: request.atUs, answeredUs: nowUs });
+    this.#simulation.timer(this.#owner, nowUs + (isDone ? this.#thinkTimeUs : RETRY_DELAY_US), request.member);
   }
 }

@@ -1,4 +1,4 @@
-/** Orders of messages, crashes and lost writes that a reader of the protocol is afraid of. */
+/** Directed tests for risky interleavings of messages, crashes and lost writes. */
 import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import type { PaxosMessage } from '../../../consensus/paxos/index.ts';
@@ -6,16 +6,16 @@ import { SMALL } from '../store/types.ts';
 import { PaxosCluster, type PaxosClusterOptions } from './protocol.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
-const SLOW = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
+const SLOW_DISK = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
 const SEEDS = [1, 2, 3, 4];
 
-function started(options: PaxosClusterOptions): PaxosCluster {
+function startCluster(options: PaxosClusterOptions): PaxosCluster {
   const cluster = new PaxosCluster(options);
   expect(cluster.runUntil(() => cluster.leader() !== 0, 3_000_000)).toBe(true);
   return cluster;
 }
 
-/** Tries until it succeeds, wherever the leader is. */
+/** Retries a write at the current leader. Returns whether it was applied in time. */
 function write(cluster: PaxosCluster, value: string, withinUs = 3_000_000): boolean {
   let id = 0;
   return cluster.runUntil(() => {
@@ -39,12 +39,12 @@ function read(cluster: PaxosCluster): string {
   return text(outcome.answer.response.kvs[0]?.value ?? utf8('nothing'));
 }
 
-const carries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
+const carriesEntries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
 
 describe('on a slow disk', () => {
   it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment (M3)', (members) => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members, diskSpeed: SLOW });
+      const cluster = startCluster({ seed, members, diskSpeed: SLOW_DISK });
       for (const value of ['one', 'two']) {
         expect(write(cluster, value), `seed ${seed}`).toBe(true);
         for (const id of cluster.ids) cluster.crash(id);
@@ -54,13 +54,13 @@ describe('on a slow disk', () => {
     }
   });
 
-  it('a candidate that dies after others have promised, but before its own promise is durable, may use its ballot again (M3)', () => {
+  it('a candidate may reuse its ballot if it crashed after others promised but before its own sync (M3)', () => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members: 3, diskSpeed: SLOW });
+      const cluster = startCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
       expect(write(cluster, 'kept')).toBe(true);
       cluster.crash(cluster.leader());
       let candidate = 0;
-      // Its promises are held back, and come when it asks again in its next incarnation.
+      // Promises to the candidate are held back, and delivered when its next incarnation campaigns.
       cluster.filter = (_, to, message) => {
         if (message.type !== 'promise' || candidate !== 0) return 'deliver';
         candidate = to;
@@ -78,14 +78,14 @@ describe('on a slow disk', () => {
 });
 
 describe('a leader that dies', () => {
-  it('after one other member has accepted an entry leaves open whether it is chosen, but the outcome is the same for all (M4)', () => {
+  it('after one acceptance leaves the entry undecided, but all members see the same outcome (M4)', () => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members: 3 });
+      const cluster = startCluster({ seed, members: 3 });
       expect(write(cluster, 'before')).toBe(true);
       const leader = cluster.leader();
-      const [lucky = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
+      const [acceptor = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
       cluster.filter = (from, to, message) =>
-        from === leader && to === other && carries(message) ? 'drop' : 'deliver';
+        from === leader && to === other && carriesEntries(message) ? 'drop' : 'deliver';
       cluster.propose(leader, put('perhaps'));
       cluster.run(1_000);
       cluster.crash(leader);
@@ -93,14 +93,14 @@ describe('a leader that dies', () => {
       const found = read(cluster);
       expect(['before', 'perhaps']).toContain(found);
       cluster.restart(leader);
-      cluster.crash(lucky);
+      cluster.crash(acceptor);
       expect(read(cluster), `seed ${seed}`).toBe(found);
     }
   });
 
-  it('is followed by one that must first learn from a member which has compacted its log (M1)', () => {
+  it('has a successor that must first catch up from a member with a compacted log (M1)', () => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members: 3, ...SMALL });
+      const cluster = startCluster({ seed, members: 3, ...SMALL });
       const leader = cluster.leader();
       const [behind = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
       cluster.partition([behind], [leader, other]);
@@ -121,7 +121,7 @@ describe('a leader that dies', () => {
 describe('leadership', () => {
   it('is not disturbed by a member that returns after a long absence (M7, R12)', () => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members: 5 });
+      const cluster = startCluster({ seed, members: 5 });
       cluster.run(500_000);
       const leader = cluster.leader();
       const ballot = cluster.member(leader).status()?.term;
@@ -137,9 +137,9 @@ describe('leadership', () => {
     }
   });
 
-  it('moves away from a member that everyone hears but that hears nobody (M8, R11)', () => {
+  it('moves away from a member that can send but not receive (M8, R11)', () => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members: 5 });
+      const cluster = startCluster({ seed, members: 5 });
       cluster.run(500_000);
       const deaf = cluster.leader();
       for (const id of cluster.ids) if (id !== deaf) cluster.blockOneWay(id, deaf);
@@ -151,9 +151,9 @@ describe('leadership', () => {
     }
   });
 
-  it('is handed over at once, while writes continue (R22)', () => {
+  it('is transferred immediately, while writes continue (R22)', () => {
     for (const seed of SEEDS) {
-      const cluster = started({ seed, members: 3, timing: { electionTimeoutUs: 1_000_000 } });
+      const cluster = startCluster({ seed, members: 3, timing: { electionTimeoutUs: 1_000_000 } });
       cluster.run(500_000);
       const leader = cluster.leader();
       const other = cluster.ids.find((id) => id !== leader) ?? 0;
@@ -173,12 +173,12 @@ describe('leadership', () => {
     }
   });
 
-  it('is regained in a higher ballot after a member has promised one to a candidate that is gone (M7)', () => {
-    const cluster = started({ seed: 5, members: 3 });
+  it('is regained with a higher ballot after a member promised a candidate that then crashed (M7)', () => {
+    const cluster = startCluster({ seed: 5, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     const leader = cluster.leader();
     const [gone = 0, other = 0] = cluster.ids.filter((id) => id !== leader);
-    // Two members miss their leader for a moment, and one of them promises the other one its ballot.
+    // Two members briefly lose their leader, and one of them promises the other's ballot.
     cluster.filter = (from, to, message) => {
       if (message.type === 'prepare') return from === gone && to === other ? 'deliver' : 'drop';
       return from === leader || message.type === 'promise' ? 'drop' : 'deliver';

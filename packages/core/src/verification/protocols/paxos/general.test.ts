@@ -2,17 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { generalPaxos } from './searches.ts';
 
 const SEEDS = 10;
-/** A failing seed names the command that sets this. */
-const only = process.env['POLDER_SEED'];
+/** Runs only this seed. A failure prints the command that sets it. */
+const onlySeed = process.env['POLDER_SEED'];
 
 describe('Paxos under random faults', () => {
-  it('keeps every promise in every seed, and makes progress after the faults end (M1, M2, M3, M4, M5, M6, M7, M8, M9, D7)', () => {
-    const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
+  it('holds all invariants, and makes progress after the faults (M1, M2, M3, M4, M5, M6, M7, M8, M9, D7)', () => {
+    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPaxos().run(range);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/paxos/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
-    if (only !== undefined) return;
+    if (onlySeed !== undefined) return;
     // D5: a campaign in which nothing happened proves nothing.
     expect(report.undecided).toBe(0);
     expect(report.counts['elections']).toBeGreaterThan(2 * SEEDS);

@@ -12,8 +12,8 @@ import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { fingerprintOf, StoreInvariants } from '../store/invariants.ts';
 
-/** Ballots stay far below this number in any run. */
-const BALLOTS = 2 ** 30;
+/** An upper bound on ballots, used to pack an index and a ballot into one key. */
+const BALLOT_LIMIT = 2 ** 30;
 
 /** A message or write that takes effect once the write sequence number `after` is durable. */
 type Pending = { readonly after: number } & (
@@ -21,22 +21,25 @@ type Pending = { readonly after: number } & (
   | { readonly type: 'promise'; readonly ballot: number }
 );
 
-/** What is known of one member. */
-interface Seen {
-  /** These fields concern the member's current incarnation. */
+/** The observed state of one member. */
+interface ObservedMember {
+  /** This and the next four fields are reset at each crash. */
   pending: Pending[];
   commitIndex: number;
   appliedIndex: number;
   appliedTerm: number;
   promised: number;
-  /** These fields span all incarnations on the current disk: what the member told others, and what was durable. */
+  /**
+   * The remaining fields survive crashes, until the disk is wiped. This is the highest ballot durably promised or
+   * accepted.
+   */
   saidBallot: number;
   everApplied: number;
-  /** What it accepted durably, except entries that a snapshot covered at its last start. */
+  /** The durably accepted entries, except those that a snapshot covered at the last start. */
   accepted: [index: number, ballot: number][];
 }
 
-interface Proposed {
+interface Proposal {
   readonly fingerprint: number;
   /** The members that have accepted the proposal durably, one bit for each. */
   acceptors: number;
@@ -44,14 +47,14 @@ interface Proposed {
   readonly fills: boolean;
 }
 
-interface Chosen {
+interface ChosenValue {
   readonly ballot: number;
   readonly fingerprint: number;
   readonly fills: boolean;
 }
 
 /** A chosen configuration, which governs the indexes after its own. */
-interface Ruling {
+interface ChosenConfiguration {
   readonly index: number;
   /** The ballot that chose it. Lower ballots choose nothing under it, because their leaders did not know it. */
   readonly ballot: number;
@@ -60,25 +63,25 @@ interface Ruling {
 }
 
 export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
-  #seen: Seen[];
-  /** Proposals, by index * BALLOTS + ballot. */
-  #proposed = new Map<number, Proposed>();
+  #observed: ObservedMember[];
+  /** Proposals, by index * BALLOT_LIMIT + ballot. */
+  #proposals = new Map<number, Proposal>();
   /** For each index, the proposal that a majority has accepted in one ballot. */
-  #chosen = new Map<number, Chosen>();
-  /** Number of indexes at which the chosen entry came too late and was applied as a no-op. */
+  #chosen = new Map<number, ChosenValue>();
+  /** Number of indexes whose chosen entry was applied as a no-op, because it followed entries of a newer leader. */
   late = 0;
-  #rulings: Ruling[];
+  #configurations: ChosenConfiguration[];
   /** Indexes with a proposed configuration that nobody has learned yet. The voters for later indexes are undecided. */
-  #open = new Set<number>();
-  /** What was durably accepted after an open index, by index * BALLOTS + ballot. */
+  #undecidedConfigs = new Set<number>();
+  /** Durably accepted proposals that wait for an earlier configuration, by index * BALLOT_LIMIT + ballot. */
   #waiting = new Set<number>();
 
   /** The first `founders` members bootstrap the cluster. The others may be added later. */
   constructor(members: number, violated: RunContext['violated'], founders: number) {
     super(violated);
-    this.#seen = Array.from({ length: members + 1 }, nothingSeen);
+    this.#observed = Array.from({ length: members + 1 }, newObservedMember);
     const voters = Array.from({ length: founders }, (_, i) => i + 1);
-    this.#rulings = [{ index: 0, ballot: 0, voters, joint: false }];
+    this.#configurations = [{ index: 0, ballot: 0, voters, joint: false }];
     this.noteVoters(voters);
   }
 
@@ -92,12 +95,9 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   // ── Incarnations ──────────────────────────────────────────────────────────────────────────────────────────
 
-  /**
-   * Everything that a member told others was durable before, so the member still knows it after a restart (zoo rule
-   * M3).
-   */
+  /** Checks that a restarted member still has everything that it promised, accepted or applied (zoo rule M3). */
   onStart(member: number, { term, accepted = [], snapshotIndex }: Recovered): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     if (term < seen.saidBallot) {
       this.violated('Memory', `member ${member} promised ballot ${seen.saidBallot}, and starts again with ${term}`);
     }
@@ -118,33 +118,30 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   onCrash(member: number): void {
-    const { saidBallot, everApplied, accepted } = this.#of(member);
-    this.#seen[member] = { ...nothingSeen(), saidBallot, everApplied, accepted };
+    const { saidBallot, everApplied, accepted } = this.#getMember(member);
+    this.#observed[member] = { ...newObservedMember(), saidBallot, everApplied, accepted };
   }
 
   /** The member has a new disk. It has forgotten everything and must not act as if it remembered (zoo rule M6). */
   onWiped(member: number): void {
-    this.#seen[member] = nothingSeen();
+    this.#observed[member] = newObservedMember();
   }
 
   onInstalled(member: number, _: number, term: number): void {
     this.installed++;
-    this.#of(member).appliedTerm = term;
+    this.#getMember(member).appliedTerm = term;
   }
 
   onLoaded(member: number, appliedIndex: number): void {
-    this.#of(member).appliedIndex = appliedIndex;
-    // The state does not contain the term of its last entry. The first member that applied the entry told it.
-    this.#of(member).appliedTerm = this.applied[appliedIndex - 1]?.term ?? 0;
+    this.#getMember(member).appliedIndex = appliedIndex;
+    // The state does not contain the term of its last entry, so it is taken from the record of applied entries.
+    this.#getMember(member).appliedTerm = this.applied[appliedIndex - 1]?.term ?? 0;
   }
 
-  /**
-   * A member that starts, or has installed a snapshot, knows the voters of its time. One that joins knows none at
-   * first.
-   */
+  /** Checks the voters of a member that starts or has installed a snapshot. A joining member may know none yet. */
   onMembers(member: number, { configuration, commitIndex }: ReplicaStatus): void {
-    const voters = votersOf(configuration);
-    const expected = this.#rulingAt(commitIndex + 1).voters;
+    const voters = getVoters(configuration);
+    const expected = this.#configurationAt(commitIndex + 1).voters;
     if (String(voters) === String(expected) || configuration.members.length === 0) return;
     this.violated(
       'Membership',
@@ -153,27 +150,27 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   /**
-   * The voters change in two steps: the new ones choose, and then the old ones leave (consensus/paxos/SPEC.md,
-   * "Membership").
+   * Checks that voters change in two steps: the new ones take over, and then the old ones leave
+   * (consensus/paxos/SPEC.md, "Membership").
    */
   #onConfiguration({ index, command }: Entry): void {
     const configuration = decodeConfiguration(command);
     const { ballot } = defined(this.#chosen.get(index), 'what is learned was chosen');
-    const before = defined(this.#rulings.at(-1), 'there always is one');
-    const voters = votersOf(configuration);
+    const before = defined(this.#configurations.at(-1), 'there always is one');
+    const voters = getVoters(configuration);
     const { joint } = configuration;
     if (joint ? before.joint : String(voters) !== String(before.voters)) {
       const sentence = `the configuration at index ${index} does not follow from the one before it`;
       this.violated('Membership', `${sentence}: voters [${before.voters}], then [${voters}]`);
     }
-    this.#rulings.push({ index, ballot, voters, joint });
+    this.#configurations.push({ index, ballot, voters, joint });
     this.newest = configuration;
     this.noteVoters(voters);
   }
 
-  #rulingAt(index: number): Ruling {
+  #configurationAt(index: number): ChosenConfiguration {
     return defined(
-      this.#rulings.findLast((ruling) => ruling.index < index),
+      this.#configurations.findLast((chosenConfig) => chosenConfig.index < index),
       'the first members rule from index 1',
     );
   }
@@ -181,11 +178,11 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   // ── Accepting and choosing (§2.2) ─────────────────────────────────────────────────────────────────────────
 
   onEffect(member: number, effect: Effect<PaxosMessage>): void {
-    if (effect.type === 'apply' && this.#open.delete(effect.entry.index)) {
+    if (effect.type === 'apply' && this.#undecidedConfigs.delete(effect.entry.index)) {
       if (isConfiguration(effect.entry)) this.#onConfiguration(effect.entry);
-      for (const key of this.#waiting) this.#choose(Math.floor(key / BALLOTS), key % BALLOTS);
+      for (const key of this.#waiting) this.#checkChosen(Math.floor(key / BALLOT_LIMIT), key % BALLOT_LIMIT);
     }
-    const { pending } = this.#of(member);
+    const { pending } = this.#getMember(member);
     if (effect.type === 'persist' && effect.record.type === 'accepted') {
       const { accepted } = effect.record;
       this.#onAccepted(member, accepted);
@@ -201,7 +198,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    * higher ballot proposes the same value.
    */
   #onAccepted(member: number, { ballot, entry }: Accepted): void {
-    const { saidBallot } = this.#of(member);
+    const { saidBallot } = this.#getMember(member);
     const { index } = entry;
     if (ballot < saidBallot) {
       const sentence = `member ${member} accepted ballot ${ballot} at ${index}, after it had promised ${saidBallot}`;
@@ -213,17 +210,17 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
       const sentence = `ballot ${ballot} proposes another entry for index ${index} than ballot ${chosen.ballot} chose`;
       this.violated('One value chosen', sentence, { term: ballot, index });
     }
-    if (isConfiguration(entry) && chosen === undefined) this.#open.add(index);
-    const proposed = this.#proposed.get(index * BALLOTS + ballot);
+    if (isConfiguration(entry) && chosen === undefined) this.#undecidedConfigs.add(index);
+    const proposed = this.#proposals.get(index * BALLOT_LIMIT + ballot);
     if (proposed === undefined)
-      this.#proposed.set(index * BALLOTS + ballot, { fingerprint, acceptors: 0, fills: entry.term === 0 });
+      this.#proposals.set(index * BALLOT_LIMIT + ballot, { fingerprint, acceptors: 0, fills: entry.term === 0 });
     else if (proposed.fingerprint !== fingerprint) {
       this.violated('One proposal', `ballot ${ballot} has two proposals for index ${index}`);
     }
   }
 
   onPersisted(member: number, mark: number): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     if (seen.pending.length === 0) return;
     for (const each of seen.pending) {
       if (each.after > mark) continue;
@@ -234,29 +231,29 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   #onDurable(member: number, index: number, ballot: number): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     seen.accepted.push([index, ballot]);
-    const proposed = defined(this.#proposed.get(index * BALLOTS + ballot), 'what is durable was written');
+    const proposed = defined(this.#proposals.get(index * BALLOT_LIMIT + ballot), 'what is durable was written');
     proposed.acceptors |= 1 << member;
-    this.#choose(index, ballot);
+    this.#checkChosen(index, ballot);
   }
 
   /**
    * A value is chosen when a majority of the voters has accepted it in one ballot. No other value is ever chosen for
    * that index (§2.2, P2).
    */
-  #choose(index: number, ballot: number): void {
-    const key = index * BALLOTS + ballot;
-    for (const open of this.#open) {
+  #checkChosen(index: number, ballot: number): void {
+    const key = index * BALLOT_LIMIT + ballot;
+    for (const open of this.#undecidedConfigs) {
       if (open >= index) continue;
       this.#waiting.add(key);
       return;
     }
     this.#waiting.delete(key);
-    const ruling = this.#rulingAt(index);
-    const { fingerprint, fills, acceptors } = defined(this.#proposed.get(key), 'it was proposed');
-    const accepted = ruling.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
-    if (accepted.length * 2 <= ruling.voters.length || ballot < ruling.ballot) return;
+    const chosenConfig = this.#configurationAt(index);
+    const { fingerprint, fills, acceptors } = defined(this.#proposals.get(key), 'it was proposed');
+    const accepted = chosenConfig.voters.filter((voter) => (acceptors & (1 << voter)) !== 0);
+    if (accepted.length * 2 <= chosenConfig.voters.length || ballot < chosenConfig.ballot) return;
     const chosen = this.#chosen.get(index);
     if (chosen === undefined) this.#chosen.set(index, { fingerprint, ballot, fills });
     else if (chosen.fingerprint !== fingerprint) {
@@ -271,7 +268,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   // ── Learning (§2.3) ───────────────────────────────────────────────────────────────────────────────────────
 
   onApplied(member: number, entry: Entry): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     const { index, term } = entry;
     if (index !== seen.appliedIndex + 1) {
       this.violated('Apply order', `member ${member} applied index ${index} after ${seen.appliedIndex}`);
@@ -289,7 +286,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
     const chosen = this.#chosen.get(entry.index);
     if (chosen === undefined) this.violated('Chosen', `index ${entry.index} was applied before anything was chosen`);
     else if (chosen.fingerprint !== fingerprint) {
-      // Only a no-op may replace the chosen entry, if that came too late.
+      // Only a no-op may replace the chosen entry, which happens if it follows entries of a newer leader.
       if (entry.origin !== null || entry.command.length > 0) {
         this.violated('Chosen', `index ${entry.index} was applied as something that was not chosen`);
       }
@@ -298,7 +295,7 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
   }
 
   onStatus(member: number, { role, term, commitIndex, lastIndex }: ReplicaStatus): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     if (term < seen.promised) {
       this.violated('Promise', `member ${member} went back from ballot ${seen.promised} to ${term}`);
     }
@@ -318,10 +315,10 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
    * Checks P2b once more for the whole run, because a higher ballot may have proposed before the lower one was chosen.
    */
   sweep(): void {
-    for (const [key, { fingerprint }] of this.#proposed) {
-      const index = Math.floor(key / BALLOTS);
+    for (const [key, { fingerprint }] of this.#proposals) {
+      const index = Math.floor(key / BALLOT_LIMIT);
       const chosen = this.#chosen.get(index);
-      if (chosen === undefined || key % BALLOTS <= chosen.ballot || fingerprint === chosen.fingerprint) continue;
+      if (chosen === undefined || key % BALLOT_LIMIT <= chosen.ballot || fingerprint === chosen.fingerprint) continue;
       this.violated('One value chosen', `a later ballot proposed another entry for index ${index} than was chosen`, {
         index,
       });
@@ -330,25 +327,25 @@ export class PaxosInvariants extends StoreInvariants<PaxosMessage> {
 
   override archive(field: Archive): void {
     super.archive(field);
-    this.#seen = field(json(), this.#seen);
-    this.#proposed = field(jsonMap(), this.#proposed);
+    this.#observed = field(json(), this.#observed);
+    this.#proposals = field(jsonMap(), this.#proposals);
     this.#chosen = field(jsonMap(), this.#chosen);
     this.late = field(varint, this.late);
-    this.#rulings = field(json(), this.#rulings);
-    this.#open = field(jsonSet(), this.#open);
+    this.#configurations = field(json(), this.#configurations);
+    this.#undecidedConfigs = field(jsonSet(), this.#undecidedConfigs);
     this.#waiting = field(jsonSet(), this.#waiting);
   }
 
-  #of(member: number): Seen {
-    return defined(this.#seen[member], 'a member has an id from 1 to n');
+  #getMember(member: number): ObservedMember {
+    return defined(this.#observed[member], 'a member has an id from 1 to n');
   }
 }
 
-function nothingSeen(): Seen {
-  const life = { pending: [], commitIndex: 0, appliedIndex: 0, appliedTerm: 0, promised: 0 };
-  return { ...life, saidBallot: 0, everApplied: 0, accepted: [] };
+function newObservedMember(): ObservedMember {
+  const incarnation = { pending: [], commitIndex: 0, appliedIndex: 0, appliedTerm: 0, promised: 0 };
+  return { ...incarnation, saidBallot: 0, everApplied: 0, accepted: [] };
 }
 
-function votersOf(configuration: Configuration): readonly number[] {
+function getVoters(configuration: Configuration): readonly number[] {
   return votingSets(configuration)[0] ?? [];
 }

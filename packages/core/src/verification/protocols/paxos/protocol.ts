@@ -11,7 +11,7 @@ import { PaxosInvariants } from './invariants.ts';
 /** Options of `paxos`. */
 export type PaxosSimulationOptions = StoreOptions<PaxosMessage, PaxosRules>;
 
-/** What a bug changes in members that run Paxos. */
+/** How an injected bug changes members that run Paxos. */
 export type PaxosSabotage = Sabotage<PaxosMessage, PaxosRules>;
 
 export const PAXOS_DEFINITION: StoreProtocolDefinition<PaxosMessage, PaxosRules, PaxosInvariants> = {

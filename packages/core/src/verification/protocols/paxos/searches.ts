@@ -25,17 +25,17 @@ import { SMALL, type StoreTypes } from '../store/types.ts';
 import { kv } from '../store/workloads/kv.ts';
 import { type PaxosSimulationOptions, paxos } from './protocol.ts';
 
-const membersOf =
+const protocolFactory =
   (options: PaxosSimulationOptions): Create =>
-  (members, drawn) =>
-    paxos(members, { ...SMALL, ...drawn, ...options });
+  (members, randomOptions) =>
+    paxos(members, { ...SMALL, ...randomOptions, ...options });
 
 /** Returns the general campaign of Paxos, which `polder hunt` runs. */
 export function generalPaxos(
   options: PaxosSimulationOptions = {},
   settings: Partial<ScenarioOptions<StoreTypes>> = {},
 ): Scenario<StoreTypes> {
-  return generalSearch('paxos', membersOf(options), settings);
+  return generalSearch('paxos', protocolFactory(options), settings);
 }
 
 /**
@@ -43,7 +43,7 @@ export function generalPaxos(
  * off.
  */
 export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return membershipStorm('paxos-membership-storm', membersOf(options));
+  return membershipStorm('paxos-membership-storm', protocolFactory(options));
 }
 
 /**
@@ -51,12 +51,12 @@ export function paxosMembershipStorm(options: PaxosSimulationOptions = {}): Scen
  * network and processes fail. The leader decides each step by the current membership.
  */
 export function paxosMembershipWalk(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return membershipReplaced('paxos-membership', membersOf(options));
+  return membershipReplaced('paxos-membership', protocolFactory(options));
 }
 
 /**
- * Returns a campaign in which leaders change all the time, so that entries of one leader turn up after those of the
- * next (consensus/paxos/SPEC.md, "Order").
+ * Returns a campaign in which leaders change all the time, so that one leader's entries surface after its successor's
+ * (consensus/paxos/SPEC.md, "Order").
  */
 export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
   return scenario<StoreTypes>({
@@ -84,12 +84,12 @@ export function paxosStorm(options: PaxosSimulationOptions = {}): Scenario<Store
 
 /** Returns a campaign in which all members restart at the same moment, and others join. */
 export function paxosRestarts(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return restarts('paxos-restarts', membersOf(options));
+  return restarts('paxos-restarts', protocolFactory(options));
 }
 
 /** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
 export function paxosBadDisks(options: PaxosSimulationOptions = {}): Scenario<StoreTypes> {
-  return badDisks('paxos-bad-disks', membersOf(options));
+  return badDisks('paxos-bad-disks', protocolFactory(options));
 }
 
 /** The scenarios of `polder hunt`, by name. */

@@ -11,7 +11,7 @@ import { PBFT_MESSAGE_TYPES, type Suspicion, type Unsigned } from '../../../cons
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
 import { PBFT_RULES } from '../../../consensus/pbft/rules.ts';
 import { json } from '../../simulation/json-codecs.ts';
-import { decoded, encodedMessage, invalidSignature, readableIn, sealsOf } from './frames.ts';
+import { decodeFrame, encodeFrame, invalidSignature, tryDecodeFrame, createSigner } from './frames.ts';
 
 export const BEHAVIOURS = [
   'honest',
@@ -53,60 +53,60 @@ interface Held {
 const HELD = record<Held>({ to: varint, frame: bytes, atUs: varint });
 const CHANGES_EVERY_US = 250_000;
 /** How many frames or batches a Byzantine member remembers. Older ones are already decided. */
-const REMEMBERED = 24;
+const MAX_REMEMBERED = 24;
 const SUSPICION = PBFT_MESSAGE_TYPES.indexOf('suspicion');
-const CONCERN = { behaviour: 1, chance: 2 } as const;
+const STREAM = { behaviour: 1, chance: 2 } as const;
 
 export class ByzantineMember extends Archived {
   readonly #options: ByzantineOptions;
   readonly #proofs: Proofs;
   #draws = 0;
-  #lies = 0;
+  #tamperCount = 0;
   /** Frames of other members, for replay attacks. */
-  #heard: Uint8Array[] = [];
-  /** Digests of batches, each with the digest of the batch that other members received instead. */
-  #twins: (readonly [string, string])[] = [];
+  #capturedFrames: Uint8Array[] = [];
+  /** Pairs of a batch's digest and the digest of the conflicting batch that other members received. */
+  #conflictingDigests: (readonly [string, string])[] = [];
   #held: Held[] = [];
-  /** The frame that it decoded last, because most frames go to all other members. Not part of the saved state. */
-  #newest: { readonly frame: Uint8Array; readonly message: Outgoing } | null = null;
+  /** The last decoded frame, cached because most frames are broadcast. Not part of the saved state. */
+  #lastDecoded: { readonly frame: Uint8Array; readonly message: Outgoing } | null = null;
 
   constructor(options: ByzantineOptions) {
     super();
     const { member, members, window } = options;
     this.#options = options;
-    this.#proofs = new Proofs({ member, members, window, seals: sealsOf(member), rules: PBFT_RULES });
+    this.#proofs = new Proofs({ member, members, window, seals: createSigner(member), rules: PBFT_RULES });
   }
 
   get lies(): number {
-    return this.#lies;
+    return this.#tamperCount;
   }
 
   get deadlineUs(): number {
-    return this.#held.reduce((least, { atUs }) => Math.min(least, atUs), Number.POSITIVE_INFINITY);
+    return this.#held.reduce((earliest, { atUs }) => Math.min(earliest, atUs), Number.POSITIVE_INFINITY);
   }
 
   /** The current behaviour, which all Byzantine members share and which changes from time to time. */
   get behaviour(): Behaviour {
     const { collusionSeed, nowUs } = this.#options;
     const epoch = Math.floor(nowUs() / CHANGES_EVERY_US);
-    return BEHAVIOURS[scaled(draw(collusionSeed, CONCERN.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
+    return BEHAVIOURS[scaled(draw(collusionSeed, STREAM.behaviour, 0, epoch), BEHAVIOURS.length)] ?? 'honest';
   }
 
   hear(frame: Uint8Array): void {
-    if (this.#oneIn(4)) this.#heard = [...this.#heard.slice(1 - REMEMBERED), frame];
-    const message = frame[0] === SUSPICION ? readableIn(frame) : null;
-    if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member)) this.#second(message);
+    if (this.#oneIn(4)) this.#capturedFrames = [...this.#capturedFrames.slice(1 - MAX_REMEMBERED), frame];
+    const message = frame[0] === SUSPICION ? tryDecodeFrame(frame) : null;
+    if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member)) this.#backSuspicion(message);
   }
 
-  /** Tells only the member that suspects the primary that it does so too, or that everybody does. */
-  #second(heard: Suspicion): void {
+  /** Backs a member's suspicion of the primary, to that member only: with its own suspicion or a forged quorum. */
+  #backSuspicion(heard: Suspicion): void {
     const { member, members, send } = this.#options;
     if (!members.includes(heard.member)) return;
     const own = this.#sign({ ...heard, member });
-    const isInvented = this.#oneIn(2);
-    const proof = [heard, ...members.map((by) => (isInvented ? { ...own, member: by } : own))].slice(0, members.length);
-    this.#lies++;
-    send(heard.member, encodedMessage(this.#oneIn(4) ? { type: 'suspected', proof } : own));
+    const isForged = this.#oneIn(2);
+    const proof = [heard, ...members.map((by) => (isForged ? { ...own, member: by } : own))].slice(0, members.length);
+    this.#tamperCount++;
+    send(heard.member, encodeFrame(this.#oneIn(4) ? { type: 'suspected', proof } : own));
   }
 
   onTick(): void {
@@ -119,25 +119,25 @@ export class ByzantineMember extends Archived {
     const { byzantine, send, nowUs, delayUs } = this.#options;
     const { behaviour } = this;
     if (behaviour === 'honest' || byzantine.includes(to)) return send(to, frame);
-    if (this.#newest?.frame !== frame) this.#newest = { frame, message: decoded(frame) };
-    const { message } = this.#newest;
+    if (this.#lastDecoded?.frame !== frame) this.#lastDecoded = { frame, message: decodeFrame(frame) };
+    const { message } = this.#lastDecoded;
     if (behaviour === 'slow' && (message.type === 'proposal' || message.type === 'newView')) {
-      this.#lies++;
+      this.#tamperCount++;
       this.#held.push({ to, frame, atUs: nowUs() + delayUs });
       return;
     }
     if (behaviour === 'noise' && this.#oneIn(4)) return this.#garble(to, frame);
-    if (behaviour === 'old news') this.#repeat(to);
-    const said = this.#say(behaviour, to, message);
-    if (said.length !== 1 || said[0] !== message) this.#lies++;
-    for (const each of said) send(to, each === message ? frame : encodedMessage(each));
+    if (behaviour === 'old news') this.#replayOldFrame(to);
+    const outgoing = this.#tamper(behaviour, to, message);
+    if (outgoing.length !== 1 || outgoing[0] !== message) this.#tamperCount++;
+    for (const each of outgoing) send(to, each === message ? frame : encodeFrame(each));
   }
 
-  #say(behaviour: Behaviour, to: number, message: Outgoing): readonly Outgoing[] {
+  #tamper(behaviour: Behaviour, to: number, message: Outgoing): readonly Outgoing[] {
     // View changes are rare, so it tampers with them regardless of its current behaviour.
-    if (message.type === 'newView' && behaviour !== 'silent' && this.#oneIn(2)) return [this.#falseNewView(message)];
+    if (message.type === 'newView' && behaviour !== 'silent' && this.#oneIn(2)) return [this.#forgeNewView(message)];
     if (message.type === 'viewChange' && behaviour !== 'silent' && this.#oneIn(2))
-      return [this.#oneIn(2) ? this.#forgetful(message.view) : this.#forgedChange(message.view, message.stable)];
+      return [this.#oneIn(2) ? this.#emptyViewChange(message.view) : this.#forgeViewChange(message.view, message.stable)];
     switch (behaviour) {
       case 'silent':
         return [];
@@ -150,16 +150,16 @@ export class ByzantineMember extends Archived {
             ? [message, this.#equivocate(message)]
             : [message];
       case 'other digests':
-        return this.#oneIn(2) ? [this.#misquoted(message)] : [message];
+        return this.#oneIn(2) ? [this.#withWrongDigest(message)] : [message];
       case 'forgets in view changes':
-        return message.type === 'status' ? [message, this.#forgetful(message.view + 1)] : [message];
+        return message.type === 'status' ? [message, this.#emptyViewChange(message.view + 1)] : [message];
       case 'forged proofs':
         if (message.type !== 'status' || !this.#oneIn(6)) return [message];
-        return [message, this.#forgedChange(message.view + 1, message.stable), this.#forgedCommits(message)];
+        return [message, this.#forgeViewChange(message.view + 1, message.stable), this.#forgeCommits(message)];
       case 'wrong answers':
         return [message.type === 'reply' ? this.#sign({ ...message, result: encodeBatch([]) }) : message];
       case 'far numbers':
-        return message.type === 'proposal' ? [message, this.#farAhead(message)] : [message];
+        return message.type === 'proposal' ? [message, this.#skipAhead(message)] : [message];
       case 'honest':
       case 'noise':
       case 'old news':
@@ -173,59 +173,59 @@ export class ByzantineMember extends Archived {
   /** Equivocates: each batch has two versions, and Byzantine members vote for both. The receiver's ID selects one. */
   #equivocate(message: Outgoing): Outgoing {
     if (message.type === 'prepare' || message.type === 'commit') {
-      const twin = this.#twins.find(([digest]) => digest === message.digest);
+      const twin = this.#conflictingDigests.find(([digest]) => digest === message.digest);
       return twin === undefined ? message : this.#sign({ ...message, digest: twin[1] });
     }
     if (message.type !== 'proposal') return message;
     const batch = message.batch.slice(1);
     const digest = this.#proofs.digestOf(batch);
-    this.#twins = [...this.#twins.slice(1 - REMEMBERED), [message.prePrepare.digest, digest]];
+    this.#conflictingDigests = [...this.#conflictingDigests.slice(1 - MAX_REMEMBERED), [message.prePrepare.digest, digest]];
     return { ...message, prePrepare: this.#sign({ ...message.prePrepare, digest }), batch };
   }
 
-  #misquoted(message: Outgoing): Outgoing {
+  #withWrongDigest(message: Outgoing): Outgoing {
     if (message.type !== 'prepare' && message.type !== 'commit' && message.type !== 'checkpoint') return message;
     return this.#sign({ ...message, digest: this.#proofs.nothing });
   }
 
   /** Returns a validly signed view change which claims that nothing was prepared. */
-  #forgetful(view: number): ViewChange {
+  #emptyViewChange(view: number): ViewChange {
     const { member } = this.#options;
     return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared: [] });
   }
 
   /**
-   * Returns a view change which claims that nothing was prepared for any number in use. Its proofs are many votes of
-   * this member, or invented votes of others.
+   * Returns a view change which claims that the empty batch was prepared at every sequence number in the window. Its
+   * proofs are duplicate votes of this member, or forged votes of others.
    */
-  #forgedChange(view: number, stable: number): ViewChange {
+  #forgeViewChange(view: number, stable: number): ViewChange {
     const { member, members, window } = this.#options;
     const primary = this.#proofs.primaryOf(view - 1);
     const others = members.filter((by) => by !== primary);
-    const isInvented = this.#oneIn(2);
+    const isForged = this.#oneIn(2);
     const prepared = Array.from({ length: window }, (_, i) => ({
       prePrepare: this.#vote('prePrepare', primary, view - 1, stable + 1 + i, true),
-      prepares: others.map((by) => this.#vote('prepare', by, view - 1, stable + 1 + i, isInvented)),
+      prepares: others.map((by) => this.#vote('prepare', by, view - 1, stable + 1 + i, isForged)),
     }));
     return this.#proofs.sign<ViewChange>({ type: 'viewChange', member, view, stable: 0, proof: [], prepared });
   }
 
-  #forgedCommits({ view, executed }: Extract<Outgoing, { type: 'status' }>): Outgoing {
-    const isInvented = this.#oneIn(2);
-    const commits = this.#options.members.map((by) => this.#vote('commit', by, view, executed + 1, isInvented));
+  #forgeCommits({ view, executed }: Extract<Outgoing, { type: 'status' }>): Outgoing {
+    const isForged = this.#oneIn(2);
+    const commits = this.#options.members.map((by) => this.#vote('commit', by, view, executed + 1, isForged));
     return { type: 'committed', commits, batch: [] };
   }
 
   /** Returns a vote for the empty batch: with an invalid signature of another member, or validly signed by this one. */
-  #vote(type: Vote['type'], by: number, view: number, sequence: number, isInvented: boolean): Vote {
+  #vote(type: Vote['type'], by: number, view: number, sequence: number, isForged: boolean): Vote {
     const { member } = this.#options;
     const vote = { type, member, view, sequence, digest: this.#proofs.nothing } as const;
-    if (by === member || !isInvented) return this.#proofs.sign<Vote>(vote);
+    if (by === member || !isForged) return this.#proofs.sign<Vote>(vote);
     return { ...vote, member: by, signature: invalidSignature(by) };
   }
 
   /** Returns a new view that replaces everything that was prepared. */
-  #falseNewView(message: Extract<Outgoing, { type: 'newView' }>): Outgoing {
+  #forgeNewView(message: Extract<Outgoing, { type: 'newView' }>): Outgoing {
     const { member } = this.#options;
     const { view, prePrepares, viewChanges } = message;
     const others = prePrepares.map(({ sequence }) => {
@@ -242,7 +242,7 @@ export class ByzantineMember extends Archived {
   }
 
   /** Returns the same batch again, with a sequence number that is too early or outside the window. */
-  #farAhead(message: Extract<Outgoing, { type: 'proposal' }>): Outgoing {
+  #skipAhead(message: Extract<Outgoing, { type: 'proposal' }>): Outgoing {
     const sequence = message.prePrepare.sequence + 1 + this.#below(4 * this.#options.window);
     return { ...message, prePrepare: this.#sign({ ...message.prePrepare, sequence }) };
   }
@@ -252,18 +252,18 @@ export class ByzantineMember extends Archived {
     const garbled = frame.slice(0, 1 + this.#below(frame.length));
     const at = this.#below(garbled.length);
     garbled[at] = this.#below(256);
-    this.#lies++;
+    this.#tamperCount++;
     this.#options.send(to, garbled);
   }
 
-  #repeat(to: number): void {
-    const old = this.#heard[this.#below(Math.max(1, this.#heard.length))];
+  #replayOldFrame(to: number): void {
+    const old = this.#capturedFrames[this.#below(Math.max(1, this.#capturedFrames.length))];
     if (old === undefined || !this.#options.members.includes(to)) return;
-    this.#lies++;
+    this.#tamperCount++;
     this.#options.send(to, old);
   }
 
-  /** Signs a changed statement. */
+  /** Signs a tampered statement. */
   #sign<S extends Statement>(statement: S): S {
     return this.#proofs.sign<S>(statement as unknown as Unsigned<S>);
   }
@@ -274,14 +274,14 @@ export class ByzantineMember extends Archived {
 
   #below(bound: number): number {
     const { collusionSeed, member } = this.#options;
-    return scaled(draw(collusionSeed, CONCERN.chance, member, this.#draws++), bound);
+    return scaled(draw(collusionSeed, STREAM.chance, member, this.#draws++), bound);
   }
 
   archive(field: Archive): void {
     this.#draws = field(varint, this.#draws);
-    this.#lies = field(varint, this.#lies);
-    this.#heard = field(list(bytes), this.#heard);
-    this.#twins = field(json(), this.#twins);
+    this.#tamperCount = field(varint, this.#tamperCount);
+    this.#capturedFrames = field(list(bytes), this.#capturedFrames);
+    this.#conflictingDigests = field(json(), this.#conflictingDigests);
     this.#held = field(list(HELD), this.#held);
   }
 }
@@ -294,70 +294,70 @@ export class ByzantineMember extends Archived {
 export interface EquivocatorOptions {
   readonly member: number;
   readonly members: readonly number[];
-  /** Byzantine members get the unchanged messages, so that they can back each other up. */
+  /** Byzantine members get the unchanged messages, so that they can collude. */
   readonly isCorrect: (member: number) => boolean;
 }
 
-const ANSWER = '0';
+const FAKE_RESULT = '0';
 
 export class Equivocator extends Archived {
   readonly #options: EquivocatorOptions;
   readonly #proofs: Proofs;
-  /** The whole batches that have been proposed, by digest. */
+  /** The original batches that have been proposed, by digest. */
   #batches = new Map<string, readonly Request[]>();
 
   constructor(options: EquivocatorOptions) {
     super();
     const { member, members } = options;
     this.#options = options;
-    this.#proofs = new Proofs({ member, members, window: 0, seals: sealsOf(member), rules: PBFT_RULES });
+    this.#proofs = new Proofs({ member, members, window: 0, seals: createSigner(member), rules: PBFT_RULES });
   }
 
-  /** Notes what another member proposes. */
+  /** Remembers the batches that other members propose. */
   hear(frame: Uint8Array): void {
-    const message = readableIn(frame);
+    const message = tryDecodeFrame(frame);
     if (message?.type === 'proposal') this.#remember(message.prePrepare.digest, message.batch);
   }
 
   /** Returns the frames to send to a member or client instead of this one. */
   rewrite(to: number, frame: Uint8Array): readonly Uint8Array[] {
     const { members, isCorrect } = this.#options;
-    const message = decoded(frame);
+    const message = decodeFrame(frame);
     if (message.type === 'request' || message.type === 'viewChange') return [];
     if (members.includes(to) && !isCorrect(to)) return [frame];
-    return this.#retold(to, message).map((said) => (said === message ? frame : encodedMessage(said)));
+    return this.#rewriteMessage(to, message).map((outgoing) => (outgoing === message ? frame : encodeFrame(outgoing)));
   }
 
-  #retold(to: number, message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
+  #rewriteMessage(to: number, message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
     switch (message.type) {
       case 'proposal': {
         this.#remember(message.prePrepare.digest, message.batch);
-        const batch = this.#partFor(to, message.batch);
-        const prePrepare = this.#about(batch, message.prePrepare);
-        return [{ ...message, prePrepare, batch }, this.#about(batch, { ...prePrepare, type: 'commit' })];
+        const batch = this.#pickRequestFor(to, message.batch);
+        const prePrepare = this.#voteFor(batch, message.prePrepare);
+        return [{ ...message, prePrepare, batch }, this.#voteFor(batch, { ...prePrepare, type: 'commit' })];
       }
       case 'prepare':
       case 'commit': {
         const batch = this.#batches.get(message.digest);
         if (batch === undefined) return [message];
-        const part = this.#partFor(to, batch);
-        const commit = this.#about(part, { ...message, type: 'commit' });
-        return message.type === 'commit' ? [commit] : [this.#about(part, message), commit];
+        const part = this.#pickRequestFor(to, batch);
+        const commit = this.#voteFor(part, { ...message, type: 'commit' });
+        return message.type === 'commit' ? [commit] : [this.#voteFor(part, message), commit];
       }
       case 'reply':
-        return [this.#proofs.sign<Reply>({ ...message, result: utf8(ANSWER) })];
+        return [this.#proofs.sign<Reply>({ ...message, result: utf8(FAKE_RESULT) })];
       default:
         return [message];
     }
   }
 
   /** Returns the same vote for another batch. */
-  #about(batch: readonly Request[], vote: Vote): Vote {
+  #voteFor(batch: readonly Request[], vote: Vote): Vote {
     return this.#proofs.sign<Vote>({ ...vote, digest: this.#proofs.digestOf(batch) });
   }
 
-  /** Returns one request, and another one for the next correct member. */
-  #partFor(to: number, batch: readonly Request[]): readonly Request[] {
+  /** Returns a single request of the batch. Consecutive correct members get different ones. */
+  #pickRequestFor(to: number, batch: readonly Request[]): readonly Request[] {
     const { members, isCorrect } = this.#options;
     const at = members.filter(isCorrect).indexOf(to) % Math.max(1, batch.length);
     return batch.slice(at, at + 1);
@@ -365,7 +365,7 @@ export class Equivocator extends Archived {
 
   #remember(digest: string, batch: readonly Request[]): void {
     this.#batches.set(digest, batch);
-    this.#batches = new Map([...this.#batches].slice(-REMEMBERED));
+    this.#batches = new Map([...this.#batches].slice(-MAX_REMEMBERED));
   }
 
   archive(field: Archive): void {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { contentOf } from '../../../consensus/pbft/codec.ts';
 import { PbftClient, type Reply, type Request } from '../../../consensus/pbft/index.ts';
-import { sealsOf } from './frames.ts';
+import { createSigner } from './frames.ts';
 import { CLIENT, MS } from './manual-cluster.ts';
 
 function newClient() {
@@ -11,7 +11,7 @@ function newClient() {
   const client = new PbftClient({
     client: CLIENT,
     members: [1, 2, 3, 4],
-    seals: sealsOf(CLIENT),
+    seals: createSigner(CLIENT),
     firstTimestamp: 10,
     retryUs: 100 * MS,
     send: (to, request) => sent.push({ to, request }),
@@ -19,13 +19,13 @@ function newClient() {
   });
   const reply = (member: number, result: string, more: Partial<Reply> = {}): void => {
     const unsigned = { type: 'reply', member, view: 2, client: CLIENT, timestamp: 10, result: utf8(result) } as const;
-    client.onReply({ ...unsigned, signature: sealsOf(member).sign(contentOf(unsigned)), ...more });
+    client.onReply({ ...unsigned, signature: createSigner(member).sign(contentOf(unsigned)), ...more });
   };
   return { client, sent, results, reply };
 }
 
 describe('a client of PBFT (§4.1)', () => {
-  it('asks the new primary at once when it learns of a later view, and only once (PB27)', () => {
+  it('resends to the new primary immediately, and only once, when it learns of a later view (PB27)', () => {
     const { client, sent } = newClient();
     client.follow(1);
     client.ask(0, utf8('question'));
@@ -33,7 +33,7 @@ describe('a client of PBFT (§4.1)', () => {
     expect(sent.map(({ to }) => to)).toEqual([2, 3]);
   });
 
-  it('believes a result that f + 1 members gave, and counts each member once (B9, PB20)', () => {
+  it('accepts a result that f + 1 members returned, and counts each member once (B9, PB20)', () => {
     const { client, results, reply } = newClient();
     client.ask(0, utf8('question'));
     reply(4, 'false');
@@ -55,7 +55,7 @@ describe('a client of PBFT (§4.1)', () => {
     expect(results).toEqual([]);
   });
 
-  it('asks the primary of the last view that it knows, then everybody, and again after twice the time', () => {
+  it('sends to the last known primary, then broadcasts with exponential backoff', () => {
     const { client, sent, reply } = newClient();
     client.ask(0, utf8('question'));
     expect(sent.map(({ to }) => to)).toEqual([1]);

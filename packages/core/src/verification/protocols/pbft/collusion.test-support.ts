@@ -1,29 +1,28 @@
 /**
- * Colluding Byzantine members that support every side: they vote for whatever anybody has proposed, as primaries
- * propose two batches for one number, and begin one view from several quorums. It is what two quorums must not fall
- * for.
+ * Colluding Byzantine members that support every side. They vote for every proposal. As primaries, they propose two
+ * batches for one sequence number, and start one view from different quorums. Quorum intersection must defeat this.
  */
 import type { NewView, ViewChange, Vote } from '../../../consensus/pbft/index.ts';
 import { CLIENT, type PbftCluster } from './manual-cluster.ts';
 
-/** An integer in [0, bound). */
-export type Below = (bound: number) => number;
+/** Returns a random integer in [0, bound). */
+export type RandomBelow = (bound: number) => number;
 
-/** Of the latest proposals; older ones have been decided. */
-const REMEMBERED = 12;
+/** How many recent proposals are kept. Older ones have been decided. */
+const MAX_REMEMBERED = 12;
 
 export class Colluders {
   readonly #cluster: PbftCluster;
   readonly #byzantine: readonly number[];
-  readonly #below: Below;
-  /** By what they say: a digest for a number in a view. */
+  readonly #below: RandomBelow;
+  /** Recent proposals, by view, sequence number and digest. */
   #proposed = new Map<string, Vote>();
-  /** By view and member. */
-  readonly #changes = new Map<number, Map<number, ViewChange>>();
-  #heard = 0;
+  /** View changes, by view and member. */
+  readonly #viewChanges = new Map<number, Map<number, ViewChange>>();
+  #seenCount = 0;
   #requests = 0;
 
-  constructor(cluster: PbftCluster, byzantine: readonly number[], below: Below) {
+  constructor(cluster: PbftCluster, byzantine: readonly number[], below: RandomBelow) {
     this.#cluster = cluster;
     this.#byzantine = byzantine;
     this.#below = below;
@@ -33,31 +32,31 @@ export class Colluders {
     this.#listen();
     for (const faulty of this.#byzantine) {
       this.#voteForAll(faulty);
-      for (const [view, changes] of [...this.#changes].slice(-3)) this.#beginTwice(faulty, view, changes);
+      for (const [view, changes] of [...this.#viewChanges].slice(-3)) this.#sendTwoNewViews(faulty, view, changes);
       this.#proposeTwice(faulty);
     }
   }
 
-  /** Some of the correct members. */
+  /** Returns a random subset of the correct members. */
   some(): number[] {
     return this.#cluster.ids.filter((id) => !this.#byzantine.includes(id) && this.#below(3) > 0);
   }
 
   #listen(): void {
-    for (const { message } of this.#cluster.heard.slice(this.#heard)) {
-      if (message.type === 'prepare' || message.type === 'commit') this.#note(message);
-      if (message.type === 'proposal') this.#note(message.prePrepare);
-      if (message.type === 'newView') for (const vote of message.prePrepares) this.#note(vote);
+    for (const { message } of this.#cluster.heard.slice(this.#seenCount)) {
+      if (message.type === 'prepare' || message.type === 'commit') this.#remember(message);
+      if (message.type === 'proposal') this.#remember(message.prePrepare);
+      if (message.type === 'newView') for (const vote of message.prePrepares) this.#remember(vote);
       if (message.type !== 'viewChange') continue;
-      const changes = this.#changes.get(message.view) ?? new Map<number, ViewChange>();
-      this.#changes.set(message.view, changes.set(message.member, message));
+      const changes = this.#viewChanges.get(message.view) ?? new Map<number, ViewChange>();
+      this.#viewChanges.set(message.view, changes.set(message.member, message));
     }
-    this.#heard = this.#cluster.heard.length;
+    this.#seenCount = this.#cluster.heard.length;
   }
 
-  #note(vote: Vote): void {
+  #remember(vote: Vote): void {
     this.#proposed.set(`${vote.view}:${vote.sequence}:${vote.digest}`, vote);
-    this.#proposed = new Map([...this.#proposed].slice(-REMEMBERED));
+    this.#proposed = new Map([...this.#proposed].slice(-MAX_REMEMBERED));
   }
 
   #voteForAll(member: number): void {
@@ -68,8 +67,8 @@ export class Colluders {
     }
   }
 
-  /** From what different quorums have said: one may know of what another one does not. */
-  #beginTwice(member: number, view: number, changes: ReadonlyMap<number, ViewChange>): void {
+  /** Sends two new views built from different quorums, which may contain different prepared batches. */
+  #sendTwoNewViews(member: number, view: number, changes: ReadonlyMap<number, ViewChange>): void {
     const proofs = this.#cluster.proofs(member);
     if (proofs.primaryOf(view) !== member) return;
     const nothing = { type: 'viewChange', view, stable: 0, proof: [], prepared: [] } as const;
@@ -83,7 +82,7 @@ export class Colluders {
       const prePrepares = digests.map((digest, i) =>
         proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest }),
       );
-      for (const vote of prePrepares) this.#note(vote);
+      for (const vote of prePrepares) this.#remember(vote);
       const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges, prePrepares });
       this.#cluster.tell(newView, this.some());
     }
@@ -91,14 +90,14 @@ export class Colluders {
 
   #proposeTwice(member: number): void {
     const proofs = this.#cluster.proofs(member);
-    const last = [...this.#proposed.values()].reduce((most, { view }) => Math.max(most, view), 0);
-    const highest = [...this.#proposed.values()].reduce((most, { sequence }) => Math.max(most, sequence), 1);
+    const last = [...this.#proposed.values()].reduce((max, { view }) => Math.max(max, view), 0);
+    const highest = [...this.#proposed.values()].reduce((max, { sequence }) => Math.max(max, sequence), 1);
     for (const view of [last, last + 1].filter((each) => proofs.primaryOf(each) === member)) {
       for (const sequence of [highest, highest + 1, highest, highest + 1]) {
         const batch = [this.#cluster.request(CLIENT + 1, ++this.#requests, 'x', this.#requests)];
         const digest = proofs.digestOf(batch);
         const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
-        this.#note(prePrepare);
+        this.#remember(prePrepare);
         this.#cluster.tell({ type: 'proposal', prePrepare, batch }, this.some());
       }
     }

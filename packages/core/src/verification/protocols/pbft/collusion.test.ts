@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import type { PbftRules } from '../../../consensus/pbft/index.ts';
-import { type Below, Colluders } from './collusion.test-support.ts';
+import { type RandomBelow, Colluders } from './collusion.test-support.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
-/** More of them by hand: POLDER_SCHEDULES=1000. */
+/** Set POLDER_SCHEDULES=1000 to run more schedules. */
 const SCHEDULES = Number(process.env['POLDER_SCHEDULES'] ?? 6);
 const STEPS = 40;
 
-/** Something breaks, is mended, or is asked for. */
-function disturb(cluster: PbftCluster, correct: readonly number[], some: () => number[], below: Below): void {
+/** Performs a random fault, repair or client request. */
+function disturb(cluster: PbftCluster, correct: readonly number[], randomSubset: () => number[], below: RandomBelow): void {
   const id = correct[below(correct.length)] as number;
   switch (below(7)) {
     case 0: {
@@ -21,7 +21,7 @@ function disturb(cluster: PbftCluster, correct: readonly number[], some: () => n
       cluster.cut = () => false;
       return;
     case 2: {
-      const side = some();
+      const side = randomSubset();
       cluster.cut = (from, to) => side.includes(from) !== side.includes(to);
       return;
     }
@@ -34,22 +34,22 @@ function disturb(cluster: PbftCluster, correct: readonly number[], some: () => n
       return;
     default: {
       const timestamp = 1 + Math.floor(cluster.nowUs);
-      return cluster.tell(cluster.request(CLIENT + 2 + below(3), timestamp, 'x', timestamp), some());
+      return cluster.tell(cluster.request(CLIENT + 2 + below(3), timestamp, 'x', timestamp), randomSubset());
     }
   }
 }
 
-/** A sentence that says where two correct members part, or what is owed after all has been mended; null: nothing. */
-function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
+/** Runs one random schedule. Returns a description of a disagreement or a liveness failure, or null. */
+function runSchedule(seed: number, size: number, rules: Partial<PbftRules> = {}): string | null {
   let draws = 0;
-  const below: Below = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
+  const below: RandomBelow = (bound) => scaled(draw(seed, 1, 0, draws++), bound);
   const first = below(size);
   const byzantine = Array.from({ length: Math.floor((size - 1) / 3) }, (_, i) => 1 + ((first + 2 * i) % size));
   const cluster = new PbftCluster(size, { rules, byzantine });
   const correct = cluster.ids.filter((id) => !byzantine.includes(id));
   const colluders = new Colluders(cluster, byzantine, below);
   const agreed = new Map<number, string>();
-  const parting = (): string | null => {
+  const findDisagreement = (): string | null => {
     for (const id of correct) {
       for (const [sequence, digest] of cluster.members.get(id)?.executed ?? []) {
         if ((agreed.get(sequence) ?? digest) !== digest) return `schedule ${seed}: two batches at ${sequence}`;
@@ -62,8 +62,8 @@ function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): s
     disturb(cluster, correct, () => colluders.some(), below);
     colluders.act();
     cluster.run(([1, 20, 100, 500][below(4)] as number) * MS);
-    const parted = parting();
-    if (parted !== null) return parted;
+    const disagreement = findDisagreement();
+    if (disagreement !== null) return disagreement;
   }
   cluster.cut = () => false;
   for (const id of [...cluster.slow]) cluster.sync(id);
@@ -71,17 +71,17 @@ function schedule(seed: number, size: number, rules: Partial<PbftRules> = {}): s
   cluster.run(120_000 * MS);
   const executed = new Set(correct.map((id) => cluster.status(id).executed));
   const isServed = cluster.answers(CLIENT, 1).get('1') === correct.length && executed.size === 1;
-  return parting() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
+  return findDisagreement() ?? (isServed ? null : `schedule ${seed}: members do not come to rest`);
 }
 
 describe('PBFT among Byzantine members that support every side', () => {
-  it('no two correct members ever differ, and all serve again when the network works (B1, B4, PB2, PB9, PB16)', () => {
-    for (let seed = 1; seed <= SCHEDULES; seed++) expect(schedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
+  it('correct members never disagree, and all serve again once the network heals (B1, B4, PB2, PB9, PB16)', () => {
+    for (let seed = 1; seed <= SCHEDULES; seed++) expect(runSchedule(seed, seed % 4 === 0 ? 7 : 4)).toBeNull();
   });
 
   it('if two quorums share only Byzantine members, a few schedules show a disagreement (B4, PB2)', () => {
     const quorum = (_: number, faults: number): number => 2 * faults;
     const seeds = Array.from({ length: 40 }, (_, i) => i + 1);
-    expect(seeds.some((seed) => schedule(seed, 4, { quorum })?.includes('two batches'))).toBe(true);
+    expect(seeds.some((seed) => runSchedule(seed, 4, { quorum })?.includes('two batches'))).toBe(true);
   });
 });

@@ -10,7 +10,7 @@ describe('PBFT, every order of events with a primary that proposes two batches',
     expect(found).toMatchObject({ complete: true, violation: null, states: 193, unreached: [] });
   });
 
-  it('a quorum of 2f members is found out (PB4)', () => {
+  it('the explorer catches a quorum of 2f members (PB4)', () => {
     const { violation } = explore(
       new EquivocationModel({ ...FIRST_VIEW, rules: { quorum: (_, faults) => 2 * faults } }),
     );
@@ -18,11 +18,11 @@ describe('PBFT, every order of events with a primary that proposes two batches',
     expect(violation?.described).toHaveLength(4);
   });
 
-  it('votes that arrive one by one lead to nothing that votes arriving together do not lead to', () => {
-    const outcomes = (options: EquivocationOptions, maxStates: number): Set<string> => {
+  it('delivering votes one by one reaches no outcome that batched delivery misses', () => {
+    const collectOutcomes = (options: EquivocationOptions, maxStates: number): Set<string> => {
       const seen = new Set<string>();
       const model = new EquivocationModel(options);
-      const collects = {
+      const collector = {
         name: '',
         sentence: '',
         holds: (state: Parameters<typeof model.outcome>[0]) => !!seen.add(model.outcome(state)),
@@ -34,14 +34,14 @@ describe('PBFT, every order of events with a primary that proposes two batches',
           next: (state, action) => model.next(state, action),
           encode: (state) => model.encode(state),
           describe: (action) => model.describe(action),
-          always: [collects],
+          always: [collector],
         },
         { maxStates },
       );
       return seen;
     };
-    const together = outcomes(FIRST_VIEW, 1_000);
-    const singly = outcomes({ ...FIRST_VIEW, votes: 'singly' }, 10_000);
+    const together = collectOutcomes(FIRST_VIEW, 1_000);
+    const singly = collectOutcomes({ ...FIRST_VIEW, votes: 'singly' }, 10_000);
     expect(singly.size).toBeGreaterThan(20);
     expect([...singly].filter((outcome) => !together.has(outcome))).toEqual([]);
   });

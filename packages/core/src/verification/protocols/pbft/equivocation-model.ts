@@ -19,8 +19,8 @@ import {
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
 import type { Goal, Model, Property } from '../../explore/index.ts';
 import { byteKey, Interned } from '../../explore/interned.ts';
-import { sealsOf } from './frames.ts';
-import { operationOf, RegisterStore } from './register-store.ts';
+import { createSigner } from './frames.ts';
+import { encodeOperation, RegisterStore } from './register-store.ts';
 
 const BYZANTINE = 1;
 const CORRECT = [2, 3, 4];
@@ -34,34 +34,36 @@ const TIMING = { viewTimeoutUs: 0, longestTimeoutUs: 0, statusUs: 0 };
 
 export interface EquivocationOptions {
   readonly rules?: Partial<PbftRules>;
-  /** Whether members may ask for the second view. Default: yes. */
+  /** Whether members may request a change to the second view. Default: yes. */
   readonly viewChange?: boolean;
   /**
-   * `together` (default): equal votes arrive when they complete a quorum. `singly`: each arrives at any time, which
-   * shows nothing else.
+   * `together` (default): matching votes arrive when they complete a quorum. `singly`: each arrives at any time, which
+   * reaches no additional outcomes.
    */
   readonly votes?: 'together' | 'singly';
 }
 
-interface Local {
+interface MemberState {
   readonly saved: Uint8Array;
   readonly view: number;
   /** The digest of the batch that was executed, if any. */
   readonly executed: string | null;
-  /** The messages that this member has sent, by number. */
+  /** The interned IDs of the messages that this member has sent. */
   readonly said: readonly number[];
-  /** The view changes that it knows and may still need. */
+  /** The interned IDs of the view changes that it has received and may still need. */
   readonly changes: readonly number[];
 }
 
 export interface EquivocationState {
-  /** The state of each correct member, by number. */
+  /** The interned ID of each correct member's state. */
   readonly locals: readonly number[];
-  /** The messages that correct members have sent, by number. Each may reach anybody at any time, or never. */
+  /**
+   * The interned IDs of the messages that correct members have sent. Each may reach any member at any time, or never.
+   */
   readonly said: readonly number[];
 }
 
-/** Messages, by number, arrive at a correct member. Its timeout passes if there are none. */
+/** Delivers messages, given by interned ID, to a correct member. With no messages, its timeout fires instead. */
 export interface EquivocationAction {
   readonly member: number;
   readonly messages: readonly number[];
@@ -77,8 +79,8 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   readonly sometimes: readonly Goal<EquivocationState>[];
   readonly #options: EquivocationOptions;
   readonly #rules: PbftRules;
-  readonly #liar: Proofs;
-  readonly #locals = new Interned<Local>();
+  readonly #byzantineProofs: Proofs;
+  readonly #locals = new Interned<MemberState>();
   readonly #messages = new Interned<PbftMessage>();
   /** The messages that the Byzantine member can always send. */
   readonly #byzantineMessages: readonly number[];
@@ -88,16 +90,16 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   constructor(options: EquivocationOptions = {}) {
     this.#options = options;
     this.#rules = { ...PBFT_RULES, ...options.rules };
-    this.#liar = new Proofs({
+    this.#byzantineProofs = new Proofs({
       member: BYZANTINE,
       members: MEMBERS,
-      seals: sealsOf(BYZANTINE),
+      seals: createSigner(BYZANTINE),
       window: WINDOW,
       rules: this.#rules,
     });
     this.#byzantineMessages = [[request()], []]
       .flatMap((batch) => this.#byzantineMessagesFor(batch))
-      .map((lie) => this.#numberOf(lie));
+      .map((byzantineMessage) => this.#intern(byzantineMessage));
     this.always = [
       {
         name: 'Agreement',
@@ -111,7 +113,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const isReached = (view: number, batch: readonly Request[]) => (state: EquivocationState) =>
       state.locals.some((local) => {
         const { executed, view: at } = this.#locals.at(local);
-        return at === view && executed === this.#liar.digestOf(batch);
+        return at === view && executed === this.#byzantineProofs.digestOf(batch);
       });
     this.sometimes = [
       { name: 'the request is executed in the first view', reached: isReached(0, [request()]) },
@@ -126,7 +128,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   initial(): readonly EquivocationState[] {
-    const asked = this.#numberOf(request());
+    const asked = this.#intern(request());
     const locals = CORRECT.map((member) => this.#step(member, null, [asked]).local);
     return [{ locals, said: [] }];
   }
@@ -142,16 +144,16 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   next(state: EquivocationState, { member, messages }: EquivocationAction): EquivocationState | null {
-    const place = CORRECT.indexOf(member);
-    const before = defined(state.locals[place], 'each member has a state');
+    const index = CORRECT.indexOf(member);
+    const before = defined(state.locals[index], 'each member has a state');
     const { local, said } = this.#step(member, before, messages);
-    const news = said.filter((message) => !state.said.includes(message));
-    const isSilent = news.length === 0 && this.#locals.at(local).executed === this.#locals.at(before).executed;
-    // A vote that completes no quorum can as well arrive later, together with those that do.
+    const newMessages = said.filter((message) => !state.said.includes(message));
+    const isSilent = newMessages.length === 0 && this.#locals.at(local).executed === this.#locals.at(before).executed;
+    // A vote that completes no quorum can just as well arrive later, together with the votes that do.
     const mayWait = this.#options.votes !== 'singly' && messages.some((message) => this.#isVote(message));
     if (local === before || (isSilent && mayWait)) return null;
-    const locals = state.locals.map((each, i) => (i === place ? local : each));
-    return { locals, said: [...state.said, ...news].sort((a, b) => a - b) };
+    const locals = state.locals.map((each, i) => (i === index ? local : each));
+    return { locals, said: [...state.said, ...newMessages].sort((a, b) => a - b) };
   }
 
   encode({ locals, said }: EquivocationState): number[] {
@@ -166,7 +168,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return `member ${member} receives ${heard[0]?.type}${digest} from ${senders}`;
   }
 
-  /** What can be seen of a state from outside: what was said and executed. */
+  /** Returns the externally visible part of a state: what was sent and executed. */
   outcome(state: EquivocationState): string {
     const said = state.said.map((message) => keyOf(this.#messages.at(message))).sort();
     return JSON.stringify([said, this.#executed(state)]);
@@ -176,7 +178,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return locals.map((local) => this.#locals.at(local).executed);
   }
 
-  #numberOf(message: PbftMessage): number {
+  #intern(message: PbftMessage): number {
     return this.#messages.numberOf(keyOf(message), () => message);
   }
 
@@ -191,9 +193,9 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 
   #byzantineMessagesFor(batch: readonly Request[]): PbftMessage[] {
-    const digest = this.#liar.digestOf(batch);
+    const digest = this.#byzantineProofs.digestOf(batch);
     const vote = (type: Vote['type'], view: number): Vote =>
-      this.#liar.sign<Vote>({ type, member: BYZANTINE, view, sequence: SEQUENCE, digest });
+      this.#byzantineProofs.sign<Vote>({ type, member: BYZANTINE, view, sequence: SEQUENCE, digest });
     const later = this.#options.viewChange === false ? [] : [vote('prepare', 1), vote('commit', 1)];
     return [{ type: 'proposal', prePrepare: vote('prePrepare', 0), batch }, vote('commit', 0), ...later];
   }
@@ -206,14 +208,14 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     const key = prepares.map(({ member, digest }) => `${member} ${digest}`).join();
     const known = this.#viewChanges.get(key);
     if (known !== undefined) return known;
-    const proposals = this.#byzantineMessages.flatMap((lie) => {
-      const message = this.#messages.at(lie);
+    const proposals = this.#byzantineMessages.flatMap((byzantineMessage) => {
+      const message = this.#messages.at(byzantineMessage);
       return message.type === 'proposal' ? [message.prePrepare] : [];
     });
-    const certificates = proposals.flatMap((proposal) => this.#liar.prepared(proposal, prepares) ?? []);
+    const certificates = proposals.flatMap((proposal) => this.#byzantineProofs.prepared(proposal, prepares) ?? []);
     const changes = [[], ...certificates.map((certificate) => [certificate])].map((prepared) => {
-      const account = { view: 1, stable: 0, proof: [], prepared };
-      return this.#numberOf(this.#liar.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE, ...account }));
+      const fields = { view: 1, stable: 0, proof: [], prepared };
+      return this.#intern(this.#byzantineProofs.sign<ViewChange>({ type: 'viewChange', member: BYZANTINE, ...fields }));
     });
     this.#viewChanges.set(key, changes);
     return changes;
@@ -232,7 +234,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     return [...groups.values()];
   }
 
-  /** Lets a member take messages, or its timeout if there are none. `before` is null at its start. */
+  /** Delivers messages to a member, or fires its timeout if there are none. `before` is null when the member starts. */
   #step(member: number, before: number | null, messages: readonly number[]): Step {
     const key = `${member} ${before} ${messages.join()}`;
     const known = this.#steps.get(key) ?? this.#compute(member, before, messages);
@@ -246,7 +248,7 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
       {
         member,
         members: MEMBERS,
-        seals: sealsOf(member),
+        seals: createSigner(member),
         service: new RegisterStore(),
         timing: TIMING,
         shape: { checkpointEvery: WINDOW / 2, window: WINDOW, partBytes: 64 },
@@ -268,17 +270,17 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
     let executed = known?.executed ?? null;
     for (const effect of effects) {
       if (effect.type === 'executed' && effect.sequence === SEQUENCE) executed = effect.digest;
-      if (effect.type === 'send' && isCarried(effect.message)) said.add(this.#numberOf(effect.message));
+      if (effect.type === 'send' && isDelivered(effect.message)) said.add(this.#intern(effect.message));
     }
     const { view, active, primary } = pbft.status();
     const needsChanges = view === 0 || (primary === member && !active);
     const heard = messages.filter((message) => this.#messages.at(message).type === 'viewChange');
-    const changes = needsChanges ? united(known?.changes ?? [], heard) : [];
+    const changes = needsChanges ? union(known?.changes ?? [], heard) : [];
     const local = {
       saved: encoded((writer) => pbft.save(writer)),
       view,
       executed,
-      said: united(known?.said ?? [], [...said]),
+      said: union(known?.said ?? [], [...said]),
       changes,
     };
     const summary =
@@ -287,12 +289,12 @@ export class EquivocationModel implements Model<EquivocationState, EquivocationA
   }
 }
 
-function united(some: readonly number[], others: readonly number[]): readonly number[] {
+function union(some: readonly number[], others: readonly number[]): readonly number[] {
   return [...new Set([...some, ...others])].sort((a, b) => a - b);
 }
 
-/** Lost messages are not sent again, and nothing after the first number is explored. */
-function isCarried(message: PbftMessage): boolean {
+/** Whether the model delivers this message. It ignores retransmissions and all but the first sequence number. */
+function isDelivered(message: PbftMessage): boolean {
   if (message.type === 'prepare' || message.type === 'commit') return message.sequence === SEQUENCE;
   return message.type === 'viewChange' || message.type === 'newView';
 }
@@ -302,14 +304,14 @@ function request(): Request {
     type: 'request',
     client: CLIENT,
     timestamp: 1,
-    operation: operationOf({ f: 'write', key: 'x', value: 1 }),
+    operation: encodeOperation({ f: 'write', key: 'x', value: 1 }),
   } as const;
-  return { ...unsigned, signature: sealsOf(CLIENT).sign(contentOf(unsigned)) };
+  return { ...unsigned, signature: createSigner(CLIENT).sign(contentOf(unsigned)) };
 }
 
 /**
- * Which members have signed a certificate makes no difference, so view changes and new views count as equal if they
- * prove the same.
+ * Returns a message's identity. The signers of a certificate do not matter, so view changes and new views are equal if
+ * they prove the same.
  */
 function keyOf(message: PbftMessage): string {
   const digests = (votes: readonly Vote[]): string => votes.map(({ digest }) => digest).join();

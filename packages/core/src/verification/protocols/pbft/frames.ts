@@ -12,39 +12,39 @@ import {
 import { hashOf, RollingHash } from '../../simulation/world/rolling-hash.ts';
 
 /** The kind index of malformed frames. A kind's index seeds the fate of its frames, so it must never change. */
-const NOISE = 13;
+const MALFORMED_KIND = 13;
 
 /** The kinds of frames in traces and pictures. */
 export const PBFT_FRAMES = {
-  frameKinds: [...PBFT_MESSAGE_TYPES.slice(0, NOISE), 'noise', ...PBFT_MESSAGE_TYPES.slice(NOISE)],
+  frameKinds: [...PBFT_MESSAGE_TYPES.slice(0, MALFORMED_KIND), 'noise', ...PBFT_MESSAGE_TYPES.slice(MALFORMED_KIND)],
   kindOf: (frame: Uint8Array): number => {
     const type = frame[0] ?? 0;
-    if (type < NOISE) return type;
-    return type < PBFT_MESSAGE_TYPES.length ? type + 1 : NOISE;
+    if (type < MALFORMED_KIND) return type;
+    return type < PBFT_MESSAGE_TYPES.length ? type + 1 : MALFORMED_KIND;
   },
 };
 
-export function encodedMessage(message: PbftMessage | Reply): Uint8Array {
+export function encodeFrame(message: PbftMessage | Reply): Uint8Array {
   return encoded((writer) => writePbftMessage(writer, message));
 }
 
-/** Returns the reply in a frame, or null if the frame is for the member on the same machine or is malformed. */
-export function replyIn(frame: Uint8Array): Reply | null {
-  const message = readableIn(frame);
+/** Returns the reply in a frame, or null if the frame is malformed or holds another kind of message. */
+export function tryDecodeReply(frame: Uint8Array): Reply | null {
+  const message = tryDecodeFrame(frame);
   return message?.type === 'reply' ? message : null;
 }
 
 /** Returns the message in a frame, or null if the frame is malformed. */
-export function readableIn(frame: Uint8Array): PbftMessage | Reply | null {
+export function tryDecodeFrame(frame: Uint8Array): PbftMessage | Reply | null {
   try {
-    return decoded(frame);
+    return decodeFrame(frame);
   } catch (error) {
     if (error instanceof PolderError) return null;
     throw error;
   }
 }
 
-export function decoded(frame: Uint8Array): PbftMessage | Reply {
+export function decodeFrame(frame: Uint8Array): PbftMessage | Reply {
   return readPbftMessage(new ByteReader(frame));
 }
 
@@ -55,21 +55,21 @@ export function decoded(frame: Uint8Array): PbftMessage | Reply {
 
 const SIGNATURE_BYTES = 8;
 
-export function sealsOf(signer: number): Signer {
+export function createSigner(signer: number): Signer {
   return {
     digest: hashOf,
-    sign: (bytes) => signatureOf(signer, bytes),
-    verify: (by, bytes, signature) => signature.length === SIGNATURE_BYTES && hashBy(by, bytes).isSavedIn(signature),
+    sign: (bytes) => computeSignature(signer, bytes),
+    verify: (by, bytes, signature) => signature.length === SIGNATURE_BYTES && keyedHash(by, bytes).isSavedIn(signature),
   };
 }
 
-function signatureOf(signer: number, bytes: Uint8Array): Uint8Array {
+function computeSignature(signer: number, bytes: Uint8Array): Uint8Array {
   const writer = new ByteWriter(SIGNATURE_BYTES);
-  hashBy(signer, bytes).save(writer);
+  keyedHash(signer, bytes).save(writer);
   return writer.finish();
 }
 
-function hashBy(signer: number, bytes: Uint8Array): RollingHash {
+function keyedHash(signer: number, bytes: Uint8Array): RollingHash {
   const hash = new RollingHash();
   // The signer's key.
   hash.add(signer);

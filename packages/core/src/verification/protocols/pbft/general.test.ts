@@ -7,17 +7,17 @@ import { EquivocationModel } from './equivocation-model.ts';
 import { generalPbft, longPbft } from './searches.ts';
 
 const SEEDS = 5;
-/** A failing seed names the command that sets this. */
-const only = process.env['POLDER_SEED'];
+/** Runs only this seed. A failure prints the command that sets it. */
+const onlySeed = process.env['POLDER_SEED'];
 
 describe('PBFT with Byzantine members, under random faults', () => {
   it('correct members agree, each request is executed once, and clients see a single order (PB1, PB2, PB7, PB16, PB20)', () => {
-    const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
+    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPbft({}, { faultPhaseUs: 1_500_000 }).run(range);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
-    if (only !== undefined) return;
+    if (onlySeed !== undefined) return;
     // D5: a campaign in which nothing happened proves nothing.
     expect(report.undecided).toBe(0);
     expect(unseen(report)).toEqual([]);
@@ -33,14 +33,14 @@ describe('PBFT with Byzantine members, under random faults', () => {
     expect(fork.end().hash).toBe(whole.hash);
   });
 
-  it('lasts half a second for most seeds and longer for a few, and a trace keeps its length in the long campaign', () => {
+  it('has a fault phase of 0.5 s for most seeds, and a trace keeps its length in the long campaign', () => {
     const short = generalPbft().record(1);
     expect([short.healedAtUs, runOnce(generalPbft().spec, 31).healedAtUs]).toEqual([500_000, 3_000_000]);
     const replay = longPbft().replay(short.trace as Trace);
     expect(replay).toMatchObject({ healedAtUs: 500_000, operations: short.operations, unplayed: [] });
   });
 
-  it('every order of events with an equivocating primary and one view change keeps correct members equal (PB2, PB9)', () => {
+  it('correct members agree in every interleaving with an equivocating primary and a view change (PB2, PB9)', () => {
     const found = explore(new EquivocationModel());
     expect(found).toMatchObject({ complete: true, violation: null, states: 75_690, unreached: [] });
   });

@@ -6,20 +6,20 @@ import { PBFT_MESSAGE_TYPES, type PbftMessage, type Reply, type Vote } from '../
 import type { PbftHostOptions, PbftHostStatus } from '../../../driver/pbft/host.ts';
 import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
-import { decoded } from './frames.ts';
+import { decodeFrame } from './frames.ts';
 
-type Executed = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
+type ExecutedBatch = Parameters<NonNullable<PbftHostOptions['onExecuted']>>[0];
 
-const COUNTED = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
-type Counted = (typeof COUNTED)[number];
-/** What a member counts by itself in each incarnation. */
+const COUNTERS = ['executed', 'views', 'checkpoints', 'transfers', 'lies', 'answers', 'malformedFrames'] as const;
+type CounterName = (typeof COUNTERS)[number];
+/** The counters that restart with each incarnation of a member. */
 const PER_INCARNATION = [
   'views',
   'checkpoints',
   'transfers',
   'malformedFrames',
   'lies',
-] as const satisfies readonly Counted[];
+] as const satisfies readonly CounterName[];
 /** The first bytes of frames that contain votes. */
 const VOTES: ReadonlySet<number> = new Set(
   (['proposal', 'prepare', 'commit', 'newView'] as const).map((type) => PBFT_MESSAGE_TYPES.indexOf(type)),
@@ -28,19 +28,19 @@ const VOTES: ReadonlySet<number> = new Set(
 export class PbftInvariants extends Archived {
   readonly #violated: RunContext['violated'];
   readonly #window: number;
-  #counts = new Map<Counted, number>(COUNTED.map((name) => [name, 0]));
+  #counts = new Map<CounterName, number>(COUNTERS.map((name) => [name, 0]));
   /** The digest of the batch that correct members executed at each sequence number. */
   #batches = new Map<number, string>();
-  /** For each request, by client and timestamp: where it was executed, and with what result. */
+  /** For each request, by client and timestamp: the sequence number at which it was executed, and its result. */
   #requests = new Map<string, { readonly sequence: number; readonly result: string }>();
   /** The digest that each member has signed, by member, kind, view and sequence number. */
-  #said = new Map<string, string>();
+  #signedDigests = new Map<string, string>();
   /** Members that are Byzantine or whose disk is damaged. */
   #faulty: Set<number>;
   /** The frame that was checked last, because most frames go to all other members. */
-  #checked: Uint8Array | null = null;
+  #lastCheckedFrame: Uint8Array | null = null;
   /** What each member's current incarnation has counted. */
-  #incarnationCounts = new Map<number, Partial<Record<Counted, number>>>();
+  #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
   constructor(violated: RunContext['violated'], byzantine: readonly number[], window: number) {
     super();
@@ -57,11 +57,11 @@ export class PbftInvariants extends Archived {
     this.#faulty.add(member);
   }
 
-  counts(): Record<Counted, number> {
-    return Object.fromEntries(this.#counts) as Record<Counted, number>;
+  counts(): Record<CounterName, number> {
+    return Object.fromEntries(this.#counts) as Record<CounterName, number>;
   }
 
-  onExecuted(member: number, { sequence, digest, requests }: Executed): void {
+  onExecuted(member: number, { sequence, digest, requests }: ExecutedBatch): void {
     if (!this.isCorrect(member)) return;
     this.#count('executed', requests.length);
     const before = this.#batches.get(sequence);
@@ -93,13 +93,13 @@ export class PbftInvariants extends Archived {
 
   /** Called when a frame leaves a member. */
   onSaid(member: number, frame: Uint8Array): void {
-    if (frame === this.#checked || !this.isCorrect(member) || !VOTES.has(frame[0] as number)) return;
-    this.#checked = frame;
-    for (const vote of votesIn(decoded(frame))) {
+    if (frame === this.#lastCheckedFrame || !this.isCorrect(member) || !VOTES.has(frame[0] as number)) return;
+    this.#lastCheckedFrame = frame;
+    for (const vote of extractVotes(decodeFrame(frame))) {
       if (vote.member !== member) continue;
       const name = `${member}:${vote.type}:${vote.view}:${vote.sequence}`;
-      const before = this.#said.get(name);
-      this.#said.set(name, vote.digest);
+      const before = this.#signedDigests.get(name);
+      this.#signedDigests.set(name, vote.digest);
       if (before !== undefined && before !== vote.digest)
         this.#violated(
           'One word',
@@ -108,7 +108,7 @@ export class PbftInvariants extends Archived {
     }
   }
 
-  /** Called after each turn of a member, so it does little while nothing changes. */
+  /** Called after each turn of a member, so it must be cheap when nothing has changed. */
   onStatus(member: number, status: PbftHostStatus, lies: number): void {
     const { view, stable, transfers, malformedFrames, highest, executed } = status;
     const before = this.#incarnationCounts.get(member) ?? {};
@@ -131,22 +131,22 @@ export class PbftInvariants extends Archived {
     this.#incarnationCounts.delete(member);
   }
 
-  #count(name: Counted, more: number): void {
-    this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, more));
+  #count(name: CounterName, delta: number): void {
+    this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, delta));
   }
 
   archive(field: Archive): void {
     this.#counts = field(jsonMap(), this.#counts);
     this.#batches = field(jsonMap(), this.#batches);
     this.#requests = field(jsonMap(), this.#requests);
-    this.#said = field(jsonMap(), this.#said);
+    this.#signedDigests = field(jsonMap(), this.#signedDigests);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
     this.#faulty = field(jsonSet(), this.#faulty);
   }
 }
 
 /** Returns the votes in a message, including those that the member only forwards. */
-function votesIn(message: PbftMessage | Reply): readonly Vote[] {
+function extractVotes(message: PbftMessage | Reply): readonly Vote[] {
   switch (message.type) {
     case 'proposal':
       return [message.prePrepare];

@@ -9,9 +9,9 @@ const SECOND_US = 1_000_000;
 const ALL = [1, 2, 3, 4];
 
 /**
- * Four hosts, on which members are started with any list. The checks of a run expect a single cluster, so they are off.
+ * Returns four hosts whose members can start with any member list. The invariants expect one cluster, so they are off.
  */
-function hosts() {
+function createHosts() {
   const lists = new Map<number, readonly number[]>();
   const protocol = pbftStore(ALL.length);
   const begin: typeof protocol.begin = (context) => {
@@ -21,35 +21,35 @@ function hosts() {
       create({ ...environment, members: lists.get(environment.member) ?? [environment.member] });
     return run;
   };
-  const made = new Simulation<PbftStoreTypes>({ seed: 7, protocol: { ...protocol, begin }, rules: new Set() });
+  const simulation = new Simulation<PbftStoreTypes>({ seed: 7, protocol: { ...protocol, begin }, rules: new Set() });
   const outcomes = new Map<number, StoreOutcome['type']>();
-  made.attach({
+  simulation.attach({
     onTimer: () => {},
     onOutcome: (id, { type }) => outcomes.set(id, type),
     save: () => {},
     load: () => {},
   });
-  for (const id of ALL) made.wipe(id);
+  for (const id of ALL) simulation.wipe(id);
   return {
     start: (members: readonly number[], list: readonly number[]): void => {
       for (const member of members) {
         lists.set(member, list);
-        made.restart(member);
+        simulation.restart(member);
       }
-      made.run(SECOND_US);
+      simulation.run(SECOND_US);
     },
     stop: (...members: readonly number[]): void => {
-      for (const member of members) made.crash(member);
+      for (const member of members) simulation.crash(member);
     },
     write: (member: number, key: string): boolean => {
       const request = { type: 'put', key: utf8(key), value: utf8('') } as const;
-      const id = made.ask(member, { kind: 'propose', request });
-      made.runUntil(() => outcomes.has(id), 3 * SECOND_US);
+      const id = simulation.ask(member, { kind: 'propose', request });
+      simulation.runUntil(() => outcomes.has(id), 3 * SECOND_US);
       return outcomes.get(id) === 'applied';
     },
     keys: (member: number): readonly string[] => {
       const machine = new KvStateMachine();
-      machine.load(new ByteReader(made.member(member).stateBytes() ?? expect.fail('it is down')));
+      machine.load(new ByteReader(simulation.member(member).stateBytes() ?? expect.fail('it is down')));
       const found = machine.query({ type: 'range', key: utf8('\0'), rangeEnd: utf8('\0') });
       if (found.type === 'error' || found.response.type !== 'range') expect.fail('the keys cannot be read');
       return found.response.kvs.map(({ key }) => text(key));
@@ -57,13 +57,13 @@ function hosts() {
   };
 }
 
-it('a member that was alone keeps its data and serves it if its list grows, while the others found a cluster of their own (PB26)', () => {
-  const { start, stop, write, keys } = hosts();
+it('a single member keeps serving its data if its list grows; the others form their own cluster (PB26)', () => {
+  const { start, stop, write, keys } = createHosts();
   start([1], [1]);
   expect(write(1, 'old')).toBe(true);
   stop(1);
   start(ALL, ALL);
-  // Enough for several checkpoints, whose state replaces that of members which are behind.
+  // Enough writes for several checkpoints, whose state would replace that of lagging members.
   for (let i = 0; i < 40; i++) expect(write(2, `new ${i % 3}`)).toBe(true);
   expect(keys(1)).toEqual(['old']);
   expect([write(1, 'older'), keys(1)]).toEqual([true, ['old', 'older']]);
@@ -71,7 +71,7 @@ it('a member that was alone keeps its data and serves it if its list grows, whil
 });
 
 it('members keep their data and their quorum if the list shrinks (PB26)', () => {
-  const { start, stop, write, keys } = hosts();
+  const { start, stop, write, keys } = createHosts();
   start(ALL, ALL);
   expect(write(1, 'old')).toBe(true);
   stop(...ALL);

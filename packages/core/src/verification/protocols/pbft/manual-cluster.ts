@@ -17,8 +17,8 @@ import {
 } from '../../../consensus/pbft/index.ts';
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
 import { Snapshot } from '../../../consensus/pbft/snapshot.ts';
-import { sealsOf } from './frames.ts';
-import { operationOf, RegisterStore } from './register-store.ts';
+import { createSigner } from './frames.ts';
+import { encodeOperation, RegisterStore } from './register-store.ts';
 
 export const MS = 1_000;
 /** ID of the first client. */
@@ -28,7 +28,7 @@ const PART_BYTES = 64;
 
 type Send = Extract<PbftEffect, { type: 'send' | 'reply' }>;
 
-export interface Flight {
+export interface Envelope {
   readonly from: number;
   readonly to: number;
   readonly message: PbftMessage;
@@ -47,9 +47,9 @@ interface Member {
 
 export interface PbftClusterSettings extends Partial<Omit<PbftOptions, 'rules' | 'member' | 'members'>> {
   readonly rules?: Partial<PbftRules>;
-  /** Members that run none of our code. The test speaks for them. */
+  /** Members that run no code. The test sends their messages. */
   readonly byzantine?: readonly number[];
-  /** The list of all members that this one is started with. */
+  /** Returns the member list with which a member is started. */
   readonly listOf?: (id: number) => readonly number[];
 }
 
@@ -65,20 +65,20 @@ export class PbftCluster {
     readonly timestamp: number;
     readonly result: string;
   }[] = [];
-  /** Return true to lose a message. */
+  /** Return true to drop a message. */
   cut: (from: number, to: number, message: PbftMessage) => boolean = () => false;
   /** Return true to hold a message in `kept` until the test releases it. */
   keep: (from: number, to: number, message: PbftMessage) => boolean = () => false;
-  kept: Flight[] = [];
+  kept: Envelope[] = [];
   /** Messages that reached the members in `byzantine`. */
-  heard: Flight[] = [];
-  /** Members whose disks do not complete any write. */
+  heard: Envelope[] = [];
+  /** Members whose disks are stalled: no write completes until `sync`. */
   readonly slow = new Set<number>();
   nowUs = 0;
-  /** Called after a member has handled a message, or with null a timer. */
-  onHandled: (member: number, input: Omit<Flight, 'to'> | null) => void = () => {};
+  /** Called after a member has handled a message, or a timer (`input` is then null). */
+  onHandled: (member: number, input: Omit<Envelope, 'to'> | null) => void = () => {};
   readonly #settings: PbftClusterSettings;
-  #flights: Flight[] = [];
+  #inFlight: Envelope[] = [];
 
   constructor(size: number, settings: PbftClusterSettings = {}) {
     this.#settings = settings;
@@ -87,9 +87,9 @@ export class PbftCluster {
     this.run(1);
   }
 
-  /** Returns what a faulty member can sign with: only its own key. */
+  /** Returns the signing helpers of a member, with only its own key. */
   proofs(member: number, rules: Partial<PbftRules> = {}): Proofs {
-    const seals = sealsOf(member);
+    const seals = createSigner(member);
     const window = this.#settings.shape?.window ?? 16;
     return new Proofs({ member, members: this.ids, seals, window, rules: { ...PBFT_RULES, ...rules } });
   }
@@ -106,9 +106,9 @@ export class PbftCluster {
     return this.#member(id).executed.get(sequence) ?? null;
   }
 
-  /** Returns the digest that the member's checkpoint would give to its current state. */
+  /** Returns the checkpoint digest of the member's current state. */
   stateDigest(id: number): string {
-    return new Snapshot(this.status(id).executed, this.pbft(id).state(), PART_BYTES, sealsOf(id)).digest;
+    return new Snapshot(this.status(id).executed, this.pbft(id).state(), PART_BYTES, createSigner(id)).digest;
   }
 
   /** Starts a member with what its disk holds. */
@@ -117,7 +117,7 @@ export class PbftCluster {
     const { rules, byzantine: _, listOf = () => this.ids, shape, timing, ...settings } = this.#settings;
     const pbft = new Pbft(
       {
-        seals: sealsOf(id),
+        seals: createSigner(id),
         service: new RegisterStore(),
         shape: { checkpointEvery: 4, window: 16, partBytes: PART_BYTES, ...shape },
         timing: { viewTimeoutUs: 400 * MS, statusUs: 50 * MS, ...timing },
@@ -130,7 +130,7 @@ export class PbftCluster {
     );
     this.members.set(id, { pbft, log, unsynced: [], held: [], alive: true, executed: new Map() });
     pbft.step(this.nowUs, { type: 'start', records: log.map(decodePbftRecord) });
-    this.#settle(id);
+    this.#flush(id);
   }
 
   /** The member loses power. */
@@ -138,7 +138,7 @@ export class PbftCluster {
     this.#member(id).alive = false;
   }
 
-  /** Tells these members that their connection to a peer has closed. */
+  /** Notifies the members in `at` that their connection to `peer` has closed. */
   close(peer: number, at: readonly number[]): void {
     for (const id of at) this.pbft(id).step(this.nowUs, { type: 'unreachable', peer });
   }
@@ -149,27 +149,27 @@ export class PbftCluster {
   }
 
   request(client: number, timestamp: number, key: string, value: number | null): Request {
-    const operation = operationOf({ f: value === null ? 'read' : 'write', key, value });
+    const operation = encodeOperation({ f: value === null ? 'read' : 'write', key, value });
     const unsigned = { type: 'request', client, timestamp, operation } as const;
-    return { ...unsigned, signature: sealsOf(client).sign(contentOf(unsigned)) };
+    return { ...unsigned, signature: createSigner(client).sign(contentOf(unsigned)) };
   }
 
   /** Delivers a message to a member now, whoever sent it. */
   hand(to: number, message: PbftMessage, from = 0): void {
     const member = this.#member(to);
     if (!member.alive) return;
-    member.pbft.step(this.nowUs, { type: 'receive', from, message: throughBytes(message) as PbftMessage });
+    member.pbft.step(this.nowUs, { type: 'receive', from, message: roundTrip(message) as PbftMessage });
     member.pbft.step(this.nowUs, { type: 'flush' });
-    this.#settle(to);
+    this.#flush(to);
     this.onHandled(to, { from, message });
   }
 
-  /** Delivers a message to all running members, or to these. */
+  /** Delivers a message to the members in `to`, by default all running ones. */
   tell(message: PbftMessage, to: readonly number[] = this.ids, from = 0): void {
     for (const id of to) if (this.members.has(id)) this.hand(id, message, from);
   }
 
-  /** Returns how many different members have given each result. */
+  /** Returns how many distinct members have replied with each result. */
   answers(client: number, timestamp: number): Map<string, number> {
     const by = new Map<string, Set<number>>();
     for (const reply of this.replies) {
@@ -193,7 +193,7 @@ export class PbftCluster {
         if (pbft.deadlineUs() > this.nowUs) continue;
         pbft.step(this.nowUs, { type: 'tick' });
         pbft.step(this.nowUs, { type: 'flush' });
-        this.#settle(id);
+        this.#flush(id);
         this.onHandled(id, null);
       }
       this.deliver();
@@ -202,22 +202,22 @@ export class PbftCluster {
   }
 
   deliver(): void {
-    while (this.#flights.length > 0) {
-      const flights = this.#flights;
-      this.#flights = [];
+    while (this.#inFlight.length > 0) {
+      const flights = this.#inFlight;
+      this.#inFlight = [];
       for (const flight of flights) this.#arrive(flight);
     }
   }
 
   release(): void {
-    this.#flights.push(...this.kept);
+    this.#inFlight.push(...this.kept);
     this.kept = [];
     this.deliver();
   }
 
   sync(id: number): void {
     this.slow.delete(id);
-    this.#settle(id);
+    this.#flush(id);
     this.deliver();
   }
 
@@ -225,7 +225,7 @@ export class PbftCluster {
     return this.#settings.byzantine?.includes(id) === true;
   }
 
-  #arrive(flight: Flight): void {
+  #arrive(flight: Envelope): void {
     const { from, to, message } = flight;
     if (this.#isByzantine(to)) this.heard.push(flight);
     else this.hand(to, message, from);
@@ -250,7 +250,7 @@ export class PbftCluster {
   }
 
   /** Completes the member's writes unless its disk is slow, and sends the messages that waited for them. */
-  #settle(id: number): void {
+  #flush(id: number): void {
     const member = this.#member(id);
     while (member.alive && !this.slow.has(id) && member.unsynced.length > 0) {
       const written = member.unsynced;
@@ -262,19 +262,19 @@ export class PbftCluster {
       member.pbft.step(this.nowUs, { type: 'persisted', mark: written.at(-1)?.mark ?? 0 });
     }
     const [first] = member.unsynced;
-    const free = member.held.filter(({ after }) => first === undefined || after < first.mark);
-    member.held = member.held.filter((send) => !free.includes(send));
-    for (const effect of free) {
+    const sendable = member.held.filter(({ after }) => first === undefined || after < first.mark);
+    member.held = member.held.filter((send) => !sendable.includes(send));
+    for (const effect of sendable) {
       if (effect.type === 'reply') this.replies.push(effect.reply);
       else this.#send({ from: id, to: effect.to, message: effect.message });
     }
   }
 
-  #send(flight: Flight): void {
+  #send(flight: Envelope): void {
     const { from, to, message } = flight;
     if (this.cut(from, to, message)) return;
     if (this.keep(from, to, message)) this.kept.push(flight);
-    else this.#flights.push(flight);
+    else this.#inFlight.push(flight);
   }
 
   #member(id: number): Member {
@@ -284,6 +284,6 @@ export class PbftCluster {
   }
 }
 
-function throughBytes(message: PbftMessage): PbftMessage | Reply {
+function roundTrip(message: PbftMessage): PbftMessage | Reply {
   return readPbftMessage(new ByteReader(encoded((writer) => writePbftMessage(writer, message))));
 }

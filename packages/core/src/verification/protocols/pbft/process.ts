@@ -7,17 +7,17 @@ import type { Answer, Control, Environment, Process } from '../../simulation/pro
 import type { Intent } from '../../simulation/workloads/workload.ts';
 import type { DiskPath } from '../store/sabotage.ts';
 import { ByzantineMember, Equivocator } from './byzantine.ts';
-import { encodedMessage, replyIn, sealsOf } from './frames.ts';
+import { encodeFrame, tryDecodeReply, createSigner } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
-import { answerOf, intentOf, operationOf, RegisterStore } from './register-store.ts';
+import { decodeResult, decodeOperation, encodeOperation, RegisterStore } from './register-store.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_PBFT } from './types.ts';
 
 /**
- * A client's number encodes where the client is. It includes the member's directory, so no number is used again after a
- * disk is lost.
+ * A client's ID encodes the machine it runs on. It includes the member's directory, so no ID is reused after a disk is
+ * lost.
  */
-const SLOTS = 64;
-const MEMBERS = 32;
+const MAX_CLIENTS = 64;
+const MEMBER_ID_LIMIT = 32;
 
 const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
 
@@ -52,11 +52,11 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     this.#options = options;
     this.#invariants = invariants;
     this.#rules = { ...PBFT_RULES, ...options.rules };
-    const network: World['network'] = { send: (to, frame) => this.#onSaid(to, frame) };
+    const network: World['network'] = { send: (to, frame) => this.#sendFromMember(to, frame) };
     const path: DiskPath = { world, onResult: (_, result) => result };
     this.#disk = options.disk?.(path) ?? path;
     const { window } = shape;
-    const send = (to: number, frame: Uint8Array): void => this.#carry(to, frame);
+    const send = (to: number, frame: Uint8Array): void => this.#route(to, frame);
     const nowUs = (): number => world.clock.monotonicUs();
     const delayUs = Math.floor((timing.viewTimeoutUs * 4) / 5);
     const isByzantine = byzantine.includes(member);
@@ -69,7 +69,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
       timing,
       shape,
       limits: { batch: 4, underway: 4 },
-      seals: sealsOf(member),
+      seals: createSigner(member),
       service: this.#store,
       rules: this.#rules,
       world: { clock: world.clock, random: world.random, disk: this.#disk.world.disk, network },
@@ -94,9 +94,9 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
   onFrame(from: number, frame: Uint8Array): void {
     this.#byzantine?.hear(frame);
     this.#equivocator?.hear(frame);
-    const reply = frame[0] === REPLY ? replyIn(frame) : null;
+    const reply = frame[0] === REPLY ? tryDecodeReply(frame) : null;
     if (reply === null) this.#host.onFrame(from, frame);
-    else this.#clients[reply.client % SLOTS]?.client.onReply(reply);
+    else this.#clients[reply.client % MAX_CLIENTS]?.client.onReply(reply);
   }
 
   onDisk(token: number, result: DiskResult): void {
@@ -107,10 +107,10 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
 
   onRequest(id: number, bytes: Uint8Array): void {
     const { boot } = this.#host.status();
-    const intent = intentOf(bytes);
+    const intent = decodeOperation(bytes);
     assert(intent !== null, 'simulated clients send well-formed operations');
     if (boot === 0) return this.#environment.answer(id, { completion: 'fail', value: 'starting' });
-    if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readHere(id, intent);
+    if (this.#options.readsUnordered === true && intent.f === 'read') return this.#readLocally(id, intent);
     const slot = this.#clients.find(({ client }) => client.idle) ?? this.#newClient(boot);
     if (slot === null) return this.#environment.answer(id, { completion: 'fail', value: 'busy' });
     slot.asked = id;
@@ -121,7 +121,7 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     return this.#host.state();
   }
 
-  /** After the command `equivocate`, this incarnation tells each other member something different. */
+  /** After the command `equivocate`, this incarnation sends conflicting messages to the other members. */
   onControl({ type, peer }: Control): void {
     if (type === 'unreachable') return this.#host.onUnreachable(Number(peer));
     if (type !== 'equivocate' || this.#byzantine !== null) return;
@@ -167,22 +167,22 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     }
   }
 
-  /** Adds a client. Each has one request at a time, so there are as many as needed. */
+  /** Adds a client. Each has one request in flight at a time, so clients are added on demand. */
   #newClient(boot: number): ClientSlot | null {
     const { member, members, directory, answer } = this.#environment;
-    if (this.#clients.length === SLOTS) return null;
-    const number = (directory * MEMBERS + member) * SLOTS + this.#clients.length;
+    if (this.#clients.length === MAX_CLIENTS) return null;
+    const clientId = (directory * MEMBER_ID_LIMIT + member) * MAX_CLIENTS + this.#clients.length;
     const client = new PbftClient({
-      client: number,
+      client: clientId,
       members,
-      seals: sealsOf(number),
+      seals: createSigner(clientId),
       rules: this.#rules,
       firstTimestamp: boot * 2 ** 20,
       retryUs: 50_000,
-      send: (to, request) => this.#carry(to, encodedMessage(request)),
+      send: (to, request) => this.#route(to, encodeFrame(request)),
       onResult: (result, timestamp) => {
-        this.#invariants.onBelieved(number, timestamp, result);
-        answer(slot.asked, answerOf(result));
+        this.#invariants.onBelieved(clientId, timestamp, result);
+        answer(slot.asked, decodeResult(result));
       },
     });
     const slot: ClientSlot = { client, asked: 0 };
@@ -190,27 +190,27 @@ export class PbftProcess extends Archived implements Process<PbftStatusOfMember>
     return slot;
   }
 
-  #readHere(id: number, intent: Intent): void {
-    this.#environment.answer(id, answerOf(this.#store.execute(operationOf(intent))));
+  #readLocally(id: number, intent: Intent): void {
+    this.#environment.answer(id, decodeResult(this.#store.execute(encodeOperation(intent))));
   }
 
   /** Sends a message of the member, after any Byzantine tampering. */
-  #onSaid(to: number, frame: Uint8Array): void {
+  #sendFromMember(to: number, frame: Uint8Array): void {
     if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
     if (this.#equivocator !== null) {
-      for (const retold of this.#equivocator.rewrite(to, frame)) this.#carry(to, retold);
+      for (const rewritten of this.#equivocator.rewrite(to, frame)) this.#route(to, rewritten);
       return;
     }
     this.#invariants.onSaid(this.#environment.member, frame);
-    this.#carry(to, frame);
+    this.#route(to, frame);
   }
 
   /** Delivers a frame to a member, or to the machine on which the client runs. */
-  #carry(to: number, frame: Uint8Array): void {
+  #route(to: number, frame: Uint8Array): void {
     const { member, world } = this.#environment;
-    const place = to < MEMBERS ? to : Math.floor(to / SLOTS) % MEMBERS;
-    if (place === member) this.onFrame(member, frame);
-    else world.network.send(place, frame);
+    const machine = to < MEMBER_ID_LIMIT ? to : Math.floor(to / MAX_CLIENTS) % MEMBER_ID_LIMIT;
+    if (machine === member) this.onFrame(member, frame);
+    else world.network.send(machine, frame);
   }
 
   #nowUs(): number {

@@ -16,10 +16,10 @@ import type {
   Readable,
   RunContext,
 } from '../../simulation/protocol.ts';
-import { decoded, PBFT_FRAMES } from './frames.ts';
+import { decodeFrame, PBFT_FRAMES } from './frames.ts';
 import { PbftInvariants } from './invariants.ts';
 import { PbftProcess } from './process.ts';
-import { intentOf, operationOf } from './register-store.ts';
+import { decodeOperation, encodeOperation } from './register-store.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, type PbftTypes, SMALL_PBFT } from './types.ts';
 
 /** Returns PBFT as a protocol for `scenario`. */
@@ -34,7 +34,7 @@ export function pbft(members: number, given: PbftSimulationOptions = {}): Protoc
     // A member with a damaged disk may behave arbitrarily, so it counts against the same limit as a Byzantine one.
     damagedMembers: Math.max(0, faults - byzantine.length),
     ...PBFT_FRAMES,
-    encodeRequest: operationOf,
+    encodeRequest: encodeOperation,
     answerOf: (answer) => answer,
     readable: readablePbft,
     begin: (context) =>
@@ -50,31 +50,31 @@ export function pbft(members: number, given: PbftSimulationOptions = {}): Protoc
   };
 }
 
-/** What members do besides PBFT. */
-interface Parts<Types extends ProtocolTypes> {
+/** The parts of a run that depend on the replicated service. */
+interface ServiceParts<Types extends ProtocolTypes> {
   readonly create: (
     environment: Environment<Types['outcome']>,
     invariants: PbftInvariants,
-  ) => Process<PbftStatusOfMember> & Replicating;
+  ) => Process<PbftStatusOfMember> & HasReplicatedState;
   /** Returns the outcome for a client whose member died. */
   readonly lost: (request: Uint8Array) => Types['outcome'];
   readonly counts?: () => Readonly<Record<string, number>>;
-  /** More checks of the run. */
+  /** Additional checkers, which are saved with the run. */
   readonly checks?: Pick<Archived, 'save' | 'load'>;
 }
 
-interface Replicating {
+interface HasReplicatedState {
   replicatedState(): Uint8Array;
 }
 
 export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatusOfMember }>
   implements ProtocolRun<Types>
 {
-  readonly #parts: Parts<Types>;
+  readonly #parts: ServiceParts<Types>;
   readonly #quorum: number;
   readonly #invariants: PbftInvariants;
 
-  constructor(parts: Parts<Types>, options: PbftSimulationOptions, members: number, context: RunContext) {
+  constructor(parts: ServiceParts<Types>, options: PbftSimulationOptions, members: number, context: RunContext) {
     const { shape = SMALL_PBFT, byzantine = [] } = options;
     this.#parts = parts;
     this.#quorum = PBFT_RULES.quorum(members, PBFT_RULES.faults(members));
@@ -118,8 +118,8 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
     const correct = running.filter((status) => status.correct);
     const [first, ...others] = correct;
     if (first === undefined) return 'no correct member runs';
-    const waits = correct.find(({ waiting }) => waiting > 0);
-    if (waits !== undefined) return `member ${waits.member} knows a request that is not executed`;
+    const busy = correct.find(({ waiting }) => waiting > 0);
+    if (busy !== undefined) return `member ${busy.member} knows a request that is not executed`;
     const state = stateOf(first.member);
     for (const { member, executed } of others) {
       if (executed !== first.executed)
@@ -132,7 +132,7 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
   }
 
   stateOf(process: Process<PbftStatusOfMember>): Uint8Array | null {
-    return (process as Process<PbftStatusOfMember> & Replicating).replicatedState();
+    return (process as Process<PbftStatusOfMember> & HasReplicatedState).replicatedState();
   }
 
   sweep(): void {}
@@ -151,21 +151,21 @@ export class PbftRun<Types extends ProtocolTypes & { readonly status: PbftStatus
 const FIELDS = ['view', 'sequence', 'stable', 'executed', 'prepared', 'missing'];
 
 export const readablePbft: Readable<PbftStatusOfMember> = {
-  message: (frame) => contentOf(decoded(frame)),
+  message: (frame) => describeMessage(decodeFrame(frame)),
   state: ({ view, active, executed, stable, correct }) => ({ view, active, executed, stable, correct }),
 };
 
 /** Returns the readable form of a message. */
-export function contentOf(message: ReturnType<typeof decoded>): Json {
+export function describeMessage(message: ReturnType<typeof decodeFrame>): Json {
   switch (message.type) {
     case 'request':
-      return requestOf(message);
+      return describeRequest(message);
     case 'proposal': {
       const { view, sequence } = message.prePrepare;
-      return { view, sequence, batch: message.batch.map(requestOf) };
+      return { view, sequence, batch: message.batch.map(describeRequest) };
     }
     case 'committed':
-      return { sequence: message.commits[0]?.sequence ?? 0, batch: message.batch.map(requestOf) };
+      return { sequence: message.commits[0]?.sequence ?? 0, batch: message.batch.map(describeRequest) };
     case 'reply':
       return { view: message.view, result: text(message.result) };
     default:
@@ -173,7 +173,7 @@ export function contentOf(message: ReturnType<typeof decoded>): Json {
   }
 }
 
-function requestOf({ operation }: Request): Json {
-  const intent = intentOf(operation);
+function describeRequest({ operation }: Request): Json {
+  const intent = decodeOperation(operation);
   return intent === null ? 'nonsense' : [intent.f, intent.key, intent.value];
 }

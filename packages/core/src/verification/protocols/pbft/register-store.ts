@@ -11,7 +11,7 @@ export class RegisterStore implements Service {
 
   /** Executes an operation. Malformed operations fail, because a client may send anything. */
   execute(operation: Uint8Array): Uint8Array {
-    const intent = intentOf(operation);
+    const intent = decodeOperation(operation);
     return utf8(intent === null ? FAILED : this.#perform(intent));
   }
 
@@ -42,23 +42,23 @@ export class RegisterStore implements Service {
   }
 }
 
-export function operationOf(intent: Intent): Uint8Array {
+export function encodeOperation(intent: Intent): Uint8Array {
   return utf8(JSON.stringify(intent));
 }
 
-/** Returns the members' result as a client's program sees it. */
-export function answerOf(result: Uint8Array): Answer {
-  const words = text(result);
-  return words === FAILED
+/** Decodes the members' result into a client's response. */
+export function decodeResult(result: Uint8Array): Answer {
+  const resultText = text(result);
+  return resultText === FAILED
     ? { completion: 'fail', value: null }
-    : { completion: 'ok', value: JSON.parse(words) as Json };
+    : { completion: 'ok', value: JSON.parse(resultText) as Json };
 }
 
-export function intentOf(operation: Uint8Array): Intent | null {
+export function decodeOperation(operation: Uint8Array): Intent | null {
   try {
     const intent = JSON.parse(text(operation)) as Partial<Intent> | null;
-    const isOne = typeof intent?.f === 'string' && typeof intent.key === 'string' && intent.value !== undefined;
-    return isOne ? (intent as Intent) : null;
+    const isValidIntent = typeof intent?.f === 'string' && typeof intent.key === 'string' && intent.value !== undefined;
+    return isValidIntent ? (intent as Intent) : null;
   } catch {
     return null;
   }

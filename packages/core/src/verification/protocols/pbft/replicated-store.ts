@@ -22,7 +22,7 @@ import { WrappedStateMachine } from '../store/observed.ts';
 import { answerOf, encodeStoreRequest, lost, StoreRequests } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest } from '../store/types.ts';
 import { ByzantineMember } from './byzantine.ts';
-import { PBFT_FRAMES, sealsOf } from './frames.ts';
+import { PBFT_FRAMES, createSigner } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { PbftRun, readablePbft } from './protocol.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, SMALL_PBFT } from './types.ts';
@@ -49,13 +49,13 @@ export function pbftStore(members: number, given: PbftSimulationOptions = {}): P
     answerOf,
     readable: readablePbft,
     begin: (context) => {
-      const promises = new LeaseSafety(context);
+      const leaseSafety = new LeaseSafety(context);
       const parts = {
         create: (environment: Environment<StoreOutcome>, invariants: PbftInvariants) =>
-          new PbftStoreProcess(environment, options, { invariants, promises }),
+          new PbftStoreProcess(environment, options, { invariants, promises: leaseSafety }),
         lost,
-        counts: () => ({ leasesKeptAlive: promises.keptAlive, leasesRanOut: promises.ranOut }),
-        checks: promises,
+        counts: () => ({ leasesKeptAlive: leaseSafety.keptAlive, leasesRanOut: leaseSafety.ranOut }),
+        checks: leaseSafety,
       };
       return new PbftRun<PbftStoreTypes>(parts, options, members, context);
     },
@@ -82,7 +82,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   constructor(
     environment: Environment<StoreOutcome>,
     options: PbftSimulationOptions,
-    { invariants, promises }: Checkers,
+    { invariants, promises: leaseSafety }: Checkers,
   ) {
     super();
     const { member, members, directory, world, stop } = environment;
@@ -92,22 +92,22 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
     const send = (to: number, frame: Uint8Array): void => world.network.send(to, frame);
     const nowUs = (): number => world.clock.monotonicUs();
     const delayUs = Math.floor((storeTiming.electionTimeoutUs * 4) / 5);
-    const plans = { member, members, byzantine, collusionSeed, window: shape.window, delayUs, nowUs, send };
-    this.#byzantine = byzantine.includes(member) ? new ByzantineMember(plans) : null;
-    const network: World['network'] = { send: (to, frame) => this.#say(to, frame) };
-    this.#requests = new StoreRequests({ environment, promises, lessor: this.#lessor });
+    const byzantineOptions = { member, members, byzantine, collusionSeed, window: shape.window, delayUs, nowUs, send };
+    this.#byzantine = byzantine.includes(member) ? new ByzantineMember(byzantineOptions) : null;
+    const network: World['network'] = { send: (to, frame) => this.#send(to, frame) };
+    this.#requests = new StoreRequests({ environment, promises: leaseSafety, lessor: this.#lessor });
     const answer = (driverId: number, outcome: StoreOutcome): void => this.#requests.answer(driverId, outcome);
     this.#driver = new PbftDriver<KvResult, KvRequest, KvResult>({
       member,
       members,
       directory,
       world: { clock: world.clock, disk: world.disk, random: world.random, network },
-      seals: sealsOf(member),
+      seals: createSigner(member),
       timing: storeTiming,
       shape,
       ...(rules === undefined ? {} : { rules: { ...rules } as never }),
       limits: { batch: 4, underway: 4 },
-      stateMachine: new Watched(this.#machine, promises),
+      stateMachine: new ObservedStateMachine(this.#machine, leaseSafety),
       timekeeper: this.#lessor,
       segmentBytes: 16 * 1_024,
       queryCodec: {
@@ -136,10 +136,10 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
 
   onRequest(id: number, request: Uint8Array): void {
     const reader = new ByteReader(request);
-    const reads = reader.bool();
+    const isRead = reader.bool();
     const bytes = reader.bytes();
     const decoded = decodeKvRequest(bytes);
-    this.#requests.ask(id, decoded, () => (reads ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
+    this.#requests.ask(id, decoded, () => (isRead ? this.#driver.read(decoded) : this.#driver.propose(bytes)));
   }
 
   onControl({ type, peer }: Control): void {
@@ -171,7 +171,7 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
     archivePart(field, this.#driver);
   }
 
-  #say(to: number, frame: Uint8Array): void {
+  #send(to: number, frame: Uint8Array): void {
     const { member, world } = this.#environment;
     if (this.#byzantine !== null) return this.#byzantine.send(to, frame);
     this.#invariants.onSaid(member, frame);
@@ -179,18 +179,18 @@ export class PbftStoreProcess extends Archived implements Process<PbftStatusOfMe
   }
 }
 
-/** Tells the run what each member applies. */
-class Watched extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
-  readonly #promises: LeaseSafety;
+/** Reports each applied result to the lease checker. */
+class ObservedStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
+  readonly #leaseSafety: LeaseSafety;
 
-  constructor(machine: KvStateMachine, promises: LeaseSafety) {
+  constructor(machine: KvStateMachine, leaseSafety: LeaseSafety) {
     super(machine);
-    this.#promises = promises;
+    this.#leaseSafety = leaseSafety;
   }
 
   override apply(entry: Entry): KvResult | null {
     const result = super.apply(entry);
-    if (result !== null) this.#promises.onApplied(result);
+    if (result !== null) this.#leaseSafety.onApplied(result);
     return result;
   }
 }

@@ -14,11 +14,13 @@ import { pbft } from './protocol.ts';
 import { type PbftStoreTypes, pbftStore } from './replicated-store.ts';
 import type { PbftSimulationOptions, PbftTypes } from './types.ts';
 
-/** One of this many seeds has seven members, because the others catch five times as many bugs with equal work. */
+/**
+ * Only one in this many seeds has seven members, because four members catch five times as many bugs for the same work.
+ */
 const SEVEN_MEMBERS_SEEDS = 16;
 /**
- * One of this many seeds is long. Short runs catch as many bugs with equal work, except those that need several view
- * changes. The two numbers have no common divisor, so long runs have seven members, too.
+ * One in this many seeds is long. Short runs catch as many bugs for the same work, except those that need several view
+ * changes. It is coprime with `SEVEN_MEMBERS_SEEDS`, so some long runs have seven members, too.
  */
 const LONG_SEEDS = 31;
 
@@ -98,8 +100,8 @@ function allFaults(...more: readonly FaultSource[]): Swarm {
 }
 
 /**
- * Reports to most members that their connection to one peer, usually the primary, has closed. Without `dies` the report
- * is false. With it, three in four times that peer crashes or the primary is cut off.
+ * Reports to most members that their connection to one peer, usually the primary, has closed. Without `dies`, the
+ * report is false. With `dies`, the peer crashes or the primary is cut off in three of four cases.
  */
 export function closedConnections({ dies }: { readonly dies: boolean }): FaultSource {
   return source('closed connections', 2, (scene, draw) => {
@@ -123,7 +125,7 @@ function registers(): Workload<Intent> {
 }
 
 /**
- * Chooses the Byzantine members for a seed. One of four seeds has none, and may lose disks instead. Any member may be
+ * Chooses the Byzantine members for a seed. One in four seeds has none, and may lose disks instead. Any member may be
  * Byzantine, even the first primary.
  */
 function chooseByzantine(seed: number, members: number): PbftSimulationOptions {

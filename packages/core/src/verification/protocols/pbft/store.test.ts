@@ -6,17 +6,17 @@ import { pbftStore } from './replicated-store.ts';
 import { generalPbftStore } from './searches.ts';
 
 const SEEDS = 5;
-/** A failing seed names the command that sets this. */
-const only = process.env['POLDER_SEED'];
+/** Runs only this seed. A failure prints the command that sets it. */
+const onlySeed = process.env['POLDER_SEED'];
 
 describe('the key-value store on PBFT', () => {
-  it('keeps every promise while members lie and everything breaks (PB24)', () => {
-    const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
+  it('holds all invariants with Byzantine members and all other faults (PB24)', () => {
+    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalPbftStore().run(range);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/pbft/store.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
-    if (only !== undefined) return;
+    if (onlySeed !== undefined) return;
     expect(report.undecided).toBe(0);
     expect(report.counts['views']).toBeGreaterThan(SEEDS);
     expect(report.counts['transfers']).toBeGreaterThan(0);
@@ -26,13 +26,13 @@ describe('the key-value store on PBFT', () => {
   });
 });
 
-describe('a primary that has left its view alone', () => {
-  it('is replaced although no client asks the others anything', () => {
+describe('a primary that is the only member to start a view change', () => {
+  it('is replaced although no client sends the others a request', () => {
     const cluster = new Simulation({ protocol: pbftStore(4), seed: 1 });
     const leader = () => cluster.status().find((status) => status?.leads)?.id;
     cluster.run(seconds(1));
     expect(leader()).toBe(1);
-    // The backups execute the request, but the primary hears none of their votes.
+    // The backups execute the request, but the primary receives none of their votes.
     for (const backup of [2, 3, 4]) cluster.blockOneWay(backup, 1);
     cluster.ask(1, { kind: 'propose', request: { type: 'put', key: utf8('key') } });
     expect(cluster.runUntil(() => leader() === undefined, seconds(5))).toBe(true);

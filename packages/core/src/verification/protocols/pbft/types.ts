@@ -41,7 +41,7 @@ export interface PbftTypes {
   readonly status: PbftStatusOfMember;
 }
 
-/** Short times, so that everything happens within a second or two of virtual time. */
+/** Short timeouts, so that everything happens within a second or two of virtual time. */
 export const QUICK_PBFT: PbftTiming = { viewTimeoutUs: 100_000, longestTimeoutUs: 800_000, statusUs: 30_000 };
-/** A small window, which is soon used up, and states that consist of several parts. */
+/** A small window that fills quickly, and small chunks, so that a state transfer needs several. */
 export const SMALL_PBFT: PbftShape = { checkpointEvery: 8, window: 24, partBytes: 48 };

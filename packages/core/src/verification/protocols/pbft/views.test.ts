@@ -10,225 +10,225 @@ import {
 import { invalidSignature } from './frames.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
-/** What members have told Byzantine member `to` of leaving for a view, one of each. */
-function changesFor(four: PbftCluster, view: number): ViewChange[] {
-  const changes = four.heard.flatMap(({ message }) =>
+/** Returns the view changes for `view` that the Byzantine members have received, one per sender. */
+function receivedViewChanges(cluster: PbftCluster, view: number): ViewChange[] {
+  const changes = cluster.heard.flatMap(({ message }) =>
     message.type === 'viewChange' && message.view === view ? [message] : [],
   );
   return [...new Map(changes.map((change) => [change.member, change])).values()];
 }
 
-function newView(four: PbftCluster, viewChanges: readonly ViewChange[], digests: readonly string[]): NewView {
+function newView(cluster: PbftCluster, viewChanges: readonly ViewChange[], digests: readonly string[]): NewView {
   const [{ view } = { view: 0 }] = viewChanges;
-  const proofs = four.proofs(proofsOf(four, view));
-  const member = proofsOf(four, view);
+  const proofs = cluster.proofs(primaryOfView(cluster, view));
+  const member = primaryOfView(cluster, view);
   const prePrepares = digests.map((digest, i) =>
     proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: i + 1, digest }),
   );
   return proofs.sign<NewView>({ type: 'newView', member, view, viewChanges, prePrepares });
 }
 
-function proofsOf(four: PbftCluster, view: number): number {
-  return four.ids[view % four.ids.length] as number;
+function primaryOfView(cluster: PbftCluster, view: number): number {
+  return cluster.ids[view % cluster.ids.length] as number;
 }
 
-function forgetful(four: PbftCluster, member: number, view: number): ViewChange {
+function emptyViewChange(cluster: PbftCluster, member: number, view: number): ViewChange {
   const change = { type: 'viewChange', member, view, stable: 0, proof: [], prepared: [] } as const;
-  return four.proofs(member).sign<ViewChange>(change);
+  return cluster.proofs(member).sign<ViewChange>(change);
 }
 
 const isCommit = (_: number, __: number, { type }: PbftMessage): boolean => type === 'commit';
 
 describe('PBFT, view changes (§4.4)', () => {
-  it('a new primary takes over from a silent one, and prepared requests keep their place (PB9)', () => {
-    const four = new PbftCluster(4);
-    four.cut = isCommit;
-    four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
-    four.run(MS);
-    four.crash(1);
-    four.cut = () => false;
-    four.tell(four.request(CLIENT + 1, 1, 'x', 2));
-    four.run(1_000 * MS);
-    expect([2, 3, 4].map((id) => four.status(id).view)).toEqual([1, 1, 1]);
-    expect(four.executions.filter(({ member }) => member === 3).map(({ result }) => result)).toEqual(['1', '2']);
+  it('a new primary replaces a silent one, and prepared requests keep their sequence numbers (PB9)', () => {
+    const cluster = new PbftCluster(4);
+    cluster.cut = isCommit;
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.run(MS);
+    cluster.crash(1);
+    cluster.cut = () => false;
+    cluster.tell(cluster.request(CLIENT + 1, 1, 'x', 2));
+    cluster.run(1_000 * MS);
+    expect([2, 3, 4].map((id) => cluster.status(id).view)).toEqual([1, 1, 1]);
+    expect(cluster.executions.filter(({ member }) => member === 3).map(({ result }) => result)).toEqual(['1', '2']);
   });
 
   it('a new view that leaves out what was prepared, or invents something, is rejected (B2, PB10)', () => {
-    const four = new PbftCluster(4, { byzantine: [2] });
-    four.cut = isCommit;
-    four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
-    four.run(450 * MS);
-    const changes = changesFor(four, 1);
-    const { nothing } = four.proofs(2);
-    const digests = four.proofs(2).beginning(changes).digests;
+    const cluster = new PbftCluster(4, { byzantine: [2] });
+    cluster.cut = isCommit;
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.run(450 * MS);
+    const changes = receivedViewChanges(cluster, 1);
+    const { nothing } = cluster.proofs(2);
+    const digests = cluster.proofs(2).beginning(changes).digests;
     expect(changes.length).toBe(3);
     expect(digests.length).toBe(1);
-    const isEntered = () => four.status(3).active;
-    for (const false_ of [[nothing], [], [...digests, nothing], [...digests, ...digests]]) {
-      four.tell(newView(four, changes, false_));
+    const isEntered = () => cluster.status(3).active;
+    for (const wrongDigests of [[nothing], [], [...digests, nothing], [...digests, ...digests]]) {
+      cluster.tell(newView(cluster, changes, wrongDigests));
       expect(isEntered()).toBe(false);
     }
-    four.tell(newView(four, changes.slice(1), digests));
+    cluster.tell(newView(cluster, changes.slice(1), digests));
     expect(isEntered()).toBe(false);
-    four.tell(newView(four, changes, digests));
+    cluster.tell(newView(cluster, changes, digests));
     expect(isEntered()).toBe(true);
   });
 
   it('each member checks the proofs in a view change itself (B3, PB11)', () => {
-    const four = new PbftCluster(4, { byzantine: [4] });
-    four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
-    four.run(MS);
-    const [before] = [four.digestAt(2, 1)];
-    const proofs = four.proofs(4);
+    const cluster = new PbftCluster(4, { byzantine: [4] });
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.run(MS);
+    const [before] = [cluster.digestAt(2, 1)];
+    const proofs = cluster.proofs(4);
     const vote = (type: Vote['type'], member: number): Vote => {
       return { type, member, view: 0, sequence: 1, digest: proofs.nothing, signature: invalidSignature(member) };
     };
     const prepared = [{ prePrepare: vote('prePrepare', 1), prepares: [vote('prepare', 2), vote('prepare', 3)] }];
-    const account = { type: 'viewChange', member: 4, view: 1 } as const;
-    four.tell(proofs.sign<ViewChange>({ ...account, stable: 0, proof: [], prepared }));
+    const fields = { type: 'viewChange', member: 4, view: 1 } as const;
+    cluster.tell(proofs.sign<ViewChange>({ ...fields, stable: 0, proof: [], prepared }));
     const checkpoint = { type: 'checkpoint', member: 4, sequence: 4, digest: 'invented' } as const;
     const own = proofs.sign<Checkpoint>(checkpoint);
-    four.tell(proofs.sign<ViewChange>({ ...account, stable: 4, proof: [own, own, own], prepared: [] }));
-    four.crash(1);
-    four.tell(four.request(CLIENT + 1, 1, 'x', 2));
-    four.run(500 * MS);
-    expect([2, 3].map((id) => four.status(id))).toMatchObject([
+    cluster.tell(proofs.sign<ViewChange>({ ...fields, stable: 4, proof: [own, own, own], prepared: [] }));
+    cluster.crash(1);
+    cluster.tell(cluster.request(CLIENT + 1, 1, 'x', 2));
+    cluster.run(500 * MS);
+    expect([2, 3].map((id) => cluster.status(id))).toMatchObject([
       { view: 1, active: false },
       { view: 1, active: false },
     ]);
-    four.tell(forgetful(four, 4, 1));
-    four.run(MS);
-    expect(four.status(2).active).toBe(true);
-    expect([2, 3].map((id) => four.digestAt(id, 1))).toEqual([before, before]);
+    cluster.tell(emptyViewChange(cluster, 4, 1));
+    cluster.run(MS);
+    expect(cluster.status(2).active).toBe(true);
+    expect([2, 3].map((id) => cluster.digestAt(id, 1))).toEqual([before, before]);
   });
 
-  it('each view without progress has twice the time of the previous one (B8, PB12)', () => {
-    const seven = new PbftCluster(7, { byzantine: [1, 2] });
-    seven.tell(seven.request(CLIENT, 1, 'x', 1));
-    const left = [0, 0, 0];
-    while (seven.nowUs < 3_000 * MS && seven.status(3).executed === 0) {
-      seven.run(10 * MS);
-      const { view } = seven.status(3);
-      left[view] ||= seven.nowUs;
+  it('the timeout doubles with each view that makes no progress (B8, PB12)', () => {
+    const sevenMembers = new PbftCluster(7, { byzantine: [1, 2] });
+    sevenMembers.tell(sevenMembers.request(CLIENT, 1, 'x', 1));
+    const enteredAtUs = [0, 0, 0];
+    while (sevenMembers.nowUs < 3_000 * MS && sevenMembers.status(3).executed === 0) {
+      sevenMembers.run(10 * MS);
+      const { view } = sevenMembers.status(3);
+      enteredAtUs[view] ||= sevenMembers.nowUs;
     }
-    const [, first = 0, second = 0] = left;
-    expect(seven.status(3)).toMatchObject({ view: 2, executed: 1 });
+    const [, first = 0, second = 0] = enteredAtUs;
+    expect(sevenMembers.status(3)).toMatchObject({ view: 2, executed: 1 });
     expect((second - first) / first).toBeCloseTo(2, 0);
   });
 
-  it('f + 1 members in later views make another member join the first of these; f do not (B8, PB12)', () => {
-    const four = new PbftCluster(4);
-    four.cut = () => true;
-    four.hand(2, forgetful(four, 4, 7));
-    expect(four.status(2).view).toBe(0);
-    four.hand(2, forgetful(four, 3, 5));
-    expect(four.status(2)).toMatchObject({ view: 5, active: false });
+  it('a member joins the lowest later view once f + 1 members have moved on, but not f (B8, PB12)', () => {
+    const cluster = new PbftCluster(4);
+    cluster.cut = () => true;
+    cluster.hand(2, emptyViewChange(cluster, 4, 7));
+    expect(cluster.status(2).view).toBe(0);
+    cluster.hand(2, emptyViewChange(cluster, 3, 5));
+    expect(cluster.status(2)).toMatchObject({ view: 5, active: false });
   });
 
-  it('members that have left for different views meet again (B8, PB23)', () => {
-    const four = new PbftCluster(4, { byzantine: [1] });
-    four.cut = () => true;
-    four.tell(four.request(CLIENT, 1, 'x', 1));
-    for (const member of [1, 2]) four.hand(4, forgetful(four, member, 10));
+  it('members that have moved to different views converge again (B8, PB23)', () => {
+    const cluster = new PbftCluster(4, { byzantine: [1] });
+    cluster.cut = () => true;
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
+    for (const member of [1, 2]) cluster.hand(4, emptyViewChange(cluster, member, 10));
     for (const to of [2, 3]) {
-      four.hand(to, forgetful(four, 4, 10));
-      four.hand(to, forgetful(four, 1, 8));
+      cluster.hand(to, emptyViewChange(cluster, 4, 10));
+      cluster.hand(to, emptyViewChange(cluster, 1, 8));
     }
-    expect([2, 3, 4].map((id) => four.status(id).view)).toEqual([8, 8, 10]);
-    four.cut = () => false;
-    four.run(20_000 * MS);
-    expect(four.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect([2, 3, 4].map((id) => cluster.status(id).view)).toEqual([8, 8, 10]);
+    cluster.cut = () => false;
+    cluster.run(20_000 * MS);
+    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a primary that ignores one client is replaced, however well it serves the others (B10, PB13)', () => {
-    const four = new PbftCluster(4, { byzantine: [1] });
-    const proofs = four.proofs(1);
-    four.tell(four.request(CLIENT, 1, 'starved', 1));
-    for (let sequence = 1; four.status(2).view === 0 && sequence <= 30; sequence++) {
-      const batch = [four.request(CLIENT + 1, sequence, 'x', sequence)];
+    const cluster = new PbftCluster(4, { byzantine: [1] });
+    const proofs = cluster.proofs(1);
+    cluster.tell(cluster.request(CLIENT, 1, 'starved', 1));
+    for (let sequence = 1; cluster.status(2).view === 0 && sequence <= 30; sequence++) {
+      const batch = [cluster.request(CLIENT + 1, sequence, 'x', sequence)];
       const vote = { type: 'prePrepare', member: 1, view: 0, sequence, digest: proofs.digestOf(batch) } as const;
-      four.tell({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
-      four.run(30 * MS);
-      expect(four.status(2).executed).toBeGreaterThanOrEqual(sequence - 1);
+      cluster.tell({ type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
+      cluster.run(30 * MS);
+      expect(cluster.status(2).executed).toBeGreaterThanOrEqual(sequence - 1);
     }
-    expect(four.nowUs).toBeLessThan(450 * MS);
-    four.run(500 * MS);
-    expect(four.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.nowUs).toBeLessThan(450 * MS);
+    cluster.run(500 * MS);
+    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a member that has left a view sends nothing in it any more, even after a restart (PB14)', () => {
-    const four = new PbftCluster(4, { byzantine: [1] });
-    four.cut = (_, __, { type }) => type === 'viewChange';
-    four.tell(four.request(CLIENT, 1, 'x', 1));
-    four.run(450 * MS);
-    expect(four.status(2)).toMatchObject({ view: 1, active: false });
-    four.crash(2);
-    four.start(2);
-    four.heard = [];
-    const proofs = four.proofs(1);
-    const batch = [four.request(CLIENT, 1, 'x', 1)];
+    const cluster = new PbftCluster(4, { byzantine: [1] });
+    cluster.cut = (_, __, { type }) => type === 'viewChange';
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
+    cluster.run(450 * MS);
+    expect(cluster.status(2)).toMatchObject({ view: 1, active: false });
+    cluster.crash(2);
+    cluster.start(2);
+    cluster.heard = [];
+    const proofs = cluster.proofs(1);
+    const batch = [cluster.request(CLIENT, 1, 'x', 1)];
     const vote = { type: 'prePrepare', member: 1, view: 0, sequence: 1, digest: proofs.digestOf(batch) } as const;
-    four.hand(2, { type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
-    four.run(60 * MS);
-    expect(four.heard.filter(({ from, message }) => from === 2 && message.type === 'prepare')).toEqual([]);
+    cluster.hand(2, { type: 'proposal', prePrepare: proofs.sign<Vote>(vote), batch });
+    cluster.run(60 * MS);
+    expect(cluster.heard.filter(({ from, message }) => from === 2 && message.type === 'prepare')).toEqual([]);
   });
 
-  it('a new primary sends its view once that is durable, or it could begin it differently after a crash (PB3)', () => {
-    const four = new PbftCluster(4);
-    four.crash(1);
-    four.keep = (_from, to, { type }) => to === 2 && type === 'viewChange';
-    four.tell(four.request(CLIENT, 1, 'x', 1));
-    four.run(450 * MS);
-    four.keep = () => false;
-    four.slow.add(2);
-    four.release();
-    expect([four.status(2), four.status(3)]).toMatchObject([
+  it('a new primary sends its new view only once it is durable, so a crash cannot change it (PB3)', () => {
+    const cluster = new PbftCluster(4);
+    cluster.crash(1);
+    cluster.keep = (_from, to, { type }) => to === 2 && type === 'viewChange';
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1));
+    cluster.run(450 * MS);
+    cluster.keep = () => false;
+    cluster.slow.add(2);
+    cluster.release();
+    expect([cluster.status(2), cluster.status(3)]).toMatchObject([
       { view: 1, active: true },
       { view: 1, active: false },
     ]);
-    four.sync(2);
-    expect(four.status(3)).toMatchObject({ view: 1, active: true });
+    cluster.sync(2);
+    expect(cluster.status(3)).toMatchObject({ view: 1, active: true });
   });
 
   it('a primary that sends two valid new views cannot make two members execute different batches (PB2)', () => {
-    const four = new PbftCluster(4, { byzantine: [2] });
-    // Only member 4 hears that the others agree: it alone has prepared.
-    four.cut = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
-    four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
-    four.run(MS);
-    const proposed = four.heard.flatMap(({ message }) => (message.type === 'proposal' ? [message.prePrepare] : []))[0];
+    const cluster = new PbftCluster(4, { byzantine: [2] });
+    // Only member 4 receives the prepares, so only it has prepared the batch.
+    cluster.cut = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.run(MS);
+    const proposed = cluster.heard.flatMap(({ message }) => (message.type === 'proposal' ? [message.prePrepare] : []))[0];
     const digest = proposed?.digest ?? '';
-    four.run(450 * MS);
-    const changes = changesFor(four, 1);
+    cluster.run(450 * MS);
+    const changes = receivedViewChanges(cluster, 1);
     expect(changes.map(({ prepared }) => prepared.length).sort()).toEqual([0, 0, 1]);
-    const without = [...changes.filter(({ member }) => member !== 4), forgetful(four, 2, 1)];
-    four.cut = () => false;
-    const { nothing } = four.proofs(2);
-    four.hand(1, newView(four, changes, [digest]));
-    for (const to of [3, 4]) four.hand(to, newView(four, without, []));
+    const without = [...changes.filter(({ member }) => member !== 4), emptyViewChange(cluster, 2, 1)];
+    cluster.cut = () => false;
+    const { nothing } = cluster.proofs(2);
+    cluster.hand(1, newView(cluster, changes, [digest]));
+    for (const to of [3, 4]) cluster.hand(to, newView(cluster, without, []));
     const sequence = 1;
     for (const type of ['prepare', 'commit'] as const) {
       for (const each of [digest, nothing])
-        four.tell(four.proofs(2).sign<Vote>({ type, member: 2, view: 1, sequence, digest: each }));
+        cluster.tell(cluster.proofs(2).sign<Vote>({ type, member: 2, view: 1, sequence, digest: each }));
     }
-    four.run(3_000 * MS);
-    const done = [1, 3, 4].map((id) => four.digestAt(id, 1));
+    cluster.run(3_000 * MS);
+    const done = [1, 3, 4].map((id) => cluster.digestAt(id, 1));
     expect(done[0]).not.toBeNull();
     expect(new Set(done).size).toBe(1);
-    expect(four.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
+    expect(cluster.answers(CLIENT, 1)).toEqual(new Map([['1', 3]]));
   });
 
   it('a member asks for a batch that a new view carries over and that it lacks (PB15)', () => {
-    const four = new PbftCluster(4);
-    four.cut = (_, to, { type }) => type === 'commit' || (to === 3 && type === 'proposal');
-    four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
-    four.run(MS);
-    four.crash(1);
-    four.cut = (_, to, { type }) => to === 3 && (type === 'proposal' || type === 'committed');
-    four.tell(four.request(CLIENT + 1, 1, 'y', 2), [2, 4]);
-    four.run(1_000 * MS);
-    expect(four.status(3).executed).toBeGreaterThan(0);
-    expect(four.digestAt(3, 1)).toBe(four.digestAt(2, 1));
+    const cluster = new PbftCluster(4);
+    cluster.cut = (_, to, { type }) => type === 'commit' || (to === 3 && type === 'proposal');
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.run(MS);
+    cluster.crash(1);
+    cluster.cut = (_, to, { type }) => to === 3 && (type === 'proposal' || type === 'committed');
+    cluster.tell(cluster.request(CLIENT + 1, 1, 'y', 2), [2, 4]);
+    cluster.run(1_000 * MS);
+    expect(cluster.status(3).executed).toBeGreaterThan(0);
+    expect(cluster.digestAt(3, 1)).toBe(cluster.digestAt(2, 1));
   });
 
   it('a single member that lost power between two views enters the next one', () => {
@@ -241,17 +241,17 @@ describe('PBFT, view changes (§4.4)', () => {
   });
 
   it("a client's result survives if all members lose power (PB16)", () => {
-    const four = new PbftCluster(4);
-    // Only member 2 hears that it is committed, and executes.
-    four.cut = (_, to, { type }) => type === 'commit' && to !== 2;
-    four.tell(four.request(CLIENT, 1, 'x', 1), [1]);
-    four.run(MS);
-    expect(four.ids.map((id) => four.status(id).executed)).toEqual([0, 1, 0, 0]);
-    const digest = four.digestAt(2, 1);
-    for (const id of four.ids) four.crash(id);
-    four.cut = () => false;
-    for (const id of four.ids) four.start(id);
-    four.run(200 * MS);
-    expect(four.ids.map((id) => four.digestAt(id, 1))).toEqual([digest, digest, digest, digest]);
+    const cluster = new PbftCluster(4);
+    // Only member 2 receives the commits, and executes the request.
+    cluster.cut = (_, to, { type }) => type === 'commit' && to !== 2;
+    cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
+    cluster.run(MS);
+    expect(cluster.ids.map((id) => cluster.status(id).executed)).toEqual([0, 1, 0, 0]);
+    const digest = cluster.digestAt(2, 1);
+    for (const id of cluster.ids) cluster.crash(id);
+    cluster.cut = () => false;
+    for (const id of cluster.ids) cluster.start(id);
+    cluster.run(200 * MS);
+    expect(cluster.ids.map((id) => cluster.digestAt(id, 1))).toEqual([digest, digest, digest, digest]);
   });
 });

@@ -6,19 +6,19 @@ interface Write {
   readonly atUs: number;
 }
 
-/** The latest writes of each key that clients know to have succeeded. Reads could have returned them. */
-export class Acknowledged {
-  /** In ascending order of their tags. */
+/** The latest acknowledged writes of each key, against which the staleness of reads is measured. */
+export class AcknowledgedWrites {
+  /** The writes of each key, in ascending order of their tags. */
   readonly #writes = new Map<string, Write[]>();
 
   add(key: string, tag: Tag, atUs: number): void {
     const writes = this.#writes.get(key) ?? [];
     this.#writes.set(key, writes);
-    let place = writes.length;
-    while (place > 0 && compareTags((writes[place - 1] as Write).tag, tag) > 0) place--;
-    writes.splice(place, 0, { tag, atUs });
-    // Older writes no longer matter, because reads further behind are counted together. Twice that number is kept,
-    // since some writes are newer than the read.
+    let position = writes.length;
+    while (position > 0 && compareTags((writes[position - 1] as Write).tag, tag) > 0) position--;
+    writes.splice(position, 0, { tag, atUs });
+    // Staleness is capped at `BEHIND_MAX`, so older writes do not matter. Twice as many are kept, because some were
+    // acknowledged after a read began.
     if (writes.length > 2 * BEHIND_MAX) writes.shift();
   }
 

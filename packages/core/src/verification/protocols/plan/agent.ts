@@ -5,10 +5,10 @@ import type { PlanTypes } from './member.ts';
 type Outcome = PlanTypes['outcome'];
 
 /** Base class of a plan's actors. It keeps each scheduled action under the token of its timer. */
-export abstract class Agent<Due> implements Actor<Outcome> {
+export abstract class Agent<Action> implements Actor<Outcome> {
   protected readonly simulation: Simulation<PlanTypes>;
   readonly #owner: number;
-  readonly #due = new Map<number, Due>();
+  readonly #scheduled = new Map<number, Action>();
   #lastToken = 0;
 
   constructor(simulation: Simulation<PlanTypes>) {
@@ -16,23 +16,23 @@ export abstract class Agent<Due> implements Actor<Outcome> {
     this.#owner = simulation.attach(this);
   }
 
-  /** Number of future actions. */
+  /** Number of scheduled actions. */
   get dueCount(): number {
-    return this.#due.size;
+    return this.#scheduled.size;
   }
 
   onTimer(token: number): void {
-    const due = defined(this.#due.get(token), 'a timer has what is due');
-    this.#due.delete(token);
+    const due = defined(this.#scheduled.get(token), 'a timer has what is due');
+    this.#scheduled.delete(token);
     this.onDue(due);
   }
 
-  protected after(delayUs: number, due: Due): void {
-    this.#due.set(++this.#lastToken, due);
+  protected after(delayUs: number, due: Action): void {
+    this.#scheduled.set(++this.#lastToken, due);
     this.simulation.timer(this.#owner, this.simulation.nowUs + delayUs, this.#lastToken);
   }
 
-  protected abstract onDue(due: Due): void;
+  protected abstract onDue(due: Action): void;
 
   abstract onOutcome(id: number, outcome: Outcome): void;
 

@@ -13,7 +13,7 @@ export class Cell {
   asked = 0;
   readonly answeredUs: number[] = [];
   readonly failures = new Map<string, number>();
-  /** Number of reads whose value had already been replaced by k acknowledged writes when they started, by k. */
+  /** A histogram of staleness: index k counts the reads that missed k writes acknowledged before they started. */
   readonly behind: number[] = Array.from({ length: BEHIND_MAX + 1 }, () => 0);
 
   fail(code: string): void {
@@ -66,12 +66,12 @@ export class Measurements {
     for (const region of all) groups.push([this.#regions[region] ?? null, [region]]);
     return groups
       .flatMap(([name, regions]) =>
-        KINDS.flatMap((kind) => LEVELS.map((level) => this.#summed(name, regions, kind, level))),
+        KINDS.flatMap((kind) => LEVELS.map((level) => this.#summarize(name, regions, kind, level))),
       )
       .filter(({ asked }) => asked > 0);
   }
 
-  #summed(region: string | null, regions: readonly number[], kind: Kind, level: Level): PlannedRequests {
+  #summarize(region: string | null, regions: readonly number[], kind: Kind, level: Level): PlannedRequests {
     const cells = regions.map((each) => this.cell(each, kind, level));
     const answeredUs = cells.flatMap((cell) => cell.answeredUs).sort((a, b) => a - b);
     const failures: Record<string, number> = {};
@@ -83,19 +83,19 @@ export class Measurements {
       asked: cells.reduce((sum, { asked }) => sum + asked, 0),
       answered: answeredUs.length,
       failures,
-      latency: latencyOf(answeredUs),
-      withinVersions: kind === 'read' ? withinVersionsOf(cells) : null,
+      latency: computePercentiles(answeredUs),
+      withinVersions: kind === 'read' ? stalenessCdf(cells) : null,
     };
   }
 }
 
-function latencyOf(sortedUs: readonly number[]): PlannedLatency | null {
+function computePercentiles(sortedUs: readonly number[]): PlannedLatency | null {
   if (sortedUs.length === 0) return null;
-  const at = (part: number): number => quantileOf(sortedUs, part);
+  const at = (fraction: number): number => quantileOf(sortedUs, fraction);
   return { p50Us: at(0.5), p90Us: at(0.9), p99Us: at(0.99), p999Us: at(0.999) };
 }
 
-function withinVersionsOf(cells: readonly Cell[]): number[] | null {
+function stalenessCdf(cells: readonly Cell[]): number[] | null {
   const counts = Array.from({ length: BEHIND_MAX + 1 }, (_, k) =>
     cells.reduce((sum, { behind }) => sum + (behind[k] ?? 0), 0),
   );

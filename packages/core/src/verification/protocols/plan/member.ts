@@ -18,7 +18,7 @@ export interface PlanTypes {
   readonly status: { readonly ready: boolean };
 }
 
-/** Returns the registers without their invariants, which check everything after every event and are slow. */
+/** Returns the register protocol without its invariants, which are too slow for a plan. */
 export function plannedRegisters(members: number, timing: RegisterTiming): Protocol<PlanTypes> {
   const { frameKinds, kindOf, answerOf } = registers(members);
   return {

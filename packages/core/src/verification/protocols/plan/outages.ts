@@ -4,7 +4,7 @@ import type { PlanTypes } from './member.ts';
 import { PlanRandom } from './random.ts';
 import { type PlanSpec, placesOf } from './spec.ts';
 
-type Due =
+type Action =
   | { readonly type: 'fails'; readonly member: number }
   | { readonly type: 'recovers'; readonly member: number }
   | { readonly type: 'parts'; readonly regions: readonly [number, number] }
@@ -13,7 +13,7 @@ type Due =
 const MILLION = 1_000_000;
 
 /** Crashes and restarts members, and partitions regions, independently and at random times. */
-export class Outages extends Agent<Due> {
+export class Outages extends Agent<Action> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
   readonly #members: readonly (readonly number[])[];
@@ -26,28 +26,28 @@ export class Outages extends Agent<Due> {
     super(simulation);
     this.#spec = spec;
     this.#random = random;
-    const places = placesOf(spec);
-    this.#members = spec.regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
+    const memberRegions = placesOf(spec);
+    this.#members = spec.regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
   }
 
   begin(): void {
     this.#active = true;
     const { memberDownPerMillion, regionsCutPerMillion } = this.#spec.faults;
-    if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#awaitFailure(member);
+    if (memberDownPerMillion > 0) for (const member of this.simulation.ids) this.#scheduleFailure(member);
     if (regionsCutPerMillion === 0) return;
     for (const a of this.#members.keys()) {
-      for (let b = a + 1; b < this.#members.length; b++) this.#awaitCut([a, b]);
+      for (let b = a + 1; b < this.#members.length; b++) this.#scheduleCut([a, b]);
     }
   }
 
-  /** Starts no more outages. Present ones end in their time. */
+  /** Starts no more outages. Those in progress end as scheduled. */
   stop(): void {
     this.#active = false;
   }
 
   onOutcome(): void {}
 
-  protected onDue(due: Due): void {
+  protected onDue(due: Action): void {
     const { faults } = this.#spec;
     switch (due.type) {
       case 'fails':
@@ -57,7 +57,7 @@ export class Outages extends Agent<Due> {
         return this.after(this.#random.intervalUs(faults.memberOutageUs), { type: 'recovers', member: due.member });
       case 'recovers':
         this.simulation.restart(due.member);
-        return this.#awaitFailure(due.member);
+        return this.#scheduleFailure(due.member);
       case 'parts':
         if (!this.#active) return;
         this.cuts++;
@@ -65,20 +65,20 @@ export class Outages extends Agent<Due> {
         return this.after(this.#random.intervalUs(faults.cutUs), { type: 'meets', regions: due.regions });
       case 'meets':
         this.#eachLink(due.regions, (from, to) => this.simulation.network.unblock(from, to));
-        return this.#awaitCut(due.regions);
+        return this.#scheduleCut(due.regions);
       default:
         due satisfies never;
     }
   }
 
-  #awaitFailure(member: number): void {
+  #scheduleFailure(member: number): void {
     const { memberDownPerMillion, memberOutageUs } = this.#spec.faults;
-    this.after(this.#random.intervalUs(betweenUs(memberDownPerMillion, memberOutageUs)), { type: 'fails', member });
+    this.after(this.#random.intervalUs(meanUptimeUs(memberDownPerMillion, memberOutageUs)), { type: 'fails', member });
   }
 
-  #awaitCut(regions: readonly [number, number]): void {
+  #scheduleCut(regions: readonly [number, number]): void {
     const { regionsCutPerMillion, cutUs } = this.#spec.faults;
-    this.after(this.#random.intervalUs(betweenUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
+    this.after(this.#random.intervalUs(meanUptimeUs(regionsCutPerMillion, cutUs)), { type: 'parts', regions });
   }
 
   #eachLink([a, b]: readonly [number, number], change: (from: number, to: number) => void): void {
@@ -92,6 +92,6 @@ export class Outages extends Agent<Due> {
 }
 
 /** Returns the average time between two outages, if outages of this length take up this fraction of the time. */
-function betweenUs(perMillion: number, outageUs: number): number {
+function meanUptimeUs(perMillion: number, outageUs: number): number {
   return Math.floor((outageUs * (MILLION - perMillion)) / perMillion);
 }

@@ -8,7 +8,7 @@ const sizes = fc
   .integer({ min: 1, max: 9 })
   .chain((n) => fc.record({ n: fc.constant(n), r: fc.integer({ min: 1, max: n }), w: fc.integer({ min: 1, max: n }) }));
 
-/** `count` different members of `n`, the trial-th set of a stream. */
+/** Returns `count` random members out of `n`, determined by the stream and the trial. */
 function quorum(n: number, count: number, stream: number, trial: number): Set<number> {
   const members = Array.from({ length: n }, (_, i) => ({ i, at: draw(7, stream, i, trial) }));
   return new Set(
@@ -20,7 +20,7 @@ function quorum(n: number, count: number, stream: number, trial: number): Set<nu
 }
 
 describe('the closed form of k-staleness', () => {
-  it('agrees with random quorums: as many reads miss the last k writes', () => {
+  it('matches the fraction of random read quorums that miss the last k writes', () => {
     const trials = 20_000;
     for (const { n, r, w, k } of [
       { n: 3, r: 1, w: 1, k: 1 },
@@ -38,7 +38,7 @@ describe('the closed form of k-staleness', () => {
     }
   });
 
-  it('agrees with the paper: with N = 3 and R = W = 1, a read returns one of the last 1, 2 and 10 versions in 1/3, 5/9 and 98.3 %', () => {
+  it('matches the paper: with N = 3, R = W = 1, reads are within 1, 2, 10 versions in 1/3, 5/9, 98.3 %', () => {
     const three: QuorumSizes = { n: 3, r: 1, w: 1 };
     expect(withinVersions(three, 1)).toBeCloseTo(1 / 3, 12);
     expect(withinVersions(three, 2)).toBeCloseTo(5 / 9, 12);
@@ -68,15 +68,15 @@ describe('the closed form of k-staleness', () => {
 
 describe('the Monte Carlo of WARS', () => {
   const exponential = (meanUs: number): Latency => ({ type: 'exponential', minUs: 0, meanUs });
-  const alike = (n: number, w: Latency, ars: Latency): WarsReplica[] =>
+  const identicalReplicas = (n: number, w: Latency, ars: Latency): WarsReplica[] =>
     Array.from({ length: n }, () => ({ w: [w], a: [ars], r: [ars], s: [ars] }));
   const trials = new WarsTrials({
-    replicas: alike(3, exponential(5_000), exponential(1_000)),
+    replicas: identicalReplicas(3, exponential(5_000), exponential(1_000)),
     trials: 20_000,
     seed: 3,
   });
 
-  it('shows every write at once if R + W > N', () => {
+  it('makes every write visible immediately if R + W > N', () => {
     for (const [r, w] of [
       [2, 2],
       [3, 1],
@@ -88,7 +88,7 @@ describe('the Monte Carlo of WARS', () => {
     expect(trials.visibleWithin(2, 1, 0)).toBeLessThan(1);
   });
 
-  it('shows more writes with more time and with larger quorums, which increase the latency', () => {
+  it('makes more writes visible with more time and with larger quorums, which increase the latency', () => {
     const quorum = fc.integer({ min: 1, max: 2 });
     fc.assert(
       fc.property(quorum, quorum, fc.nat(50_000), fc.nat(50_000), (r, w, us, more) => {
@@ -96,29 +96,29 @@ describe('the Monte Carlo of WARS', () => {
         expect(trials.visibleWithin(r, w, us + more)).toBeGreaterThanOrEqual(seen);
         expect(trials.visibleWithin(r + 1, w, us)).toBeGreaterThanOrEqual(seen);
         expect(trials.visibleWithin(r, w + 1, us)).toBeGreaterThanOrEqual(seen);
-        for (const part of [0.5, 0.999]) {
-          expect(trials.readUs(r + 1, part)).toBeGreaterThanOrEqual(trials.readUs(r, part));
-          expect(trials.writeUs(w + 1, part)).toBeGreaterThanOrEqual(trials.writeUs(w, part));
+        for (const fraction of [0.5, 0.999]) {
+          expect(trials.readUs(r + 1, fraction)).toBeGreaterThanOrEqual(trials.readUs(r, fraction));
+          expect(trials.writeUs(w + 1, fraction)).toBeGreaterThanOrEqual(trials.writeUs(w, fraction));
         }
       }),
       { numRuns: 200 },
     );
   });
 
-  it('has the latencies of the theory: the fastest of three exponential round trips', () => {
-    // The median of the least of three sums of two: 1 - (e^-x (1 + x))^3 = 1/2 at x = 0.842.
+  it('matches the theoretical latency: the fastest of three exponential round trips', () => {
+    // The median of the minimum of three round trips, each two exponentials: (e^-x (1 + x))^3 = 1/2 at x = 0.842.
     expect(trials.readUs(1, 0.5) / 842).toBeCloseTo(1, 1);
   });
 
-  it("reproduces the paper: with N = 3 and R = W = 1, 89 % of Yammer's writes are visible at once, and 99.9 % after 1.4 s", () => {
-    const mixed = (share: number, leastUs: number, alpha: number, meanUs: number): Latency => ({
+  it("matches the paper's Yammer data (N = 3, R = W = 1): 89 % visible immediately, 99.9 % after 1.4 s", () => {
+    const mixed = (share: number, minUs: number, alpha: number, meanUs: number): Latency => ({
       type: 'mixture',
       parts: [
-        { perMillion: share, latency: { type: 'pareto', minUs: leastUs, alphaThousandths: alpha } },
+        { perMillion: share, latency: { type: 'pareto', minUs, alphaThousandths: alpha } },
         { perMillion: 1_000_000 - share, latency: exponential(meanUs) },
       ],
     });
-    const replicas = alike(3, mixed(939_000, 3_000, 3_350, 357_143), mixed(982_000, 1_500, 3_800, 46_083));
+    const replicas = identicalReplicas(3, mixed(939_000, 3_000, 3_350, 357_143), mixed(982_000, 1_500, 3_800, 46_083));
     const yammer = new WarsTrials({ replicas, trials: 60_000, seed: 1 });
     expect(Math.abs(yammer.visibleWithin(1, 1, 0) - 0.893)).toBeLessThan(0.01);
     expect(Math.abs(yammer.visibleUs(1, 1, 0.999) / 1_364_000 - 1)).toBeLessThan(0.2);
@@ -126,9 +126,9 @@ describe('the Monte Carlo of WARS', () => {
   });
 
   it('gives the same samples for the same seed', () => {
-    const again = (seed: number) =>
-      new WarsTrials({ replicas: alike(3, exponential(5_000), exponential(1_000)), trials: 500, seed });
-    expect(again(5).readUs(1, 0.9)).toBe(again(5).readUs(1, 0.9));
-    expect(again(5).readUs(1, 0.9)).not.toBe(again(6).readUs(1, 0.9));
+    const runTrials = (seed: number) =>
+      new WarsTrials({ replicas: identicalReplicas(3, exponential(5_000), exponential(1_000)), trials: 500, seed });
+    expect(runTrials(5).readUs(1, 0.9)).toBe(runTrials(5).readUs(1, 0.9));
+    expect(runTrials(5).readUs(1, 0.9)).not.toBe(runTrials(6).readUs(1, 0.9));
   });
 });

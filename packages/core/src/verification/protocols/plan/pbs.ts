@@ -35,15 +35,15 @@ export function withinVersions(sizes: QuorumSizes, k: number): number {
   return 1 - missesAll;
 }
 
-/** The delays of one replica. Those in a list are added. */
+/** The delays of one replica. The latencies within each list are summed. */
 export interface WarsReplica {
-  /** From the client to the replica, for a write. */
+  /** The delay of a write, from the client to the replica. */
   readonly w: readonly Latency[];
-  /** From the replica to the client, for an acknowledgement. */
+  /** The delay of an acknowledgement, from the replica to the client. */
   readonly a: readonly Latency[];
-  /** From the client to the replica, for a read. */
+  /** The delay of a read, from the client to the replica. */
   readonly r: readonly Latency[];
-  /** From the replica to the client, for the answer to a read. */
+  /** The delay of a read's response, from the replica to the client. */
   readonly s: readonly Latency[];
 }
 
@@ -93,19 +93,21 @@ export class WarsTrials {
     this.#visibleUs = visibleUs;
   }
 
-  /** Returns a quantile of write latency. `part` is between 0 and 1; for example, 0.999 for the 99.9th percentile. */
-  writeUs(w: number, part: number): number {
-    return quantile(this.#writesUs[w - 1], part);
+  /**
+   * Returns a quantile of write latency. `fraction` is between 0 and 1; for example, 0.999 for the 99.9th percentile.
+   */
+  writeUs(w: number, fraction: number): number {
+    return quantile(this.#writesUs[w - 1], fraction);
   }
 
   /** Returns a quantile of read latency. */
-  readUs(r: number, part: number): number {
-    return quantile(this.#readsUs[r - 1], part);
+  readUs(r: number, fraction: number): number {
+    return quantile(this.#readsUs[r - 1], fraction);
   }
 
   /** Returns how long after its acknowledgement this fraction of the writes is visible to reads (t-visibility). */
-  visibleUs(r: number, w: number, part: number): number {
-    return quantile(this.#visible(r, w), part);
+  visibleUs(r: number, w: number, fraction: number): number {
+    return quantile(this.#visible(r, w), fraction);
   }
 
   /**
@@ -129,14 +131,14 @@ export class WarsTrials {
   }
 }
 
-/** The number of the random streams for these trials. No simulated world uses it. */
-const WARS = 1_900;
+/** The ID of the random stream for these trials. No simulated world uses it. */
+const WARS_STREAM = 1_900;
 
 function drawLegs(replica: WarsReplica, seed: number, index: number, trial: number) {
   let leg = 0;
   const sum = (latencies: readonly Latency[]): number => {
     let us = 0;
-    for (const latency of latencies) us += sampleUs(latency, 1, 2, draw(seed, WARS, index * 64 + leg++, trial));
+    for (const latency of latencies) us += sampleUs(latency, 1, 2, draw(seed, WARS_STREAM, index * 64 + leg++, trial));
     return us;
   };
   return { w: sum(replica.w), a: sum(replica.a), r: sum(replica.r), s: sum(replica.s) };
@@ -146,8 +148,8 @@ function put(arrays: readonly Uint32Array[], index: number, trial: number, us: n
   defined(arrays[index], 'there is an array for each quorum size')[trial] = us;
 }
 
-function quantile(samples: Uint32Array | undefined, part: number): number {
-  return quantileOf(defined(samples, 'quorums have from one to n members'), part);
+function quantile(samples: Uint32Array | undefined, fraction: number): number {
+  return quantileOf(defined(samples, 'quorums have from one to n members'), fraction);
 }
 
 function ascending(a: number, b: number): number {

@@ -5,9 +5,9 @@ import type { Kind } from './measurements.ts';
 import { Plan, type PlanReport } from './plan.ts';
 import type { PlanFaults, PlanSpec } from './spec.ts';
 
-const always = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
+const fixed = (us: number): Latency => ({ type: 'uniform', minUs: us, maxUs: us });
 const EVEN = { weak: 1, eventual: 1, causal: 1, strong: 1 };
-const CALM: PlanFaults = {
+const NO_FAULTS: PlanFaults = {
   memberDownPerMillion: 0,
   memberOutageUs: 1_000_000,
   regionsCutPerMillion: 0,
@@ -17,7 +17,7 @@ const CALM: PlanFaults = {
   stallUs: 200_000,
 };
 
-/** Three regions, 30, 50 and 80 ms from each other and back; a disk that takes 200 µs a write. */
+/** Three regions with round trips of 30, 50 and 80 ms, and a disk that takes 200 µs per durable write. */
 const SPEC: PlanSpec = {
   seed: 1,
   regions: ['a', 'b', 'c'].map((name) => ({ name, members: 1, load: 1, sessions: 4 })),
@@ -25,8 +25,8 @@ const SPEC: PlanSpec = {
     [0, 15_000, 25_000],
     [15_000, 0, 40_000],
     [25_000, 40_000, 0],
-  ].map((row) => row.map(always)),
-  client: always(0),
+  ].map((row) => row.map(fixed)),
+  client: fixed(0),
   disk: { minLatencyUs: 100, maxLatencyUs: 100 },
   timing: REGISTER_TIMING,
   requests: 2_000,
@@ -38,50 +38,51 @@ const SPEC: PlanSpec = {
   keySkewThousandths: 0,
   roamingPerMillion: 0,
   timeoutUs: 1_000_000,
-  faults: CALM,
+  faults: NO_FAULTS,
   probes: 40,
 };
 
-function planned(changes: Partial<PlanSpec> = {}): PlanReport {
+function runPlan(changes: Partial<PlanSpec> = {}): PlanReport {
   const plan = new Plan({ ...SPEC, ...changes });
   while (!plan.finished) plan.advance(10_000);
   return plan.report();
 }
 
-const rowOf = ({ requests }: PlanReport, kind: Kind, level: Level, region: string | null = null) => {
+const findRow = ({ requests }: PlanReport, kind: Kind, level: Level, region: string | null = null) => {
   const row = requests.find((each) => each.kind === kind && each.level === level && each.region === region);
   if (row?.latency == null) throw new Error(`no ${kind} at ${level} was answered`);
   return { ...row, latency: row.latency };
 };
 const availability = (report: PlanReport, kind: Kind, level: Level): number => {
-  const { answered, asked } = rowOf(report, kind, level);
+  const { answered, asked } = findRow(report, kind, level);
   return answered / asked;
 };
 
-const calm = planned();
+const baseline = runPlan();
 
 describe('a plan', () => {
   it('answers every request when nothing fails', () => {
-    for (const { asked, answered } of calm.requests) expect(answered).toBe(asked);
-    const all = calm.requests.filter(({ region }) => region === null);
+    for (const { asked, answered } of baseline.requests) expect(answered).toBe(asked);
+    const all = baseline.requests.filter(({ region }) => region === null);
     expect(all.reduce((sum, { asked }) => sum + asked, 0)).toBe(SPEC.requests);
   });
 
-  it('lets weak requests wait for nobody, and strong ones for the nearest other member', () => {
+  it('serves weak requests locally, and strong ones after a round trip to the nearest other member', () => {
     for (const level of ['weak', 'eventual', 'causal'] as const) {
-      expect(rowOf(calm, 'read', level).latency.p99Us).toBeLessThan(100);
+      expect(findRow(baseline, 'read', level).latency.p99Us).toBeLessThan(100);
     }
-    expect(rowOf(calm, 'write', 'weak').latency.p99Us).toBeLessThan(100);
-    expect(rowOf(calm, 'write', 'eventual').latency.p50Us).toBeGreaterThanOrEqual(200);
-    expect(rowOf(calm, 'write', 'eventual').latency.p99Us).toBeLessThan(2_000);
-    // A majority of three is this one and the nearest: a round trip for a read, two and two writes to disk for a write.
+    expect(findRow(baseline, 'write', 'weak').latency.p99Us).toBeLessThan(100);
+    expect(findRow(baseline, 'write', 'eventual').latency.p50Us).toBeGreaterThanOrEqual(200);
+    expect(findRow(baseline, 'write', 'eventual').latency.p99Us).toBeLessThan(2_000);
+    // The quorum is the local member and the nearest one. A read takes one round trip; a write takes two, plus two disk
+    // writes.
     for (const [region, roundTripUs] of [
       ['a', 30_000],
       ['b', 30_000],
       ['c', 50_000],
     ] as const) {
-      const read = rowOf(calm, 'read', 'strong', region).latency.p50Us;
-      const write = rowOf(calm, 'write', 'strong', region).latency.p50Us;
+      const read = findRow(baseline, 'read', 'strong', region).latency.p50Us;
+      const write = findRow(baseline, 'write', 'strong', region).latency.p50Us;
       expect(read).toBeGreaterThanOrEqual(roundTripUs);
       expect(read).toBeLessThan(roundTripUs + 200);
       expect(write).toBeGreaterThanOrEqual(2 * roundTripUs + 400);
@@ -89,35 +90,35 @@ describe('a plan', () => {
     }
   });
 
-  it('counts the way between a client and its member in both directions', () => {
-    const { latency } = rowOf(planned({ client: always(3_000), requests: 200, probes: 0 }), 'read', 'eventual');
+  it('includes the latency between a client and its member in both directions', () => {
+    const { latency } = findRow(runPlan({ client: fixed(3_000), requests: 200, probes: 0 }), 'read', 'eventual');
     expect(latency.p50Us).toBeGreaterThanOrEqual(6_000);
     expect(latency.p99Us).toBeLessThan(6_100);
   });
 
-  it('shows a strong read every strong write at once, and an eventual read each write when it has arrived', () => {
-    const seenOf = (written: Level, read: Level, writer: string | null, reader: string | null) => {
-      const found = calm.visibility.find(
+  it('makes strong writes visible to strong reads immediately, and to eventual reads on arrival', () => {
+    const visibilityOf = (written: Level, read: Level, writer: string | null, reader: string | null) => {
+      const found = baseline.visibility.find(
         (each) => each.written === written && each.read === read && each.writer === writer && each.reader === reader,
       );
-      return (us: number) => found?.seen[calm.probedUs.indexOf(us)] ?? null;
+      return (us: number) => found?.seen[baseline.probedUs.indexOf(us)] ?? null;
     };
-    expect(seenOf('strong', 'strong', null, null)(0)).toBe(1);
-    expect(seenOf('eventual', 'eventual', 'a', 'a')(0)).toBe(1);
-    // 25 ms away, and there to disk.
-    expect(seenOf('eventual', 'eventual', 'a', 'c')(20_000)).toBe(0);
-    expect(seenOf('eventual', 'eventual', 'a', 'c')(30_000)).toBe(1);
-    expect(seenOf('eventual', 'eventual', 'c', 'b')(30_000)).toBe(0);
-    expect(seenOf('eventual', 'eventual', 'c', 'b')(50_000)).toBe(1);
+    expect(visibilityOf('strong', 'strong', null, null)(0)).toBe(1);
+    expect(visibilityOf('eventual', 'eventual', 'a', 'a')(0)).toBe(1);
+    // The write needs 25 ms to reach region c, plus a disk write there.
+    expect(visibilityOf('eventual', 'eventual', 'a', 'c')(20_000)).toBe(0);
+    expect(visibilityOf('eventual', 'eventual', 'a', 'c')(30_000)).toBe(1);
+    expect(visibilityOf('eventual', 'eventual', 'c', 'b')(30_000)).toBe(0);
+    expect(visibilityOf('eventual', 'eventual', 'c', 'b')(50_000)).toBe(1);
   });
 
-  it('never shows less of a write to later reads, or fewer versions if more are allowed', () => {
-    for (const { read, seen } of calm.visibility) {
+  it('reports visibility that never decreases with time or with the number of allowed versions', () => {
+    for (const { read, seen } of baseline.visibility) {
       if (read === 'strong') continue;
       for (const [step, share] of seen.entries())
         if (step > 0) expect(share).toBeGreaterThanOrEqual(seen[step - 1] ?? 0);
     }
-    for (const { withinVersions } of calm.requests) {
+    for (const { withinVersions } of baseline.requests) {
       for (const [k, share] of (withinVersions ?? []).entries()) {
         if (k > 0) expect(share).toBeGreaterThanOrEqual(withinVersions?.[k - 1] ?? 0);
       }
@@ -126,41 +127,41 @@ describe('a plan', () => {
 
   it('returns old versions more often if keys are popular and members far apart', () => {
     const hot = { keys: 2, readLevels: { ...EVEN, strong: 0 }, writeLevels: { ...EVEN, strong: 0 }, probes: 0 };
-    const newest = (report: PlanReport): number => rowOf(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
-    const far = newest(planned(hot));
+    const newest = (report: PlanReport): number => findRow(report, 'read', 'eventual').withinVersions?.[0] ?? 0;
+    const far = newest(runPlan(hot));
     expect(far).toBeLessThan(0.95);
-    const near = SPEC.between.map((row) => row.map(() => always(300)));
-    expect(newest(planned({ ...hot, between: near }))).toBeGreaterThan(far + 0.02);
-    expect(newest(calm)).toBeGreaterThan(far + 0.02);
+    const near = SPEC.between.map((row) => row.map(() => fixed(300)));
+    expect(newest(runPlan({ ...hot, between: near }))).toBeGreaterThan(far + 0.02);
+    expect(newest(baseline)).toBeGreaterThan(far + 0.02);
   });
 
-  it('lets causal sessions wait if they move, and not if they stay', () => {
-    const moving = planned({ roamingPerMillion: 500_000, requestsPerSecond: 500, probes: 0 });
-    expect(rowOf(moving, 'read', 'causal').latency.p99Us).toBeGreaterThan(5_000);
-    expect(rowOf(calm, 'read', 'causal').latency.p99Us).toBeLessThan(100);
-    expect(rowOf(moving, 'read', 'eventual').latency.p99Us).toBeLessThan(100);
+  it('delays causal sessions only if they move between regions', () => {
+    const moving = runPlan({ roamingPerMillion: 500_000, requestsPerSecond: 500, probes: 0 });
+    expect(findRow(moving, 'read', 'causal').latency.p99Us).toBeGreaterThan(5_000);
+    expect(findRow(baseline, 'read', 'causal').latency.p99Us).toBeLessThan(100);
+    expect(findRow(moving, 'read', 'eventual').latency.p99Us).toBeLessThan(100);
   });
 });
 
 describe('a plan with faults', () => {
-  it('loses strong requests when members are down, and weak ones only while no member is available', () => {
-    const report = planned({
-      faults: { ...CALM, memberDownPerMillion: 400_000, memberOutageUs: 3_000_000 },
+  it('fails strong requests when members are down, and weak ones only while no member is available', () => {
+    const report = runPlan({
+      faults: { ...NO_FAULTS, memberDownPerMillion: 400_000, memberOutageUs: 3_000_000 },
       requestsPerSecond: 20,
       probes: 0,
     });
     expect(report.memberOutages).toBeGreaterThan(20);
     expect(availability(report, 'read', 'strong')).toBeLessThan(0.85);
     expect(availability(report, 'read', 'eventual')).toBeGreaterThan(availability(report, 'read', 'strong') + 0.1);
-    expect(rowOf(report, 'read', 'eventual').failures).toHaveProperty('NobodyThere');
-    expect(rowOf(report, 'read', 'strong').failures).toHaveProperty('NoMajority');
-    // Whose member is down asks the next one, and waits for as long as that is away.
-    expect(rowOf(report, 'read', 'eventual', 'a').latency.p99Us).toBeGreaterThanOrEqual(30_000);
+    expect(findRow(report, 'read', 'eventual').failures).toHaveProperty('NobodyThere');
+    expect(findRow(report, 'read', 'strong').failures).toHaveProperty('NoMajority');
+    // A client whose member is down fails over to the next one, and pays the round trip to it.
+    expect(findRow(report, 'read', 'eventual', 'a').latency.p99Us).toBeGreaterThanOrEqual(30_000);
   });
 
   it('does not affect weak requests while regions are cut from each other', () => {
-    const report = planned({
-      faults: { ...CALM, regionsCutPerMillion: 600_000, cutUs: 4_000_000 },
+    const report = runPlan({
+      faults: { ...NO_FAULTS, regionsCutPerMillion: 600_000, cutUs: 4_000_000 },
       requestsPerSecond: 20,
       probes: 0,
     });
@@ -170,12 +171,12 @@ describe('a plan with faults', () => {
   });
 
   it('cuts both directions: writes of each region stay invisible in the other', () => {
-    const only = { weak: 0, eventual: 1, causal: 0, strong: 0 };
-    const report = planned({
+    const eventualOnly = { weak: 0, eventual: 1, causal: 0, strong: 0 };
+    const report = runPlan({
       regions: SPEC.regions.slice(0, 2),
-      faults: { ...CALM, regionsCutPerMillion: 600_000, cutUs: 4_000_000 },
-      readLevels: only,
-      writeLevels: only,
+      faults: { ...NO_FAULTS, regionsCutPerMillion: 600_000, cutUs: 4_000_000 },
+      readLevels: eventualOnly,
+      writeLevels: eventualOnly,
       requests: 600,
       requestsPerSecond: 5,
       probes: 300,
@@ -189,28 +190,28 @@ describe('a plan with faults', () => {
     }
   });
 
-  it('answers later after a lost frame, by the time until the request is repeated', () => {
-    const report = planned({ faults: { ...CALM, lossPerMillion: 100_000 }, probes: 0 });
-    expect(rowOf(report, 'read', 'strong').latency.p99Us).toBeGreaterThan(REGISTER_TIMING.retryUs);
-    expect(rowOf(calm, 'read', 'strong').latency.p90Us).toBeLessThan(REGISTER_TIMING.retryUs);
+  it('delays a response by the retry interval after a lost frame', () => {
+    const report = runPlan({ faults: { ...NO_FAULTS, lossPerMillion: 100_000 }, probes: 0 });
+    expect(findRow(report, 'read', 'strong').latency.p99Us).toBeGreaterThan(REGISTER_TIMING.retryUs);
+    expect(findRow(baseline, 'read', 'strong').latency.p90Us).toBeLessThan(REGISTER_TIMING.retryUs);
   });
 });
 
-describe('a plan is repeatable', () => {
-  const faults = { ...CALM, memberDownPerMillion: 50_000, stallPerMillion: 10_000 };
+describe('a plan is reproducible', () => {
+  const faults = { ...NO_FAULTS, memberDownPerMillion: 50_000, stallPerMillion: 10_000 };
   const small = { faults, requests: 300, probes: 10, roamingPerMillion: 100_000 };
 
-  it('gives the same report for the same seed, in however many steps, and another one for another seed', () => {
-    const once = planned({ ...small, seed: 7 });
+  it('gives the same report for the same seed, whatever the step size, and another for another seed', () => {
+    const once = runPlan({ ...small, seed: 7 });
     const slow = new Plan({ ...SPEC, ...small, seed: 7 });
     while (!slow.finished) slow.advance(17);
     expect(slow.report()).toEqual(once);
-    expect(planned({ ...small, seed: 8 })).not.toEqual(once);
+    expect(runPlan({ ...small, seed: 8 })).not.toEqual(once);
   });
 
   it('leaves out levels that nobody uses', () => {
-    const only = { weak: 0, eventual: 1, causal: 0, strong: 0 };
-    const report = planned({ ...small, readLevels: only, writeLevels: only });
+    const eventualOnly = { weak: 0, eventual: 1, causal: 0, strong: 0 };
+    const report = runPlan({ ...small, readLevels: eventualOnly, writeLevels: eventualOnly });
     expect(new Set(report.requests.map(({ level }) => level))).toEqual(new Set(['eventual']));
     expect(LEVELS.filter((level) => report.visibility.some(({ read }) => read === level))).toEqual(['eventual']);
   });

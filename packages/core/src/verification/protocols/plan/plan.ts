@@ -27,7 +27,7 @@ export interface PlanReport {
   readonly memberOutages: number;
   readonly regionCuts: number;
   readonly requests: readonly PlannedRequests[];
-  /** How long after the acknowledgement of a write reads looked for it, in microseconds. */
+  /** The delays after a write's acknowledgement at which reads probed for it, in microseconds. */
   readonly probedUs: readonly number[];
   readonly visibility: readonly PlannedVisibility[];
 }

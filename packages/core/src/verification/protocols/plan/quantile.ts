@@ -1,7 +1,7 @@
 /**
- * Returns a quantile of samples. `part` is between 0 and 1. The samples must be sorted in ascending order, with at
- * least one.
+ * Returns a quantile of samples. `fraction` is between 0 and 1. The samples must be non-empty and sorted in ascending
+ * order.
  */
-export function quantileOf(samples: ArrayLike<number>, part: number): number {
-  return samples[Math.min(samples.length - 1, Math.floor(part * samples.length))] as number;
+export function quantileOf(samples: ArrayLike<number>, fraction: number): number {
+  return samples[Math.min(samples.length - 1, Math.floor(fraction * samples.length))] as number;
 }

@@ -57,7 +57,7 @@ export interface PlanSpec {
   readonly roamingPerMillion: number;
   readonly timeoutUs: number;
   readonly faults: PlanFaults;
-  /** How many writes are followed until they are visible, for each pair of a write level and a read level. */
+  /** How many writes are probed until they are visible, for each pair of a write level and a read level. */
   readonly probes: number;
 }
 

@@ -6,7 +6,7 @@ import { utf8 } from '../../../base/bytes.ts';
 import { LEVELS, type Level, type RegisterOutcome, type RegisterRequest } from '../../../registers/index.ts';
 import type { Simulation } from '../../simulation/simulation.ts';
 import { type Latency, sampleUs } from '../../simulation/world/latency.ts';
-import { Acknowledged } from './acknowledged.ts';
+import { AcknowledgedWrites } from './acknowledged.ts';
 import { Agent } from './agent.ts';
 import { BEHIND_MAX, type Kind, Measurements } from './measurements.ts';
 import type { PlanTypes } from './member.ts';
@@ -30,7 +30,7 @@ interface Operation {
   tries: number;
 }
 
-type Due =
+type Action =
   | { readonly type: 'begins'; readonly region: number }
   | { readonly type: 'arrives'; readonly operation: Operation }
   | { readonly type: 'answered'; readonly operation: Operation; readonly outcome: RegisterOutcome }
@@ -43,26 +43,26 @@ const VALUE = utf8('planned');
 /** Random streams, separated by purpose, so that an additional draw for one purpose does not change the others. */
 const STREAMS = { arrivals: 1, choices: 2, ways: 3 } as const;
 
-export class Traffic extends Agent<Due> {
+export class Traffic extends Agent<Action> {
   readonly measurements: Measurements;
   /** Called at the moment when a member acknowledges a write. */
   onWritten: ((key: string, outcome: Extract<RegisterOutcome, { type: 'written' }>, region: number) => void) | null =
     null;
   readonly #spec: PlanSpec;
-  readonly #acknowledged = new Acknowledged();
+  readonly #acknowledged = new AcknowledgedWrites();
   readonly #arrivals: PlanRandom;
   readonly #choices: PlanRandom;
-  readonly #ways: PlanRandom;
+  readonly #latencies: PlanRandom;
   readonly #keys: WeightedChoice;
   readonly #readLevels: WeightedChoice;
   readonly #writeLevels: WeightedChoice;
   readonly #sessions: readonly (readonly Session[])[];
   readonly #memberRegions: readonly number[];
-  /** For each region: its own members, and all others from the nearest on. */
-  readonly #near: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
+  /** For each region: its own members, and all others by increasing distance. */
+  readonly #membersByDistance: readonly { readonly own: readonly number[]; readonly others: readonly number[] }[];
   readonly #open = new Map<number, Operation>();
-  #begun = 0;
-  #ended = 0;
+  #startedCount = 0;
+  #endedCount = 0;
 
   constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec) {
     super(simulation);
@@ -70,26 +70,26 @@ export class Traffic extends Agent<Due> {
     this.measurements = new Measurements(spec.regions.map(({ name }) => name));
     this.#arrivals = new PlanRandom(simulation.decisions, STREAMS.arrivals);
     this.#choices = new PlanRandom(simulation.decisions, STREAMS.choices);
-    this.#ways = new PlanRandom(simulation.decisions, STREAMS.ways);
+    this.#latencies = new PlanRandom(simulation.decisions, STREAMS.ways);
     this.#keys = new WeightedChoice(zipfWeights(spec.keys, spec.keySkewThousandths));
     this.#readLevels = new WeightedChoice(LEVELS.map((level) => spec.readLevels[level]));
     this.#writeLevels = new WeightedChoice(LEVELS.map((level) => spec.writeLevels[level]));
     this.#sessions = spec.regions.map(({ sessions }) => Array.from({ length: sessions }, () => ({ token: EMPTY })));
     this.#memberRegions = placesOf(spec);
-    this.#near = spec.regions.map((_, region) => this.#nearest(region));
+    this.#membersByDistance = spec.regions.map((_, region) => this.#sortByDistance(region));
   }
 
   begin(): void {
-    for (const [region, { load }] of this.#spec.regions.entries()) if (load > 0) this.#await(region);
+    for (const [region, { load }] of this.#spec.regions.entries()) if (load > 0) this.#scheduleArrival(region);
   }
 
   /** Number of operations that have ended, with or without success. */
   get ended(): number {
-    return this.#ended;
+    return this.#endedCount;
   }
 
   get finished(): boolean {
-    return this.#ended === this.#spec.requests;
+    return this.#endedCount === this.#spec.requests;
   }
 
   onOutcome(id: number, outcome: RegisterOutcome): void {
@@ -97,16 +97,16 @@ export class Traffic extends Agent<Due> {
     if (operation === undefined) return;
     this.#open.delete(id);
     const member = this.#memberOf(operation);
-    if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#placeOf(member));
-    this.after(this.#wayUs(operation.region, member), { type: 'answered', operation, outcome });
+    if (outcome.type === 'written') this.onWritten?.(operation.key, outcome, this.#regionOf(member));
+    this.after(this.#drawLatencyUs(operation.region, member), { type: 'answered', operation, outcome });
   }
 
-  protected onDue(due: Due): void {
+  protected onDue(due: Action): void {
     switch (due.type) {
       case 'begins':
         return this.#begin(due.region);
       case 'arrives':
-        return this.#ask(due.operation);
+        return this.#submit(due.operation);
       case 'refused':
         return this.#tryNext(due.operation);
       case 'answered':
@@ -116,7 +116,7 @@ export class Traffic extends Agent<Due> {
     }
   }
 
-  #await(region: number): void {
+  #scheduleArrival(region: number): void {
     const { regions, requestsPerSecond } = this.#spec;
     const all = regions.reduce((sum, { load }) => sum + load, 0);
     const perSecond = (requestsPerSecond * defined(regions[region], 'a region has a load').load) / all;
@@ -124,9 +124,9 @@ export class Traffic extends Agent<Due> {
   }
 
   #begin(home: number): void {
-    if (this.#begun === this.#spec.requests) return;
-    this.#begun++;
-    this.#await(home);
+    if (this.#startedCount === this.#spec.requests) return;
+    this.#startedCount++;
+    this.#scheduleArrival(home);
     const { regions, readsPerMillion, roamingPerMillion } = this.#spec;
     const choices = this.#choices;
     const sessions = defined(this.#sessions[home], 'a region has sessions');
@@ -148,30 +148,30 @@ export class Traffic extends Agent<Due> {
       tries: 0,
     };
     this.measurements.cell(region, kind, level).asked++;
-    this.#travel(operation);
+    this.#sendToMember(operation);
   }
 
-  #travel(operation: Operation): void {
-    this.after(this.#wayUs(operation.region, this.#memberOf(operation)), { type: 'arrives', operation });
+  #sendToMember(operation: Operation): void {
+    this.after(this.#drawLatencyUs(operation.region, this.#memberOf(operation)), { type: 'arrives', operation });
   }
 
-  #ask(operation: Operation): void {
+  #submit(operation: Operation): void {
     const member = this.#memberOf(operation);
-    const id = this.simulation.ask(member, this.#requestOf(operation));
+    const id = this.simulation.ask(member, this.#buildRequest(operation));
     if (id !== 0) this.#open.set(id, operation);
-    // Nobody answers there. The client notices after a round trip.
-    else this.after(this.#wayUs(operation.region, member), { type: 'refused', operation });
+    // The member is down. The client notices after a round trip.
+    else this.after(this.#drawLatencyUs(operation.region, member), { type: 'refused', operation });
   }
 
   #tryNext(operation: Operation): void {
     operation.tries++;
-    if (operation.tries < operation.order.length) return this.#travel(operation);
-    this.#ended++;
+    if (operation.tries < operation.order.length) return this.#sendToMember(operation);
+    this.#endedCount++;
     this.#cellOf(operation).fail('NobodyThere');
   }
 
   #end(operation: Operation, outcome: RegisterOutcome): void {
-    this.#ended++;
+    this.#endedCount++;
     const { nowUs } = this.simulation;
     const { key, startedUs, session, level } = operation;
     const cell = this.#cellOf(operation);
@@ -186,10 +186,10 @@ export class Traffic extends Agent<Due> {
     if (level === 'causal' && outcome.token !== null) session.token = outcome.token;
   }
 
-  #requestOf({ kind, level, key, session }: Operation): RegisterRequest {
+  #buildRequest({ kind, level, key, session }: Operation): RegisterRequest {
     const token = level === 'causal' ? session.token : null;
-    const terms = { key, level, degradeTo: null, timeoutUs: this.#spec.timeoutUs, token };
-    return kind === 'read' ? { type: 'read', ...terms } : { type: 'write', ...terms, value: VALUE, tag: null };
+    const common = { key, level, degradeTo: null, timeoutUs: this.#spec.timeoutUs, token };
+    return kind === 'read' ? { type: 'read', ...common } : { type: 'write', ...common, value: VALUE, tag: null };
   }
 
   #cellOf({ region, kind, level }: Operation) {
@@ -200,37 +200,33 @@ export class Traffic extends Agent<Due> {
     return defined(order[tries], 'somebody is asked');
   }
 
-  #placeOf(member: number): number {
+  #regionOf(member: number): number {
     return defined(this.#memberRegions[member - 1], 'every member has a place');
   }
 
-  #wayUs(region: number, member: number): number {
-    return this.#ways.latencyUs(this.#wayTo(region, this.#placeOf(member)));
+  #drawLatencyUs(region: number, member: number): number {
+    return this.#latencies.latencyUs(this.#latencyTo(region, this.#regionOf(member)));
   }
 
   /**
-   * Returns the latency from a region to a place. Clients have a separate latency to members of their own region, and
-   * that between the regions to all others.
+   * Returns the latency from a client in `region` to a member in `memberRegion`. Within a region it is `spec.client`.
    */
-  #wayTo(region: number, place: number): Latency {
+  #latencyTo(region: number, memberRegion: number): Latency {
     const { client, between } = this.#spec;
-    return region === place ? client : defined(between[region]?.[place], 'every pair of regions has a latency');
+    return region === memberRegion ? client : defined(between[region]?.[memberRegion], 'every pair of regions has a latency');
   }
 
-  #nearest(region: number) {
+  #sortByDistance(region: number) {
     const ids = this.simulation.ids;
-    const own = ids.filter((id) => this.#placeOf(id) === region);
-    const usTo = (id: number): number => sampleUs(this.#wayTo(region, this.#placeOf(id)), 1, 2, MEDIAN);
-    const others = ids.filter((id) => this.#placeOf(id) !== region).sort((a, b) => usTo(a) - usTo(b) || a - b);
+    const own = ids.filter((id) => this.#regionOf(id) === region);
+    const usTo = (id: number): number => sampleUs(this.#latencyTo(region, this.#regionOf(id)), 1, 2, MEDIAN);
+    const others = ids.filter((id) => this.#regionOf(id) !== region).sort((a, b) => usTo(a) - usTo(b) || a - b);
     return { own, others };
   }
 
-  /**
-   * Returns the members in the order in which a client tries them. Each client starts with a certain member of its
-   * region.
-   */
+  /** Returns the members in the order in which a client tries them. Sessions are spread over their region's members. */
   #orderFor(region: number, session: number): number[] {
-    const { own, others } = defined(this.#near[region], 'a region has members that are near');
+    const { own, others } = defined(this.#membersByDistance[region], 'a region has members that are near');
     const start = own.length === 0 ? 0 : session % own.length;
     return [...own.slice(start), ...own.slice(0, start), ...others];
   }

@@ -21,21 +21,21 @@ function probedTimes(): number[] {
   return [...times, 10_000_000];
 }
 
-/** When strong reads start. There are fewer times, so that each is measured often enough. */
+/** The delays at which strong reads start. There are fewer of them, so that each gets enough samples. */
 export const LANDMARKS_US: readonly number[] = [0, 1_000, 10_000, 50_000, 100_000, 200_000, 500_000, 1_000_000];
 
 interface Probe {
   readonly key: string;
   readonly tag: Tag;
   readonly member: number;
-  readonly pair: Pair;
+  readonly pair: LevelPair;
   readonly writer: number;
   readonly reader: number;
   readonly step: number;
 }
 
-/** The reads of one level that look for the writes of one level. */
-interface Pair {
+/** The probe counts for one pair of a write level and a read level. */
+interface LevelPair {
   readonly written: Level;
   readonly read: Level;
   begun: number;
@@ -57,16 +57,15 @@ export interface PlannedVisibility {
 }
 
 /**
- * Looks for acknowledged writes. Once a read of a member's own state sees a write, all later ones do, too. So these
- * reads are repeated until one sees it. A strong read may spread what it finds, so each write is looked for by only one
- * of them.
+ * Probes for acknowledged writes. Local reads are monotonic, so they are repeated until one sees the write. A strong
+ * read may propagate what it finds, so each write gets only one strong probe.
  */
 export class Visibility extends Agent<Probe> {
   readonly #spec: PlanSpec;
   readonly #random: PlanRandom;
   readonly #readers: WeightedChoice;
   readonly #members: readonly (readonly number[])[];
-  readonly #pairs: readonly Pair[];
+  readonly #pairs: readonly LevelPair[];
   readonly #open = new Map<number, Probe>();
 
   constructor(simulation: Simulation<PlanTypes>, spec: PlanSpec, random: PlanRandom) {
@@ -75,8 +74,8 @@ export class Visibility extends Agent<Probe> {
     this.#random = random;
     const { regions, writeLevels, readLevels } = spec;
     this.#readers = new WeightedChoice(regions.map(({ load }) => load));
-    const places = placesOf(spec);
-    this.#members = regions.map((_, region) => simulation.ids.filter((id) => places[id - 1] === region));
+    const memberRegions = placesOf(spec);
+    this.#members = regions.map((_, region) => simulation.ids.filter((id) => memberRegions[id - 1] === region));
     const size = regions.length * regions.length * PROBED_US.length;
     this.#pairs = LEVELS.filter((level) => writeLevels[level] > 0).flatMap((written) =>
       LEVELS.filter((level) => readLevels[level] > 0).map((read) => ({
@@ -97,7 +96,7 @@ export class Visibility extends Agent<Probe> {
     const waiting = this.#pairs.filter(({ written, begun }) => written === level && begun < this.#spec.probes);
     const [first] = waiting;
     if (first === undefined) return;
-    const pair = waiting.reduce((least, each) => (each.begun < least.begun ? each : least), first);
+    const pair = waiting.reduce((min, each) => (each.begun < min.begun ? each : min), first);
     const reader = this.#readers.draw(this.#random);
     const alive = (this.#members[reader] ?? []).filter((id) => this.simulation.member(id).alive);
     if (alive.length === 0) return;
@@ -130,8 +129,8 @@ export class Visibility extends Agent<Probe> {
   report(): PlannedVisibility[] {
     const all = this.#spec.regions.map((_, region) => region);
     return this.#pairs.flatMap((pair) => [
-      this.#summed(pair, all, all, null, null),
-      ...(all.length === 1 ? [] : all.flatMap((writer) => all.map((reader) => this.#ofLink(pair, writer, reader)))),
+      this.#summarize(pair, all, all, null, null),
+      ...(all.length === 1 ? [] : all.flatMap((writer) => all.map((reader) => this.#summarizeLink(pair, writer, reader)))),
     ]);
   }
 
@@ -149,13 +148,13 @@ export class Visibility extends Agent<Probe> {
     if (id !== 0) this.#open.set(id, probe);
   }
 
-  #ofLink(pair: Pair, writer: number, reader: number): PlannedVisibility {
+  #summarizeLink(pair: LevelPair, writer: number, reader: number): PlannedVisibility {
     const name = (region: number): string => defined(this.#spec.regions[region], 'a region has a name').name;
-    return this.#summed(pair, [writer], [reader], name(writer), name(reader));
+    return this.#summarize(pair, [writer], [reader], name(writer), name(reader));
   }
 
-  #summed(
-    { written, read, asked, seen }: Pair,
+  #summarize(
+    { written, read, asked, seen }: LevelPair,
     writers: readonly number[],
     readers: readonly number[],
     writer: string | null,
@@ -163,14 +162,14 @@ export class Visibility extends Agent<Probe> {
   ): PlannedVisibility {
     const sum = (counts: Uint32Array, step: number): number =>
       writers.reduce((a, w) => a + readers.reduce((b, r) => b + (counts[this.#index(w, r, step)] ?? 0), 0), 0);
-    const asks = PROBED_US.map((_, step) => sum(asked, step));
+    const readCounts = PROBED_US.map((_, step) => sum(asked, step));
     return {
       written,
       read,
       writer,
       reader,
-      probes: read === 'strong' ? asks.reduce((a, b) => a + b, 0) : (asks[0] ?? 0),
-      seen: asks.map((count, step) => (count === 0 ? null : sum(seen, step) / count)),
+      probes: read === 'strong' ? readCounts.reduce((a, b) => a + b, 0) : (readCounts[0] ?? 0),
+      seen: readCounts.map((count, step) => (count === 0 ? null : sum(seen, step) / count)),
     };
   }
 

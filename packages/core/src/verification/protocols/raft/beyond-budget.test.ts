@@ -3,7 +3,10 @@ import { disk, partition } from '../../simulation/faults/index.ts';
 import { raft } from './protocol.ts';
 import { generalRaft } from './searches.ts';
 
-/** Always the same members: one alone that loses its disk is a new cluster, and breaks more than these promises. */
+/**
+ * The cluster sizes are fixed: a sole member that loses its disk becomes a new cluster, which violates other
+ * invariants.
+ */
 const replicas = (seed: number) => raft(seed % 2 === 0 ? 3 : 5, { snapshotEntries: 60, trailingEntries: 20 });
 
 it('a run beyond the fault budget ends with a violated invariant or with stopped members, and reports it', () => {
@@ -16,7 +19,7 @@ it('a run beyond the fault budget ends with a violated invariant or with stopped
   const report = beyond.run({ seeds: 12 });
   const damaged = (report.faults.wipe ?? 0) + (report.faults.rot ?? 0) + (report.faults.misdirect ?? 0);
   expect(damaged).toBeGreaterThan(20);
-  // A majority of empty disks can lead nobody anywhere.
+  // A cluster with a majority of empty disks cannot make progress.
   expect(report.violations.length + report.stopped).toBeGreaterThanOrEqual(8);
   expect(report.violations.filter(({ rule }) => !['Liveness', 'Memory', 'Linearizability'].includes(rule))).toEqual([]);
 });

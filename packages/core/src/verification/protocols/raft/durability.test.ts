@@ -3,10 +3,10 @@ import { text, utf8 } from '../../../base/bytes.ts';
 import { SimulatedCluster } from './protocol.ts';
 
 const SEEDS = Array.from({ length: 12 }, (_, i) => i + 1);
-const SLOW = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
+const SLOW_DISK = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
-function valueAt(cluster: SimulatedCluster): string {
+function readValue(cluster: SimulatedCluster): string {
   let id = 0;
   const answered = (): boolean => {
     if (id !== 0 && cluster.outcome(id).type === 'answer') return true;
@@ -36,18 +36,18 @@ function restartAll(cluster: SimulatedCluster): void {
 describe('on a slow disk', () => {
   it.each([1, 3])('an acknowledged write survives if all %i members crash at that moment', (members) => {
     for (const seed of SEEDS) {
-      const cluster = new SimulatedCluster({ seed, members, diskSpeed: SLOW });
+      const cluster = new SimulatedCluster({ seed, members, diskSpeed: SLOW_DISK });
       for (const value of ['one', 'two']) {
         expect(write(cluster, value), `seed ${seed}`).toBe(true);
         restartAll(cluster);
-        expect(valueAt(cluster), `seed ${seed}`).toBe(value);
+        expect(readValue(cluster), `seed ${seed}`).toBe(value);
       }
     }
   });
 
   it('a vote that was sent survives if its voter crashes at that moment (R2)', () => {
     for (const seed of SEEDS) {
-      const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW });
+      const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
       let voter = 0;
       let term = 0;
       cluster.filter = (from, _, message) => {
@@ -71,7 +71,7 @@ describe('on a slow disk', () => {
 
   it('no member applies what a crash could still remove from its own log (R28)', () => {
     for (const seed of SEEDS) {
-      const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW });
+      const cluster = new SimulatedCluster({ seed, members: 3, diskSpeed: SLOW_DISK });
       const leads = cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
       expect(leads, `seed ${seed}`).toBe(true);
       const leader = cluster.leader();
@@ -109,11 +109,11 @@ describe('a disk that fails', () => {
       ).toBe(true);
       expect(cluster.stopped.get(leader)?.message).toContain(code);
       expect(cluster.outcome(lost)).toEqual({ type: 'rejected', reason: 'Unknown' });
-      expect(['kept', 'in doubt']).toContain(valueAt(cluster));
+      expect(['kept', 'in doubt']).toContain(readValue(cluster));
       expect(write(cluster, 'later'), `seed ${seed}`).toBe(true);
       cluster.restart(leader);
       cluster.run(1_000_000);
-      expect(valueAt(cluster), `seed ${seed}`).toBe('later');
+      expect(readValue(cluster), `seed ${seed}`).toBe('later');
       expect(cluster.member(leader).status()?.appliedIndex).toBe(cluster.invariants.appliedIndex);
     }
   });
@@ -142,13 +142,13 @@ describe('a disk that fails', () => {
       const cluster = new SimulatedCluster({ seed, members: 3 });
       expect(write(cluster, 'before'), `seed ${seed}`).toBe(true);
       const leader = cluster.leader();
-      const asked = cluster.ids.find((id) => id !== leader) as number;
+      const follower = cluster.ids.find((id) => id !== leader) as number;
       let appended = false;
       cluster.filter = (from, _, message) => {
         if (from === leader && message.type === 'append' && message.entries.length > 0) appended = true;
         return 'deliver';
       };
-      const id = cluster.propose(asked, put('in doubt'));
+      const id = cluster.propose(follower, put('in doubt'));
       expect(
         cluster.runUntil(() => appended, 1_000_000),
         `seed ${seed}`,
@@ -160,7 +160,7 @@ describe('a disk that fails', () => {
         `seed ${seed}`,
       ).toBe(true);
       const outcome = cluster.outcome(id);
-      const found = valueAt(cluster);
+      const found = readValue(cluster);
       if (found === 'in doubt') appliedLater++;
       if (outcome.type === 'applied') expect(found, `seed ${seed}`).toBe('in doubt');
       else if (found === 'in doubt') expect(outcome, `seed ${seed}`).toEqual({ type: 'rejected', reason: 'Unknown' });
@@ -168,22 +168,22 @@ describe('a disk that fails', () => {
     expect(appliedLater).toBeGreaterThan(0);
   });
 
-  it('a write that was forwarded to a leader and appended there is Unknown if no answer comes, and is applied (R23)', () => {
+  it('a forwarded write that the leader appended is applied, but is Unknown if no response comes (R23)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3 });
     expect(write(cluster, 'before')).toBe(true);
     cluster.run(100_000);
     const leader = cluster.leader();
-    const asked = cluster.ids.find((id) => id !== leader) as number;
+    const follower = cluster.ids.find((id) => id !== leader) as number;
     let appended = false;
     cluster.filter = (from, to, message) => {
       if (from === leader && message.type === 'append' && message.entries.length > 0) appended = true;
-      return to === asked ? 'drop' : 'deliver';
+      return to === follower ? 'drop' : 'deliver';
     };
-    const id = cluster.propose(asked, put('in doubt'));
+    const id = cluster.propose(follower, put('in doubt'));
     expect(cluster.runUntil(() => appended, 1_000_000)).toBe(true);
     expect(cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 3_000_000)).toBe(true);
     expect(cluster.outcome(id)).toEqual({ type: 'rejected', reason: 'Unknown' });
     cluster.filter = null;
-    expect(valueAt(cluster)).toBe('in doubt');
+    expect(readValue(cluster)).toBe('in doubt');
   });
 });

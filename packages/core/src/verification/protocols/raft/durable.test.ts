@@ -19,12 +19,12 @@ function write(cluster: SimulatedCluster, value: string): boolean {
   return cluster.runUntil(applied, 5_000_000);
 }
 
-function filesOf(cluster: SimulatedCluster, id: number): string[] {
+function listStoreFiles(cluster: SimulatedCluster, id: number): string[] {
   const listed = cluster.member(id).world.files.execute({ type: 'list' });
   return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')) : [];
 }
 
-function valueOf(cluster: SimulatedCluster): string {
+function readValue(cluster: SimulatedCluster): string {
   const id = cluster.read(cluster.leader(), { type: 'range', key: utf8('k') });
   expect(cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 2_000_000)).toBe(true);
   const outcome = cluster.outcome(id);
@@ -33,7 +33,7 @@ function valueOf(cluster: SimulatedCluster): string {
 }
 
 describe('members with a durable store', () => {
-  it('keep every promise under random faults, and make progress after these end (R29)', () => {
+  it('hold all invariants under random faults, and make progress afterwards (R29)', () => {
     const report = generalRaft({ durable: true }).run({ seeds: 15, from: 5_000 });
     expect(report.violations).toEqual([]);
     expect(unseen(report)).toEqual([]);
@@ -53,21 +53,21 @@ describe('members with a durable store', () => {
         for (const id of cluster.ids) cluster.crash(id);
         for (const id of cluster.ids) cluster.restart(id);
         expect(cluster.runUntil(() => cluster.leader() !== 0, 5_000_000)).toBe(true);
-        expect(valueOf(cluster)).toBe(last);
+        expect(readValue(cluster)).toBe(last);
       }
     }
   });
 
-  it('start from their store without a snapshot file, and from a log that no longer has what the store holds (R29)', () => {
+  it('start from their store, without a snapshot file and with a compacted log (R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 1, ...DURABLE });
     for (let i = 0; i < 50; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.run(500_000);
-    expect(filesOf(cluster, 1)).toEqual(['store-0-0']);
+    expect(listStoreFiles(cluster, 1)).toEqual(['store-0-0']);
     cluster.crash(1);
     cluster.restart(1);
     expect(cluster.runUntil(() => cluster.leader() !== 0, 5_000_000)).toBe(true);
     expect(cluster.member(1).status()?.firstIndex).toBeGreaterThan(40);
-    expect(valueOf(cluster)).toBe('49');
+    expect(readValue(cluster)).toBe('49');
   });
 
   it('detect a transaction that the disk wrote over the previous one (R29)', () => {
@@ -93,7 +93,7 @@ describe('members with a durable store', () => {
     expect(cluster.stopped.get(victim)?.message ?? '').not.toContain('a change knows');
   });
 
-  it('install another store if they are behind the log, and remove the old one (R17, R29)', () => {
+  it('that lag behind the leader’s log install a new store, and remove the old one (R17, R29)', () => {
     const cluster = new SimulatedCluster({ seed: 1, members: 3, ...DURABLE });
     expect(write(cluster, 'first')).toBe(true);
     const behind = cluster.ids.find((id) => id !== cluster.leader()) ?? 0;
@@ -105,7 +105,7 @@ describe('members with a durable store', () => {
     const applied = (): number => cluster.member(behind).status()?.appliedIndex ?? 0;
     expect(cluster.runUntil(() => applied() >= 60, 5_000_000)).toBe(true);
     cluster.run(500_000);
-    expect(filesOf(cluster, behind)).toEqual([expect.stringMatching(/^store-[1-9]/)]);
+    expect(listStoreFiles(cluster, behind)).toEqual([expect.stringMatching(/^store-[1-9]/)]);
     cluster.crash(behind);
     cluster.restart(behind);
     cluster.run(500_000);
@@ -119,17 +119,17 @@ describe('members with a durable store', () => {
     const others = cluster.ids.filter((id) => id !== full);
     const status = () => cluster.member(full).status();
     cluster.runUntil(() => status()?.appliedIndex === cluster.invariants.appliedIndex, 500_000);
-    // The next one is the store's: all that was to be logged is.
+    // The log is fully written, so the next append is the store's.
     cluster.member(full).world.files.failNext('append', 'ENOSPC');
     expect(cluster.runUntil(() => status()?.storeIsFull === true, 500_000)).toBe(true);
-    const asked = ['a', 'b'].map((key) => cluster.propose(full, { ...put('x'.repeat(2_000)), key: utf8(key) }));
+    const writeIds = ['a', 'b'].map((key) => cluster.propose(full, { ...put('x'.repeat(2_000)), key: utf8(key) }));
     const committed = () => (status()?.commitIndex ?? 0) > (status()?.appliedIndex ?? 0);
     expect(cluster.runUntil(committed, 500_000)).toBe(true);
     cluster.partition([full], others);
     for (let i = 0; i < 40; i++) expect(write(cluster, `${i}`)).toBe(true);
     cluster.heal();
     expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0, 900_000)).toBe(true);
-    expect(asked.map((id) => cluster.outcome(id))).toMatchObject([{ type: 'applied' }, { reason: 'Unknown' }]);
+    expect(writeIds.map((id) => cluster.outcome(id))).toMatchObject([{ type: 'applied' }, { reason: 'Unknown' }]);
   });
 
   it('stop and say what to do if the store lost something that the log no longer has (R29)', () => {

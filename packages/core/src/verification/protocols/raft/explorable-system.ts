@@ -21,15 +21,12 @@ export interface RaftStart {
 /** Options of `raftSystem`. */
 export interface RaftSystemOptions {
   readonly members?: number;
-  /** One start for each member, instead of empty disks. Use a state that the members can get into. */
+  /** The initial disk of each member, instead of empty disks. Use a reachable state. */
   readonly start?: readonly RaftStart[];
   readonly rules?: Partial<RaftRules>;
   /** Whether members tell each other that they are in a later term; see `isNotice`. Default: no. */
   readonly notices?: boolean;
-  /**
-   * Whether to use the symmetry of the members; default: yes, unless `start` is given. Without it, every walk is taken
-   * under every name, for comparison.
-   */
+  /** Whether to use symmetry reduction; default: yes, unless `start` is given. Turn it off for comparison. */
   readonly symmetry?: boolean;
 }
 
@@ -59,13 +56,13 @@ export function raftSystem(options: RaftSystemOptions = {}): ExplorableSystem<Ra
     directoryOf,
     disk: (member) => {
       const { term, votedFor = 0, log } = startOf(member);
-      return { ...shared, term, votedFor, entries: log.map((of, i) => noOp(of, i + 1)) };
+      return { ...shared, term, votedFor, entries: log.map((factsOfType, i) => noOp(factsOfType, i + 1)) };
     },
     carries: (message) => message.type !== 'register' && message.type !== 'forward' && (notices || !isNotice(message)),
     ignores: (member, message) => ignores(member, message, notices),
     takesProposals: ({ role }) => role === 'leader',
     symmetric: options.symmetry ?? options.start === undefined,
-    describe,
+    describe: describeMessage,
     always: [ELECTION_SAFETY, LOG_MATCHING, LEADER_COMPLETENESS, STATE_MACHINE_SAFETY, DURABLE_FIRST],
     sometimes: GOALS,
   };
@@ -86,8 +83,8 @@ function isNotice(message: RaftMessage): boolean {
 
 /**
  * Whether the member will ignore this message forever. The reasons are that a durable term never decreases, even in a
- * crash, and that a member is candidate or leader of a term only once. None of this depends on `RaftRules`, so a broken
- * rule is explored as widely as a sound one.
+ * crash, and that a member is candidate or leader of a term only once. None of this depends on `RaftRules`, so the
+ * reduction hides no injected bug.
  */
 function ignores({ status, disk }: MemberView, message: RaftMessage, notices: boolean): boolean {
   if (!('term' in message) || disk.term < message.term) return false;
@@ -115,7 +112,7 @@ function ignores({ status, disk }: MemberView, message: RaftMessage, notices: bo
   }
 }
 
-function describe(message: RaftMessage): string {
+function describeMessage(message: RaftMessage): string {
   switch (message.type) {
     case 'requestVote': {
       const { term, preVote, lastLogIndex, lastLogTerm } = message;
@@ -155,17 +152,17 @@ function describe(message: RaftMessage): string {
 
 type FactOf<T extends Fact['type']> = Extract<Fact, { type: T }>;
 
-function of<T extends Fact['type']>(facts: readonly Fact[], type: T): FactOf<T>[] {
+function factsOfType<T extends Fact['type']>(facts: readonly Fact[], type: T): FactOf<T>[] {
   return facts.filter((fact): fact is FactOf<T> => fact.type === type);
 }
 
 /** Creates a property from a function that returns a description of the violation, or null. */
-function property(name: string, broken: (view: SystemView) => string | null): Property<SystemView> {
-  return { name, sentence: (view) => broken(view) ?? name, holds: (view) => broken(view) === null };
+function property(name: string, findViolation: (view: SystemView) => string | null): Property<SystemView> {
+  return { name, sentence: (view) => findViolation(view) ?? name, holds: (view) => findViolation(view) === null };
 }
 
 const ELECTION_SAFETY = property('Election Safety', ({ facts }) => {
-  const led = of(facts, 'led');
+  const led = factsOfType(facts, 'led');
   for (const a of led) {
     const b = led.find((fact) => fact.term === a.term && fact.member !== a.member);
     if (b !== undefined) return `members ${a.member} and ${b.member} both led term ${a.term}`;
@@ -176,7 +173,7 @@ const ELECTION_SAFETY = property('Election Safety', ({ facts }) => {
 const LOG_MATCHING = property('Log Matching', ({ members }) => {
   for (const [i, a] of members.entries()) {
     for (const b of members.slice(i + 1)) {
-      const index = mismatch(a.log, b.log);
+      const index = findMismatch(a.log, b.log);
       if (index > 0) {
         return `the logs of members ${a.member} and ${b.member} agree on a later term, but differ at index ${index}`;
       }
@@ -189,7 +186,7 @@ const LOG_MATCHING = property('Log Matching', ({ members }) => {
  * Returns the first index at which the logs differ although they have the same term at a later index, or 0 if there is
  * none. Equal entries are the same object.
  */
-function mismatch(a: readonly Entry[], b: readonly Entry[]): number {
+function findMismatch(a: readonly Entry[], b: readonly Entry[]): number {
   let agreed = Math.min(a.length, b.length);
   while (agreed > 0 && a[agreed - 1]?.term !== b[agreed - 1]?.term) agreed--;
   for (let i = 0; i < agreed; i++) if (a[i] !== b[i]) return i + 1;
@@ -199,7 +196,7 @@ function mismatch(a: readonly Entry[], b: readonly Entry[]): number {
 const LEADER_COMPLETENESS = property('Leader Completeness', ({ members, facts }) => {
   for (const { member, status, log } of members) {
     if (status.role !== 'leader') continue;
-    for (const { index, entry, term } of of(facts, 'committed')) {
+    for (const { index, entry, term } of factsOfType(facts, 'committed')) {
       if (term >= status.term || log[index - 1] === entry) continue;
       return `member ${member} leads term ${status.term} without the entry at index ${index}, committed in term ${term}`;
     }
@@ -208,7 +205,7 @@ const LEADER_COMPLETENESS = property('Leader Completeness', ({ members, facts })
 });
 
 const STATE_MACHINE_SAFETY = property('State Machine Safety', ({ facts }) => {
-  const applied = of(facts, 'applied');
+  const applied = factsOfType(facts, 'applied');
   for (const a of applied) {
     if (applied.some((b) => b.index === a.index && b.entry !== a.entry)) {
       return `two different entries were applied at index ${a.index}`;
@@ -217,7 +214,7 @@ const STATE_MACHINE_SAFETY = property('State Machine Safety', ({ facts }) => {
   return null;
 });
 
-/** Members must not apply entries that a crash could take from them (zoo rule R28). */
+/** Members must not apply entries that they could lose in a crash (zoo rule R28). */
 const DURABLE_FIRST = property('Durable Before Applied', ({ members }) => {
   for (const { member, applied, disk } of members) {
     const lost = applied.find(({ index, term }) => disk.entries[index - 1]?.term !== term);
@@ -231,5 +228,5 @@ const leads = (member: MemberView) => member.status.role === 'leader';
 
 const GOALS: readonly Goal<SystemView>[] = [
   { name: 'a leader is elected', reached: ({ members }) => members.some(leads) },
-  { name: 'an entry is applied', reached: ({ facts }) => of(facts, 'applied').length > 0 },
+  { name: 'an entry is applied', reached: ({ facts }) => factsOfType(facts, 'applied').length > 0 },
 ];

@@ -3,18 +3,18 @@ import { type CampaignReport, unseen } from '../../simulation/search/search.ts';
 import { generalRaft } from './searches.ts';
 
 const SEEDS = 40;
-/** A failing seed names the command that sets this. */
-const only = process.env['POLDER_SEED'];
+/** Runs only this seed. A failure prints the command that sets it. */
+const onlySeed = process.env['POLDER_SEED'];
 
 describe('Raft under random faults', () => {
-  it('keeps every promise in every seed, and makes progress after the faults end (D7)', () => {
-    const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
+  it('holds all invariants in every seed, and makes progress after the faults end (D7)', () => {
+    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRaft().run(range);
     console.info(`campaign: ${JSON.stringify(report)}`);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/raft/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
-    if (only === undefined) expectExercised(report);
+    if (onlySeed === undefined) expectExercised(report);
   });
 
   it.each([

@@ -24,8 +24,8 @@ interface Vote {
   readonly after: number;
 }
 
-/** What a member has told others, once that could no longer be undone. The member must never forget it. */
-interface Promised {
+/** The durable commitments that a member has made to others. The member must never forget them. */
+interface Commitments {
   /** The latest term in which it voted, acknowledged or led. */
   term: number;
   /** The member for which it voted in that term, or 0 if none is known. */
@@ -36,8 +36,8 @@ interface Promised {
   appliedIndex: number;
 }
 
-/** What is known of one member. `terms[i]` is the term of the entry at index `base + 1 + i` of its log. */
-interface Seen {
+/** The observed state of one member. `terms[i]` is the term of the entry at index `base + 1 + i` of its log. */
+interface ObservedMember {
   base: number;
   baseTerm: number;
   terms: number[];
@@ -51,21 +51,21 @@ interface Seen {
   acknowledgements: Acknowledgement[];
 }
 
-interface Written {
+interface WrittenEntry {
   readonly previousTerm: number;
   readonly fingerprint: number;
 }
 
-/** Terms stay far below this number in any run. */
-const TERMS = 0x100000;
+/** An upper bound on terms, used to pack a term and another number into one key. */
+const TERM_LIMIT = 0x100000;
 
 /** Checks Raft's invariants in one run. */
 export class Invariants extends StoreInvariants<RaftMessage> {
-  #seen: Seen[];
-  #promised: Promised[];
-  /** Entries that were written, by index * TERMS + term. */
-  #written = new Map<number, Written>();
-  /** For whom each member voted, by member * TERMS + term. */
+  #observed: ObservedMember[];
+  #commitments: Commitments[];
+  /** Entries that were written, by index * TERM_LIMIT + term. */
+  #written = new Map<number, WrittenEntry>();
+  /** For whom each member voted, by member * TERM_LIMIT + term. */
   #votes = new Map<number, number>();
   /** For each term, the highest index that a member in that term knew to be committed. */
   #committed = new Map<number, number>();
@@ -73,32 +73,32 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   constructor(members: number, violated: RunContext['violated']) {
     super(violated);
-    this.#seen = Array.from({ length: members + 1 }, nothingSeen);
-    this.#promised = Array.from({ length: members + 1 }, nothingPromised);
+    this.#observed = Array.from({ length: members + 1 }, newObservedMember);
+    this.#commitments = Array.from({ length: members + 1 }, newCommitments);
   }
 
   onStart(member: number, recovered: Recovered): void {
-    const seen = nothingSeen();
+    const seen = newObservedMember();
     const first = recovered.entries[0];
-    const trails = first !== undefined && first.index <= recovered.snapshotIndex;
-    seen.base = trails ? first.index - 1 : recovered.snapshotIndex;
-    seen.baseTerm = trails ? -1 : recovered.snapshotTerm;
+    const hasTrailingEntries = first !== undefined && first.index <= recovered.snapshotIndex;
+    seen.base = hasTrailingEntries ? first.index - 1 : recovered.snapshotIndex;
+    seen.baseTerm = hasTrailingEntries ? -1 : recovered.snapshotTerm;
     seen.terms = recovered.entries.map((entry) => entry.term);
     seen.term = recovered.term;
     // A driver may load the state machine before it starts the replica.
-    seen.appliedIndex = this.#of(member).appliedIndex;
-    this.#seen[member] = seen;
+    seen.appliedIndex = this.#getMember(member).appliedIndex;
+    this.#observed[member] = seen;
     this.#checkMemory(member, recovered);
   }
 
   /** The member has a new disk. It has forgotten everything and must not act as if it remembered (R26). */
   onWiped(member: number): void {
-    this.#promised[member] = nothingPromised();
+    this.#commitments[member] = newCommitments();
   }
 
   /** A leader's snapshot replaced the member's whole log. */
   onInstalled(member: number, index: number, term: number): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     seen.base = index;
     seen.baseTerm = term;
     seen.terms = [];
@@ -107,7 +107,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   /** The process has crashed. Messages that still waited for a write were never sent. */
   onCrash(member: number): void {
-    this.#seen[member] = nothingSeen();
+    this.#observed[member] = newObservedMember();
   }
 
   onEffect(member: number, effect: Effect<RaftMessage>): void {
@@ -117,9 +117,9 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     const { to, after, message } = effect;
     if (message.type === 'appended') {
       const { term, matchIndex: index } = message;
-      this.#of(member).acknowledgements.push({ term, index, after });
+      this.#getMember(member).acknowledgements.push({ term, index, after });
     } else if (message.type === 'voteReply' && message.granted && !message.preVote) {
-      this.#of(member).votes.push({ term: message.term, candidate: to, after });
+      this.#getMember(member).votes.push({ term: message.term, candidate: to, after });
     } else {
       return;
     }
@@ -127,26 +127,26 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /**
-   * Counts votes from the moment when they may leave: one for each member and term, even after crashes and lost disks
-   * (Raft §5.2; R2, R26).
+   * Counts votes once they are durable and may be sent. Checks that there is one per member and term, even across
+   * crashes and lost disks (Raft §5.2; R2, R26).
    */
   onPersisted(member: number, mark: number): void {
-    const seen = this.#of(member);
-    const promised = this.#promisedOf(member);
+    const seen = this.#getMember(member);
+    const commitments = this.#getCommitments(member);
     while (seen.acknowledgements.length > 0) {
       const { term, index, after } = seen.acknowledgements[0] as Acknowledgement;
       if (after > mark) break;
       seen.acknowledgements.shift();
-      acknowledge(promised, term, index);
+      acknowledge(commitments, term, index);
     }
     if (seen.votes.length === 0) return;
     for (const { term, candidate, after } of seen.votes) {
       if (after > mark) continue;
-      if (term >= promised.term) {
-        promised.term = term;
-        promised.votedFor = candidate;
+      if (term >= commitments.term) {
+        commitments.term = term;
+        commitments.votedFor = candidate;
       }
-      const key = member * TERMS + term;
+      const key = member * TERM_LIMIT + term;
       const earlier = this.#votes.get(key);
       if (earlier !== undefined && earlier !== candidate) {
         this.violated(
@@ -160,13 +160,13 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   onApplied(member: number, entry: Entry): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     const { index } = entry;
     if (index !== seen.appliedIndex + 1) {
       this.violated('Apply order', `member ${member} applied index ${index} after ${seen.appliedIndex}`);
     }
     seen.appliedIndex = index;
-    this.#promisedOf(member).appliedIndex = index;
+    this.#getCommitments(member).appliedIndex = index;
     this.checkApplied(member, entry);
   }
 
@@ -186,19 +186,19 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     if (before === null) return;
     const [incoming, outgoing] = votingSets(next).map(String);
     const [previous] = votingSets(before).map(String);
-    const fits = next.joint ? !before.joint && outgoing === previous : incoming === previous;
-    if (fits && next.nextMember >= before.nextMember) return;
+    const isValid = next.joint ? !before.joint && outgoing === previous : incoming === previous;
+    if (isValid && next.nextMember >= before.nextMember) return;
     const sentence = `the configuration at index ${index} does not follow from the one before it`;
     this.violated('Joint consensus', `${sentence}: voters [${previous}], then [${incoming}]`);
   }
 
-  /** A snapshot contains the membership of its time, which replaces what the log said (Raft §7). */
+  /** Checks the membership that a snapshot contains, which replaces that of the log (Raft §7). */
   onMembers(member: number, { configuration, configurationIndex, commitIndex }: ReplicaStatus): void {
     if (configurationIndex > commitIndex || this.#configurationIndex > commitIndex) return;
     const committed = this.newest;
     const voters = votingSets(configuration).join(' and ');
-    const fits = committed === null ? !configuration.joint : voters === votingSets(committed).join(' and ');
-    if (fits) return;
+    const isValid = committed === null ? !configuration.joint : voters === votingSets(committed).join(' and ');
+    if (isValid) return;
     this.violated(
       'Membership',
       `member ${member} holds [${voters}] for the voters at ${commitIndex}, which was never a configuration`,
@@ -207,11 +207,11 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   /** A snapshot, or the state found at the start, replaced the state machine's state. */
   onLoaded(member: number, appliedIndex: number): void {
-    this.#of(member).appliedIndex = appliedIndex;
+    this.#getMember(member).appliedIndex = appliedIndex;
   }
 
   onStatus(member: number, status: ReplicaStatus): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     if (status.commitIndex < seen.commitIndex) {
       this.violated('Commit index', `member ${member} went back from ${seen.commitIndex} to ${status.commitIndex}`);
     }
@@ -238,7 +238,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     seen.term = status.term;
   }
 
-  /** An entry that a leader has left behind may still be committed. */
+  /** Requires the whole log to be applied, because an entry that a leader has left behind may still be committed. */
   restsAt(index: number, { lastIndex }: ReplicaStatus): boolean {
     return lastIndex === index;
   }
@@ -246,12 +246,12 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   sweep(): void {
     for (let i = 0; i < this.applied.length; i++) {
       const applied = defined(this.applied[i], 'applied entries have no gap');
-      const written = this.#written.get((i + 1) * TERMS + applied.term);
+      const written = this.#written.get((i + 1) * TERM_LIMIT + applied.term);
       if (written !== undefined && written.fingerprint !== applied.fingerprint) {
         this.violated('State Machine Safety', `index ${i + 1} was applied as a different entry than was written`);
       }
     }
-    for (const [member, { base, terms, commitIndex }] of this.#seen.entries()) {
+    for (const [member, { base, terms, commitIndex }] of this.#observed.entries()) {
       for (let i = base; i < commitIndex && i - base < terms.length; i++) {
         const applied = this.applied[i];
         if (applied !== undefined && applied.term !== terms[i - base]) {
@@ -263,8 +263,8 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   override archive(field: Archive): void {
     super.archive(field);
-    this.#seen = field(json(), this.#seen);
-    this.#promised = field(json(), this.#promised);
+    this.#observed = field(json(), this.#observed);
+    this.#commitments = field(json(), this.#commitments);
     this.#written = field(jsonMap(), this.#written);
     this.#votes = field(jsonMap(), this.#votes);
     this.#committed = field(jsonMap(), this.#committed);
@@ -272,11 +272,11 @@ export class Invariants extends StoreInvariants<RaftMessage> {
   }
 
   /**
-   * Everything that a member told others must have been durable before, so the member still knows it after a restart
-   * (Raft, Figure 2; R2, R20, R28).
+   * Checks that a restarted member still has every term, vote and entry that it has acted on (Raft, Figure 2; R2, R20,
+   * R28).
    */
   #checkMemory(member: number, recovered: Recovered): void {
-    const { term, votedFor, acknowledgedTerm, acknowledgedIndex, appliedIndex } = this.#promisedOf(member);
+    const { term, votedFor, acknowledgedTerm, acknowledgedIndex, appliedIndex } = this.#getCommitments(member);
     const lastIndex = recovered.entries.at(-1)?.index ?? recovered.snapshotIndex;
     if (recovered.term < term) {
       this.violated('Memory', `member ${member} acted in term ${term}, and starts again in term ${recovered.term}`);
@@ -297,7 +297,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     }
   }
 
-  /** Election Safety (Raft §5.2) and Leader Completeness (§5.4), as far as the lengths of logs show it. */
+  /** Checks Election Safety (Raft §5.2) and Leader Completeness (§5.4). */
   #onLeader(member: number, status: ReplicaStatus): void {
     const earlier = this.leaders.get(status.term);
     if (earlier !== undefined && earlier !== member) {
@@ -307,16 +307,16 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       });
     }
     this.leaders.set(status.term, member);
-    const promised = this.#promisedOf(member);
-    promised.term = status.term;
-    promised.votedFor = member;
+    const commitments = this.#getCommitments(member);
+    commitments.term = status.term;
+    commitments.votedFor = member;
     this.#checkComplete(member, status);
   }
 
   /**
-   * A new leader's log must contain everything that a member knew to be committed in an earlier term. The term of the
-   * entry alone does not decide: a late vote may elect a leader for a term that others have already left, and that
-   * leader lacks entries which only they have committed.
+   * A new leader's log must contain everything that a member knew to be committed in an earlier term. The entry's own
+   * term is not enough: a late vote may elect a leader for a term that others have already left, and that leader may
+   * lack entries which they committed later.
    */
   #checkComplete(member: number, { term, lastIndex }: ReplicaStatus): void {
     let through = 0;
@@ -332,7 +332,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
       }
       through = Math.max(through, index);
     }
-    const { base, terms } = this.#of(member);
+    const { base, terms } = this.#getMember(member);
     for (let i = base; i < through && i - base < terms.length; i++) {
       const applied = this.applied[i];
       if (applied !== undefined && terms[i - base] !== applied.term) {
@@ -348,7 +348,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
 
   /** Log Matching and Leader Append-Only (Raft §5.3), by induction over single entries. */
   #onWritten(member: number, entry: Entry): void {
-    const seen = this.#of(member);
+    const seen = this.#getMember(member);
     const { index, term } = entry;
     const last = seen.base + seen.terms.length;
     if (seen.role === 'leader' && seen.term === term && index <= last) {
@@ -369,7 +369,7 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     seen.terms.push(term);
     if (previousTerm === -1) return;
     const fingerprint = fingerprintOf(entry);
-    const key = index * TERMS + term;
+    const key = index * TERM_LIMIT + term;
     const earlier = this.#written.get(key);
     if (earlier === undefined) {
       this.#written.set(key, { previousTerm, fingerprint });
@@ -378,16 +378,16 @@ export class Invariants extends StoreInvariants<RaftMessage> {
     }
   }
 
-  #promisedOf(member: number): Promised {
-    return defined(this.#promised[member], 'a member has an id from 1 to n');
+  #getCommitments(member: number): Commitments {
+    return defined(this.#commitments[member], 'a member has an id from 1 to n');
   }
 
-  #of(member: number): Seen {
-    return defined(this.#seen[member], 'a member has an id from 1 to n');
+  #getMember(member: number): ObservedMember {
+    return defined(this.#observed[member], 'a member has an id from 1 to n');
   }
 }
 
-function nothingSeen(): Seen {
+function newObservedMember(): ObservedMember {
   return {
     base: 0,
     baseTerm: 0,
@@ -401,15 +401,15 @@ function nothingSeen(): Seen {
   };
 }
 
-function nothingPromised(): Promised {
+function newCommitments(): Commitments {
   return { term: 0, votedFor: 0, acknowledgedTerm: 0, acknowledgedIndex: 0, appliedIndex: 0 };
 }
 
-function acknowledge(promised: Promised, term: number, index: number): void {
-  if (term > promised.term) {
-    promised.term = term;
-    promised.votedFor = 0;
+function acknowledge(commitments: Commitments, term: number, index: number): void {
+  if (term > commitments.term) {
+    commitments.term = term;
+    commitments.votedFor = 0;
   }
-  if (term > promised.acknowledgedTerm || index > promised.acknowledgedIndex) promised.acknowledgedIndex = index;
-  promised.acknowledgedTerm = term;
+  if (term > commitments.acknowledgedTerm || index > commitments.acknowledgedIndex) commitments.acknowledgedIndex = index;
+  commitments.acknowledgedTerm = term;
 }

@@ -22,7 +22,7 @@ export type RaftOutcome = StoreOutcome;
 /** Options of `raft`. */
 export type RaftSimulationOptions = StoreOptions<RaftMessage, RaftRules>;
 
-/** What a bug changes in members that run Raft. */
+/** How an injected bug changes members that run Raft. */
 export type RaftSabotage = Sabotage<RaftMessage, RaftRules>;
 
 /** Explores replicas alone, without log, driver and state machine; see explore/SPEC.md. */
@@ -47,7 +47,7 @@ export const raft = Object.assign(protocol, {
   stateMachineSafety: { rule: 'State Machine Safety' },
   /** No client's lease expires too early. This guarantee is etcd's, not the paper's. */
   leases: { rule: 'Lease' },
-  /** For `sometimes`: one leader followed another. */
+  /** A predicate for `sometimes`: more than one leader was elected. */
   leaderChanged: (view: { readonly counts: Readonly<Record<string, number>> }): boolean =>
     (view.counts['elections'] ?? 0) > 1,
 });

@@ -15,23 +15,23 @@ import { kv } from '../store/workloads/kv.ts';
 import { withLeases } from '../store/workloads/leases.ts';
 import { type RaftSimulationOptions, type RaftTypes, raft } from './protocol.ts';
 
-const membersOf =
+const protocolFactory =
   (options: RaftSimulationOptions): Create =>
-  (members, drawn) =>
-    raft(members, { ...SMALL, ...drawn, ...options });
+  (members, randomOptions) =>
+    raft(members, { ...SMALL, ...randomOptions, ...options });
 
 /**
  * Returns Raft's general campaign, which `polder hunt` runs. Change `settings` to have fewer or slower clients, whose
- * histories are easier to judge.
+ * histories are easier to check.
  */
 export function generalRaft(
   options: RaftSimulationOptions = {},
   settings: Partial<ScenarioOptions<RaftTypes>> = {},
 ): Scenario<RaftTypes> {
-  return generalSearch('raft', membersOf(options), settings);
+  return generalSearch('raft', protocolFactory(options), settings);
 }
 
-/** Returns the general campaign for three or five members that stay the same and keep their store in memory. */
+/** Returns the general campaign for a fixed cluster of three or five members with in-memory stores. */
 export function raftSteady(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
   const steady = (seed: number, members = seed % 2 === 0 ? 3 : 5) => raft(members, { ...SMALL, ...options });
   return generalRaft({}, { name: 'raft-steady', replicas: steady });
@@ -59,7 +59,7 @@ export function raftLeases(options: RaftSimulationOptions = {}): Scenario<RaftTy
  * off.
  */
 export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return membershipStorm('raft-membership-storm', membersOf(options));
+  return membershipStorm('raft-membership-storm', protocolFactory(options));
 }
 
 /**
@@ -67,17 +67,17 @@ export function raftMembershipStorm(options: RaftSimulationOptions = {}): Scenar
  * network and processes fail. The leader decides each step by the current membership.
  */
 export function raftMembershipWalk(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return membershipReplaced('raft-membership', membersOf(options));
+  return membershipReplaced('raft-membership', protocolFactory(options));
 }
 
 /** Returns a campaign in which all members restart at the same moment, and others join. */
 export function raftRestarts(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return restarts('raft-restarts', membersOf(options));
+  return restarts('raft-restarts', protocolFactory(options));
 }
 
 /** Returns a campaign in which disks hang, rot and get lost, and the members repair themselves. */
 export function raftBadDisks(options: RaftSimulationOptions = {}): Scenario<RaftTypes> {
-  return badDisks('raft-bad-disks', membersOf(options));
+  return badDisks('raft-bad-disks', protocolFactory(options));
 }
 
 /** The scenarios of `polder hunt`, by name. */

@@ -19,14 +19,14 @@ const SMALL = {
   checkpoints: { checkpointUs: 50_000 },
 };
 
-/** Sees what each member asks of its disk. */
-function watching(see: (world: World, operation: DiskOperation) => void): RaftSabotage {
+/** Returns hooks that call `observe` for each disk operation of each member. */
+function observeDisk(observe: (world: World, operation: DiskOperation) => void): RaftSabotage {
   return {
     ...noSabotage(),
     disk: ({ world, onResult }: DiskPath): DiskPath => {
       const { clock, network, random } = world;
       const submit: World['disk']['submit'] = (token, operation) => {
-        see(world, operation);
+        observe(world, operation);
         world.disk.submit(token, operation);
       };
       return { world: { clock, network, random, disk: { submit } }, onResult };
@@ -34,11 +34,11 @@ function watching(see: (world: World, operation: DiskOperation) => void): RaftSa
   };
 }
 
-function isOfSnapshot(operation: DiskOperation): boolean {
+function isSnapshotOperation(operation: DiskOperation): boolean {
   return 'file' in operation && /^(snapshot|store-[1-9])/.test(operation.file);
 }
 
-/** In turn through keys, with an answer to each. */
+/** Writes round-robin over 20 keys, and waits until each write is applied. */
 function write(cluster: SimulatedCluster, from: number, to: number, valueBytes = 300): void {
   for (let i = from; i < to; i++) {
     let id = 0;
@@ -67,24 +67,24 @@ function expectEqualStates(cluster: SimulatedCluster, context: string): void {
   for (const other of others) expect(equalBytes(other, first as Uint8Array), context).toBe(true);
 }
 
-/** Member 3 has missed `entries` writes; it is down. */
-function withOneBehind(options: Omit<ClusterOptions, 'members'>, entries = 45): SimulatedCluster {
+/** Returns a cluster whose member 3 is down and has missed most of the first `entries` writes. */
+function createLaggingCluster(options: Omit<ClusterOptions, 'members'>, entries = 45): SimulatedCluster {
   const cluster = new SimulatedCluster({ members: 3, ...SMALL, ...options });
   cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
   write(cluster, 0, 3);
   cluster.crash(3);
   write(cluster, 3, entries);
-  // What is in a store is durable, and the log compacted.
+  // Waits until the stores are durable and the logs are compacted.
   cluster.run(300_000);
   return cluster;
 }
 
-it('a member loses power at each operation of writing its own snapshots, and nothing acknowledged is lost (R17, DS1)', () => {
+it('nothing acknowledged is lost in a power loss at any operation of writing a snapshot (R17, DS1)', () => {
   let points = 0;
   for (let point = 1; ; point++) {
     let seen = 0;
-    const sabotage = watching((_, operation) => {
-      if (isOfSnapshot(operation) || operation.type === 'syncDirectory' || operation.type === 'list') seen++;
+    const sabotage = observeDisk((_, operation) => {
+      if (isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list') seen++;
     });
     const cluster = new SimulatedCluster({ seed: point, members: 1, ...SMALL, sabotage });
     write(cluster, 0, 15);
@@ -109,16 +109,16 @@ it('a member loses power at each operation of writing its own snapshots, and not
 });
 
 describe.each(STORAGES)('a member with its state %s', (_, durable) => {
-  it('loses power at each operation of receiving and installing one, and catches up (R17, DS2)', () => {
+  it('catches up after a power loss at each operation of receiving and installing a snapshot (R17, DS2)', () => {
     let points = 0;
     for (let point = 1; ; point++) {
       let seen = 0;
       let behind: World | null = null;
-      const sabotage = watching((world, operation) => {
-        const counts = isOfSnapshot(operation) || operation.type === 'syncDirectory' || operation.type === 'list';
+      const sabotage = observeDisk((world, operation) => {
+        const counts = isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list';
         if (world === behind && counts) seen++;
       });
-      const cluster = withOneBehind({ seed: point, durable, sabotage });
+      const cluster = createLaggingCluster({ seed: point, durable, sabotage });
       behind = cluster.member(3).world;
       cluster.restart(3);
       const reached = cluster.runUntil(() => seen >= point || cluster.invariants.snapshotsInstalled > 0, 5_000_000);
@@ -135,10 +135,10 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   it('catches up although the leader loses power at each chunk that it reads (R18, DS4)', () => {
     for (let point = 1; point <= 8; point++) {
       let reads = 0;
-      const sabotage = watching((_world, operation) => {
-        if (operation.type === 'read' && isOfSnapshot(operation)) reads++;
+      const sabotage = observeDisk((_world, operation) => {
+        if (operation.type === 'read' && isSnapshotOperation(operation)) reads++;
       });
-      const cluster = withOneBehind({ seed: point, durable, sabotage });
+      const cluster = createLaggingCluster({ seed: point, durable, sabotage });
       reads = 0;
       cluster.restart(3);
       expect(cluster.runUntil(() => reads >= point, 5_000_000)).toBe(true);
@@ -151,7 +151,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   });
 
   it('continues an interrupted transfer where it stopped, with the same snapshot (R18, DS4)', () => {
-    const cluster = withOneBehind({ seed: 3, durable });
+    const cluster = createLaggingCluster({ seed: 3, durable });
     const offsets: number[] = [];
     const indexes = new Set<number>();
     cluster.filter = (_from, to, message) => {
@@ -177,7 +177,7 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   });
 
   it('needs only one snapshot on a slow link, while new writes compact the log (R18, DS4)', () => {
-    const cluster = withOneBehind({ seed: 1, durable });
+    const cluster = createLaggingCluster({ seed: 1, durable });
     cluster.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 100_000 });
     cluster.restart(3);
     write(cluster, 45, 200, 20);
@@ -185,8 +185,8 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
     expect(cluster.invariants.snapshotsInstalled).toBe(1);
   });
 
-  it('keeps no more of snapshots than it needs (DS6)', () => {
-    const cluster = withOneBehind({ seed: 2, durable }, 100);
+  it('keeps only the snapshot files that it needs (DS6)', () => {
+    const cluster = createLaggingCluster({ seed: 2, durable }, 100);
     cluster.restart(3);
     write(cluster, 100, 160);
     expectEqualStates(cluster, 'all are there');
@@ -202,12 +202,12 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
   });
 });
 
-it('writes are applied while a snapshot is written, and no operation carries more than a piece of it (R17, DS3)', () => {
+it('writes are applied while a snapshot is written, one chunk per disk operation (R17, DS3)', () => {
   let appends = 0;
   let largest = 0;
   let syncs = 0;
-  const sabotage = watching((_, operation) => {
-    if (!isOfSnapshot(operation)) return;
+  const sabotage = observeDisk((_, operation) => {
+    if (!isSnapshotOperation(operation)) return;
     if (operation.type === 'append') {
       appends++;
       largest = Math.max(largest, operation.bytes.length);
@@ -228,8 +228,8 @@ it('writes are applied while a snapshot is written, and no operation carries mor
   expect(largest).toBe(512);
 });
 
-it('a leader does not send a snapshot that has rotted: it stops and says what to do (R20, DS5)', () => {
-  const cluster = withOneBehind({ seed: 1, mayStop: true });
+it('a leader does not send a corrupt snapshot: it stops and names the remedy (R20, DS5)', () => {
+  const cluster = createLaggingCluster({ seed: 1, mayStop: true });
   const leader = cluster.leader();
   const { files } = cluster.member(leader).world;
   const listed = files.execute({ type: 'list' });
@@ -247,7 +247,7 @@ it('a leader does not send a snapshot that has rotted: it stops and says what to
 it("a member's own unfinished snapshot does not replace a newer one that has arrived (R17, DS2)", () => {
   let own = 0;
   let target: World | null = null;
-  const sabotage = watching((world, operation) => {
+  const sabotage = observeDisk((world, operation) => {
     if (world === target && operation.type === 'append' && operation.file === 'snapshot.part') own++;
   });
   const cluster = new SimulatedCluster({ seed: 1, members: 3, ...SMALL, sabotage });
@@ -261,13 +261,13 @@ it("a member's own unfinished snapshot does not replace a newer one that has arr
     [behind],
     cluster.ids.filter((id) => id !== behind),
   );
-  // What is newer is much smaller.
+  // Makes the newer snapshot much smaller.
   for (let i = 0; i < 20; i++) write(cluster, i, i + 1, 1);
   const compact = cluster.propose(cluster.leader(), { type: 'compact', revision: 40 });
   expect(cluster.runUntil(() => cluster.outcome(compact).type === 'applied', 1_000_000)).toBe(true);
   write(cluster, 20, 65, 1);
-  const leads = () => cluster.member(cluster.leader()).status()?.firstIndex ?? 0;
-  expect(cluster.runUntil(() => leads() > 60, 2_000_000)).toBe(true);
+  const leaderFirstIndex = () => cluster.member(cluster.leader()).status()?.firstIndex ?? 0;
+  expect(cluster.runUntil(() => leaderFirstIndex() > 60, 2_000_000)).toBe(true);
   cluster.heal();
   expect(cluster.runUntil(() => cluster.invariants.snapshotsInstalled > 0, 60_000_000)).toBe(true);
   const installed = cluster.member(behind).status()?.appliedIndex ?? 0;

@@ -5,7 +5,7 @@ import { SimulatedCluster } from './protocol.ts';
 
 const put = (key: string, bytes = 1) => ({ type: 'put', key: utf8(key), value: new Uint8Array(bytes) }) as const;
 
-function led(seed: number): { cluster: SimulatedCluster; leader: number; other: number } {
+function startCluster(seed: number): { cluster: SimulatedCluster; leader: number; other: number } {
   const cluster = new SimulatedCluster({ seed, members: 3 });
   cluster.run(1_000_000);
   const leader = cluster.leader();
@@ -16,7 +16,7 @@ function led(seed: number): { cluster: SimulatedCluster; leader: number; other: 
 describe('leadership transfer', () => {
   it('moves the leader while writes continue, and every write is applied (R22)', () => {
     for (const seed of [1, 2, 3, 4]) {
-      const { cluster, leader, other } = led(seed);
+      const { cluster, leader, other } = startCluster(seed);
       const ids: number[] = [];
       for (let i = 0; i < 60; i++) {
         ids.push(cluster.propose((i % 3) + 1, put(`${i}`)));
@@ -33,9 +33,9 @@ describe('leadership transfer', () => {
     }
   });
 
-  it('is given up if the target cannot be reached, and writes that waited are applied (R22)', () => {
+  it('is aborted if the target is unreachable, and writes that waited are applied (R22)', () => {
     for (const seed of [1, 2, 3, 4]) {
-      const { cluster, leader, other } = led(seed);
+      const { cluster, leader, other } = startCluster(seed);
       cluster.partition(
         [other],
         cluster.ids.filter((id) => id !== other),
@@ -52,7 +52,7 @@ describe('leadership transfer', () => {
   });
 
   it('to a member that lags happens only after it has caught up (R22)', () => {
-    const { cluster, leader, other } = led(5);
+    const { cluster, leader, other } = startCluster(5);
     cluster.partition(
       [other],
       cluster.ids.filter((id) => id !== other),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimulatedCluster } from './protocol.ts';
 
-function led(seed: number): { cluster: SimulatedCluster; leader: number; followers: number[] } {
+function startCluster(seed: number): { cluster: SimulatedCluster; leader: number; followers: number[] } {
   const cluster = new SimulatedCluster({ seed, members: 3 });
   cluster.run(1_000_000);
   const leader = cluster.leader();
@@ -12,19 +12,19 @@ function led(seed: number): { cluster: SimulatedCluster; leader: number; followe
 describe('a hint that the leader has died', () => {
   it('leads to an election long before the timeout if it is right and votes are not split', () => {
     const elected = Array.from({ length: 20 }, (_, i) => i + 1).filter((seed) => {
-      const { cluster, leader, followers } = led(seed);
+      const { cluster, leader, followers } = startCluster(seed);
       cluster.crash(leader);
       for (const member of followers) cluster.control(member, { type: 'unreachable', peer: leader });
       cluster.run(ELECTION_TIMEOUT_US / 2);
       return followers.includes(cluster.leader());
     });
-    // Here a message takes a tenth of the time over which the two spread: about one seed in seven splits.
+    // The latency here is a tenth of the randomized election delay, so about one seed in seven has a split vote.
     expect(elected.length).toBeGreaterThan(14);
   });
 
   it('changes neither leader nor term if it is wrong and only one member receives it (R12)', () => {
     for (const seed of [1, 2, 3, 4, 5, 6]) {
-      const { cluster, leader, followers } = led(seed);
+      const { cluster, leader, followers } = startCluster(seed);
       const termBefore = cluster.status().find((status) => status?.role === 'leader')?.term;
       cluster.control(followers[0] as number, { type: 'unreachable', peer: leader });
       cluster.run(ELECTION_TIMEOUT_US * 3);
@@ -37,5 +37,5 @@ describe('a hint that the leader has died', () => {
   });
 });
 
-/** What the simulator's members wait at least. */
+/** The minimum election timeout of simulated members. */
 const ELECTION_TIMEOUT_US = 100_000;

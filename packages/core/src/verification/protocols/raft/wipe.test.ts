@@ -5,12 +5,12 @@ import { SimulatedCluster } from './protocol.ts';
 
 const put = (value: string) => ({ type: 'put', key: utf8('k'), value: utf8(value) }) as const;
 
-/** What a member may say before it may vote. */
+/** Whether a member may send this message before it is allowed to vote. */
 function isRegistration(message: RaftMessage): boolean {
   return message.type === 'register' || message.type === 'registered' || message.type === 'refused';
 }
 
-function acknowledged(cluster: SimulatedCluster, value: string): boolean {
+function putAndAwaitApplied(cluster: SimulatedCluster, value: string): boolean {
   const at = cluster.leader();
   if (at === 0) return false;
   const id = cluster.propose(at, put(value));
@@ -27,37 +27,38 @@ describe('a member whose directory was wiped', () => {
   it.each([3, 5])('stops with DirectoryReplaced and never votes, and the other %i - 1 continue (R26)', (members) => {
     const cluster = new SimulatedCluster({ seed: 11, members, mayStop: true });
     cluster.run(1_000_000);
-    expect(acknowledged(cluster, 'before')).toBe(true);
+    expect(putAndAwaitApplied(cluster, 'before')).toBe(true);
     const victim = cluster.ids.find((id) => id !== cluster.leader()) as number;
-    const said: string[] = [];
+    const sent: string[] = [];
     cluster.filter = (from, _, message) => {
-      if (from === victim && !isRegistration(message)) said.push(message.type);
+      if (from === victim && !isRegistration(message)) sent.push(message.type);
       return 'deliver';
     };
     replaceDirectory(cluster, victim);
     cluster.run(1_000_000);
     expect(cluster.stopped.get(victim)).toMatchObject({ code: 'DirectoryReplaced' });
-    expect(said).toEqual([]);
-    expect(acknowledged(cluster, 'after')).toBe(true);
+    expect(sent).toEqual([]);
+    expect(putAndAwaitApplied(cluster, 'after')).toBe(true);
     expect(cluster.stopped.size).toBe(1);
   });
 
   /**
-   * The old directory is heard by `old` alone, the new one by `fresh` alone; which of them came to speak as a voter?
+   * Before the wipe only `old` receive the last member's messages, afterwards only `fresh`. Returns the incarnations
+   * that got past registration.
    */
-  function whoVotes(members: number, old: readonly number[], fresh: readonly number[]): string[] {
+  function findVotingIncarnations(members: number, old: readonly number[], fresh: readonly number[]): string[] {
     const cluster = new SimulatedCluster({ seed: 3, members, mayStop: true });
     const voters = new Set<string>();
-    let heardBy = old;
-    let life = 'old';
+    let receivers = old;
+    let incarnation = 'old';
     cluster.filter = (from, to, message) => {
       if (from !== members) return 'deliver';
-      if (!isRegistration(message)) voters.add(life);
-      return heardBy.includes(to) ? 'deliver' : 'drop';
+      if (!isRegistration(message)) voters.add(incarnation);
+      return receivers.includes(to) ? 'deliver' : 'drop';
     };
     cluster.run(1_500_000);
-    heardBy = fresh;
-    life = 'new';
+    receivers = fresh;
+    incarnation = 'new';
     replaceDirectory(cluster, members);
     cluster.run(1_500_000);
     return [...voters];
@@ -72,23 +73,23 @@ describe('a member whose directory was wiped', () => {
     [5, [1, 2, 3], [3, 4], ['old']],
     [5, [1], [2, 3, 4], ['new']],
   ] as const)(
-    'of %i members, old heard by %j and new by %j: %j may vote, never both (R26)',
+    '%i members, old directory known to %j, new one to %j: %j may vote, never both (R26)',
     (n, old, fresh, voters) => {
-      expect(whoVotes(n, old, fresh)).toEqual(voters);
+      expect(findVotingIncarnations(n, old, fresh)).toEqual(voters);
     },
   );
 
   /**
-   * Members 3 and 4 have never heard of 5 and 6, which lose their disks. Together they are four of six, and may lack
-   * what the six have acknowledged.
+   * Members 3 and 4 have never heard from 5 and 6, which lose their disks. Together they are a majority of four, but
+   * may lack acknowledged writes.
    */
-  it('never votes, even if as many members are wiped as a cluster may lose at once (R26)', () => {
+  it('never votes, even if the maximum tolerated number of members is wiped simultaneously (R26)', () => {
     const cluster = new SimulatedCluster({ seed: 3, members: 6, mayStop: true });
     cluster.partition([3, 4], [5, 6]);
     cluster.filter = (from, _, message) => (message.type === 'requestVote' && from !== 1 ? 'drop' : 'deliver');
     cluster.run(1_500_000);
     cluster.partition([1], [3, 4]);
-    acknowledged(cluster, 'kept');
+    putAndAwaitApplied(cluster, 'kept');
     cluster.heal();
     cluster.filter = null;
     cluster.partition([1, 2], [3, 4, 5, 6]);
@@ -97,15 +98,15 @@ describe('a member whose directory was wiped', () => {
     expect(cluster.leader()).toBe(0);
   });
 
-  // A known bug: `registered` does not name the directory that it answers, so the frame's lateness goes unseen.
-  it('does not take a late reply to its old directory for one to the new one (R26)', () => {
+  // Regression test: `registered` names the directory ID, so a stale reply to the old directory is ignored.
+  it('ignores a delayed reply that was meant for its old directory (R26)', () => {
     const cluster = new SimulatedCluster({ seed: 3, members: 3, mayStop: true });
     cluster.filter = (_, to, message) => (to === 3 && message.type === 'registered' ? 'hold' : 'deliver');
     cluster.run(300_000);
-    const said: string[] = [];
+    const sent: string[] = [];
     cluster.filter = (from, _, message) => {
       if (from !== 3) return 'deliver';
-      if (!isRegistration(message)) said.push(message.type);
+      if (!isRegistration(message)) sent.push(message.type);
       return 'drop';
     };
     replaceDirectory(cluster, 3);
@@ -113,6 +114,6 @@ describe('a member whose directory was wiped', () => {
     expect(cluster.member(3).status()?.phase).toBe('running');
     expect(cluster.releaseHeld()).toBeGreaterThan(1);
     cluster.run(1_000_000);
-    expect(said).toEqual([]);
+    expect(sent).toEqual([]);
   });
 });

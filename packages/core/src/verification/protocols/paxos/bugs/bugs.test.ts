@@ -3,23 +3,20 @@ import { noSabotage } from '../../store/sabotage.ts';
 import { detect } from '../../zoo/bug.ts';
 import { PAXOS_BUGS } from './bugs.ts';
 import {
-  askedBeforeTheOpening,
-  askedBehindAPartition,
+  readBeforeLeaderRecovery,
+  readFromPartitionedLeader,
   campaignWithOldVoters,
-  duel,
+  duellingProposers,
   lastVoterLeaves,
   lateAccepts,
   leases,
-  leftBehind,
-  lostBeforeTheLast,
+  entriesOfOldLeader,
+  gapBeforeLastEntry,
   wipedAcceptor,
 } from './schedules.ts';
 
-/**
- * From which seed on the campaign is asked, so that none is looked at again that shows nothing. The zoo's README counts
- * from 1.
- */
-const FROM: Readonly<Record<string, number>> = {
+/** The first seed to try for each bug, to skip seeds that do not expose it. The zoo's README counts from seed 1. */
+const FIRST_SEED: Readonly<Record<string, number>> = {
   'm1-promise-omits-the-chosen': 4,
   'm1-promise-omits-the-compacted': 3,
   'm3-promise-before-it-is-durable': 4,
@@ -31,31 +28,31 @@ describe('the zoo of Paxos', () => {
   it.each(PAXOS_BUGS.filter(({ caughtBy }) => caughtBy.type === 'general'))(
     '$id is caught by the general campaign (M1, M3, M5, S1)',
     (bug) => {
-      expect(detect(bug, { from: FROM[bug.id] ?? 1, seeds: 50 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: FIRST_SEED[bug.id] ?? 1, seeds: 50 })).toMatchObject({ caught: true });
     },
   );
 
   it.each(PAXOS_BUGS.filter(({ id }) => /^r\d+-paxos/.test(id)))(
     '$id is caught by its schedule (R10, R13, R14, R16, R25)',
     (bug) => {
-      expect(detect(bug, { from: FROM[bug.id] ?? 1, seeds: 20 })).toMatchObject({ caught: true });
+      expect(detect(bug, { from: FIRST_SEED[bug.id] ?? 1, seeds: 20 })).toMatchObject({ caught: true });
     },
   );
 
   it.each([
-    ['M2', lostBeforeTheLast],
-    ['M4', leftBehind],
+    ['M2', gapBeforeLastEntry],
+    ['M4', entriesOfOldLeader],
     ['M6', wipedAcceptor],
-    ['M7', duel],
-    ['M8', askedBehindAPartition],
-    ['M8', askedBeforeTheOpening],
+    ['M7', duellingProposers],
+    ['M8', readFromPartitionedLeader],
+    ['M8', readBeforeLeaderRecovery],
     ['M9', lateAccepts],
     ['R14', campaignWithOldVoters],
     ['R16', lastVoterLeaves],
     ['R10', leases.lateAnswer],
     ['R25', leases.restart],
     ['R25', leases.handOver],
-  ])('%s: its schedule finds nothing where no rule is broken', (_, schedule) => {
+  ])('%s: its schedule passes without an injected bug', (_, schedule) => {
     for (const seed of [1, 2, 3]) schedule(noSabotage(), seed);
   });
 });

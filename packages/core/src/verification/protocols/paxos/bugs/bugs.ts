@@ -8,19 +8,19 @@ import { defineBugs } from '../../zoo/bug.ts';
 import type { PaxosSabotage } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
 import {
-  askedBeforeTheOpening,
-  askedBehindAPartition,
+  readBeforeLeaderRecovery,
+  readFromPartitionedLeader,
   campaignWithOldVoters,
-  duel,
+  duellingProposers,
   lastVoterLeaves,
   lateAccepts,
   leases,
-  leftBehind,
-  lostBeforeTheLast,
+  entriesOfOldLeader,
+  gapBeforeLastEntry,
   wipedAcceptor,
 } from './schedules.ts';
 
-const { received, withoutMark } = wrappersOf<PaxosMessage>();
+const { received, withoutMark: withoutDurabilityBarrier } = wrappersOf<PaxosMessage>();
 
 const MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
 const RECONFIGURING = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';
@@ -53,18 +53,18 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
       needs: {
         why: 'an entry must be lost while the next one arrives, and the leader must crash before it retransmits',
-        schedule: lostBeforeTheLast,
+        schedule: gapBeforeLastEntry,
       },
     },
     'm3-promise-before-it-is-durable': {
       breaks: 'a promise is sent before it is durable',
       source: `${MADE_SIMPLE}, §2.4`,
-      change: { outbox: withoutMark('promise') },
+      change: { outbox: withoutDurabilityBarrier('promise') },
     },
     'm3-acceptance-before-it-is-durable': {
       breaks: 'an acceptance is reported before it is durable',
       source: `${MADE_SIMPLE}, §2.4`,
-      change: { outbox: withoutMark('accepted') },
+      change: { outbox: withoutDurabilityBarrier('accepted') },
     },
     'm4-last-answer-wins': {
       breaks: 'a new leader proposes the value reported last, not that of the highest ballot',
@@ -74,7 +74,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
       needs: {
         why: 'an older proposal must be reported after a newer one, and by only one member',
-        schedule: leftBehind,
+        schedule: entriesOfOldLeader,
       },
     },
     'm5-accepted-for-promised': {
@@ -96,7 +96,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { backOffUs: () => 1_000 },
       },
-      needs: { why: 'the first proposer that is left alone for a moment wins', schedule: duel },
+      needs: { why: 'the first proposer that is left alone for a moment wins', schedule: duellingProposers },
     },
     'm8-reads-without-a-majority': {
       breaks: 'a leader answers reads although half of the members may follow another one',
@@ -104,7 +104,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { ...halfIsEnough(PAXOS_RULES, 'read'), checksQuorum: () => false },
       },
-      needs: { why: 'a client must read from a deposed leader before it steps down', schedule: askedBehindAPartition },
+      needs: { why: 'a client must read from a deposed leader before it steps down', schedule: readFromPartitionedLeader },
     },
     'm8-reads-before-the-opening': {
       breaks: 'a new leader answers reads before it knows every chosen entry',
@@ -112,7 +112,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { mayServeReads: () => true },
       },
-      needs: { why: 'clients must ask in the moment after an election', schedule: askedBeforeTheOpening },
+      needs: { why: 'clients must ask in the moment after an election', schedule: readBeforeLeaderRecovery },
     },
     'm9-chosen-is-overwritten': {
       breaks: 'a member forgets its promises for chosen entries, and overwrites them',
@@ -196,7 +196,7 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       },
       needs: {
         why: 'two leaders must follow one another, and the second not hear of the first one’s last entries',
-        schedule: leftBehind,
+        schedule: entriesOfOldLeader,
       },
     },
   },

@@ -18,11 +18,11 @@ export function newCluster(options: PaxosClusterOptions, recording?: Recording):
   return cluster;
 }
 
-/** Lets only `electable` ask for promises, and only `voters` hear it. */
+/** Elects `electable`: delivers prepares and accepts only from it, and only to `voters`. */
 export function elect(cluster: PaxosCluster, electable: number, voters: readonly number[]): void {
   cluster.filter = (from, to, message) => {
-    const asks = message.type === 'prepare' || message.type === 'accept';
-    return asks && (from !== electable || !voters.includes(to)) ? 'drop' : 'deliver';
+    const isRequest = message.type === 'prepare' || message.type === 'accept';
+    return isRequest && (from !== electable || !voters.includes(to)) ? 'drop' : 'deliver';
   };
   cluster.runUntil(() => cluster.member(electable).status()?.role === 'leader', 3_000_000);
 }
@@ -40,14 +40,14 @@ function mustWrite(cluster: PaxosCluster, member: number, withinUs: number, why:
 }
 
 /** The leader's next entry reaches nobody, but the one after it does. Then the leader dies (zoo rule M2). */
-export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed, recording) => {
+export const gapBeforeLastEntry: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
   const gap = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, _, message) => {
-    const carries = from === 1 && message.type === 'accept' && message.entries.some(({ index }) => index === gap);
-    return carries || (message.type === 'prepare' && from !== 2) ? 'drop' : 'deliver';
+    const carriesEntry = from === 1 && message.type === 'accept' && message.entries.some(({ index }) => index === gap);
+    return carriesEntry || (message.type === 'prepare' && from !== 2) ? 'drop' : 'deliver';
   };
   for (const value of ['lost', 'kept']) {
     cluster.propose(1, put(value));
@@ -58,7 +58,7 @@ export const lostBeforeTheLast: PaxosSchedule = (sabotage, seed, recording) => {
 };
 
 /** Duelling proposers: all members campaign simultaneously, on disks that are slower than the network (zoo rule M7). */
-export const duel: PaxosSchedule = (sabotage, seed, recording) => {
+export const duellingProposers: PaxosSchedule = (sabotage, seed, recording) => {
   const diskSpeed = { minLatencyUs: 2_000, maxLatencyUs: 6_000 };
   const cluster = newCluster({ seed, members: 5, sabotage, diskSpeed }, recording);
   mustWrite(cluster, 1, 1_500_000, 'though nothing has failed');
@@ -77,7 +77,7 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
   cluster.runUntil(() => [2, 3].includes(cluster.leader()), 3_000_000);
   mustWrite(cluster, cluster.leader(), 3_000_000, 'though two of three members are connected');
   cluster.run(100_000);
-  // A third ballot has been promised, and has proposed nothing for that slot.
+  // A third ballot is promised, which proposes nothing for that slot.
   cluster.transferLeadership(cluster.leader(), 5 - cluster.leader());
   cluster.run(100_000);
   cluster.releaseHeld();
@@ -91,7 +91,7 @@ export const lateAccepts: PaxosSchedule = (sabotage, seed, recording) => {
  * An old leader left entries at one member, and a newer leader has led since. The next leader finds them
  * (consensus/paxos/SPEC.md, "Order").
  */
-export const leftBehind: PaxosSchedule = (sabotage, seed, recording) => {
+export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 5, sabotage }, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
@@ -100,13 +100,13 @@ export const leftBehind: PaxosSchedule = (sabotage, seed, recording) => {
   for (let i = 0; i < 8; i++) cluster.propose(1, put(`left ${i}`));
   cluster.run(10_000);
   cluster.crash(1);
-  // Member 3 leads without asking member 2, and chooses fewer entries.
+  // Member 3 is elected without member 2's promise, and chooses fewer entries.
   elect(cluster, 3, [4, 5]);
-  // Member 3 tells only its client that its write was chosen.
-  const opening = cluster.member(3).status()?.lastIndex ?? 0;
+  // Only member 3's client learns that its write was chosen.
+  const recoveredIndex = cluster.member(3).status()?.lastIndex ?? 0;
   cluster.filter = (from, to, message) => {
     if (message.type === 'prepare') return 'drop';
-    return message.type === 'accept' && (from !== 3 || to < 4 || message.chosenIndex > opening) ? 'drop' : 'deliver';
+    return message.type === 'accept' && (from !== 3 || to < 4 || message.chosenIndex > recoveredIndex) ? 'drop' : 'deliver';
   };
   mustWrite(cluster, 3, 3_000_000, 'though three of five members are connected');
   cluster.crash(3);
@@ -125,7 +125,7 @@ export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
   cluster.crash(2);
   cluster.wipe(2);
   cluster.restart(2);
-  // The lost disk knew the other members. Each introduces itself again when it starts.
+  // The lost disk held the peers' directory IDs. A peer registers again when it restarts.
   cluster.crash(3);
   cluster.restart(3);
   elect(cluster, 1, []);
@@ -134,8 +134,8 @@ export const wipedAcceptor: PaxosSchedule = (sabotage, seed, recording) => {
   elect(cluster, 3, [2]);
 };
 
-/** Reads from a leader that is cut off, after another leader has changed the value (zoo rule M8). */
-export const askedBehindAPartition: PaxosSchedule = (sabotage, seed, recording) => {
+/** Reads from a partitioned leader, after another leader has changed the value (zoo rule M8). */
+export const readFromPartitionedLeader: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
@@ -147,22 +147,22 @@ export const askedBehindAPartition: PaxosSchedule = (sabotage, seed, recording) 
 };
 
 /**
- * Two of three members hold an acknowledged entry, and the next leader does not know yet that it was chosen (zoo rule
- * M8).
+ * Reads from a new leader before it knows that an acknowledged entry, held by two of three members, was chosen (zoo
+ * rule M8).
  */
-export const askedBeforeTheOpening: PaxosSchedule = (sabotage, seed, recording) => {
+export const readBeforeLeaderRecovery: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = newCluster({ seed, members: 3, sabotage }, recording);
   elect(cluster, 1, [2, 3]);
   write(cluster, 1, 'old');
   cluster.run(100_000);
-  const carries = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
+  const carriesEntry = (message: PaxosMessage): boolean => message.type === 'accept' && message.entries.length > 0;
   cluster.filter = (from, to, message) =>
-    message.type === 'prepare' || (from === 1 && !(to === 2 && carries(message))) ? 'drop' : 'deliver';
+    message.type === 'prepare' || (from === 1 && !(to === 2 && carriesEntry(message))) ? 'drop' : 'deliver';
   write(cluster, 1, 'new');
   cluster.crash(1);
   cluster.filter = (from, _, message) => {
     if (message.type === 'prepare') return from === 2 ? 'deliver' : 'drop';
-    return carries(message) ? 'drop' : 'deliver';
+    return carriesEntry(message) ? 'drop' : 'deliver';
   };
   cluster.runUntil(() => cluster.member(2).status()?.role === 'leader', 3_000_000);
   mustRead(cluster, 2, 'new');
@@ -174,7 +174,7 @@ export function write(cluster: PaxosCluster, member: number, value: string): voi
   throw new Violation('Schedule', `"${value}" was not written`, cluster.nowUs);
 }
 
-/** Reads from the member. It may stay silent, but must not return a value older than `newest`. */
+/** Reads from the member. It need not respond, but must not return a value older than `newest`. */
 export function mustRead(cluster: PaxosCluster, member: number, newest: string): void {
   const id = cluster.read(member, { type: 'range', key: utf8('k') });
   cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 1_000_000);
@@ -210,11 +210,11 @@ function withLearners(
   return cluster;
 }
 
-const carries = (message: PaxosMessage, index: number): boolean =>
+const carriesEntry = (message: PaxosMessage, index: number): boolean =>
   message.type === 'accept' && message.entries.some((entry) => entry.index === index);
 
 /**
- * Members 4 and 5 vote in the place of 2 and 3, which have accepted that and do not know that it was chosen. Leader 1
+ * Members 4 and 5 replace voters 2 and 3, which have accepted the change but do not know that it was chosen. Leader 1
  * writes once more with member 5, and dies. Then member 2 campaigns.
  */
 export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) => {
@@ -222,8 +222,8 @@ export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) 
   const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
   cluster.filter = (from, to, message) => {
     if (from !== 1 || message.type !== 'accept') return message.type === 'prepare' ? 'drop' : 'deliver';
-    const isNews = message.chosenIndex >= changedAt || message.entries.some(({ index }) => index > changedAt);
-    return isNews && to !== 5 ? 'drop' : 'deliver';
+    const revealsChange = message.chosenIndex >= changedAt || message.entries.some(({ index }) => index > changedAt);
+    return revealsChange && to !== 5 ? 'drop' : 'deliver';
   };
   cluster.changeMembership(1, 'promote 4', 'promote 5', 'remove 2', 'remove 3');
   cluster.runUntil(() => cluster.member(1).status()?.configuration.joint === true, 50_000);
@@ -233,11 +233,14 @@ export const campaignWithOldVoters: PaxosSchedule = (sabotage, seed, recording) 
   cluster.run(1_000_000);
 };
 
-/** Leader 1 gives way to member 2, to which the entry that says so is lost. Then member 1 is gone for good. */
+/**
+ * Leader 1 replaces itself with member 2, but the entry with that change is lost on its way to member 2. Then member 1
+ * leaves permanently.
+ */
 export const lastVoterLeaves: PaxosSchedule = (sabotage, seed, recording) => {
   const cluster = withLearners(sabotage, seed, 1, 2, recording);
   const changedAt = (cluster.member(1).status()?.lastIndex ?? 0) + 1;
-  cluster.filter = (_, to, message) => (to === 2 && carries(message, changedAt) ? 'drop' : 'deliver');
+  cluster.filter = (_, to, message) => (to === 2 && carriesEntry(message, changedAt) ? 'drop' : 'deliver');
   cluster.changeMembership(1, 'promote 2', 'remove 1');
   cluster.run(500_000);
   cluster.filter = null;

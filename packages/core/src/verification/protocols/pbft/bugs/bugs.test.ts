@@ -3,8 +3,10 @@ import { detect } from '../../zoo/bug.ts';
 import { PBFT_BUGS } from './bugs.ts';
 import { starvedClient, unawareMember } from './schedules.ts';
 
-/** Those that the general campaign catches soon, and from which seed on. The zoo's README counts from 1. */
-const QUICK: ReadonlyMap<string, number> = new Map([
+/**
+ * The bugs that the general campaign catches quickly, each with the first seed to try. The zoo's README counts from 1.
+ */
+const FIRST_SEED: ReadonlyMap<string, number> = new Map([
   ['b3-believes-view-changes', 527],
   ['b4-counts-messages', 2],
   ['b7-executes-repeats', 1],
@@ -13,12 +15,12 @@ const QUICK: ReadonlyMap<string, number> = new Map([
 ]);
 
 describe('the zoo of PBFT', () => {
-  it.each(PBFT_BUGS.filter(({ id }) => QUICK.has(id)))('the campaign catches $id (B3, B4, B7, B9, B11)', (bug) => {
-    expect(detect(bug, { from: QUICK.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
+  it.each(PBFT_BUGS.filter(({ id }) => FIRST_SEED.has(id)))('the campaign catches $id (B3, B4, B7, B9, B11)', (bug) => {
+    expect(detect(bug, { from: FIRST_SEED.get(bug.id) ?? 1, seeds: 5 })).toMatchObject({ caught: true });
   });
 
-  // What its schedules catch is tried with the whole zoo.
-  it('has schedules that find nothing if no rule is broken (B8, B10)', () => {
+  // The test of the whole zoo checks that these schedules catch their bugs.
+  it('has schedules that pass without an injected bug (B8, B10)', () => {
     expect([starvedClient({}), unawareMember({})]).toEqual([null, null]);
   });
 });

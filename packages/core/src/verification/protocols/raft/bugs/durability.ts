@@ -2,7 +2,7 @@
 
 import { events, ignoringErrors, RewrittenStateMachine, skipping } from '../../zoo/broken-parts.ts';
 import { defineRaftBugs } from './in-raft.ts';
-import { powerAfterFailedSync } from './schedules.ts';
+import { powerLossAfterFailedSync } from './schedules.ts';
 
 export const DURABILITY_BUGS = defineRaftBugs({
   's8-log-in-memory': {
@@ -40,7 +40,7 @@ export const DURABILITY_BUGS = defineRaftBugs({
     change: { disk: ignoringErrors(['sync', 'syncDirectory']) },
     needs: {
       why: 'a failed sync must be followed by a crash before anything else of the same file is synced',
-      schedule: powerAfterFailedSync,
+      schedule: powerLossAfterFailedSync,
     },
   },
   'r24-append-error-ignored': {

@@ -78,7 +78,7 @@ export const ELECTION_BUGS = defineRaftBugs({
   'r4-repeated-vote-counts-twice': {
     breaks: 'a duplicated vote message counts as another vote',
     source: 'Raft paper §5.2: a candidate needs the votes of a majority of the servers',
-    change: { replica: events(countAgain) },
+    change: { replica: events(countDuplicateVotes) },
   },
   'r4-prevote-counts-as-vote': {
     breaks: 'a late pre-vote counts as a vote',
@@ -146,19 +146,19 @@ export const ELECTION_BUGS = defineRaftBugs({
 });
 
 /** Counts a duplicated vote as the vote of another member. */
-export function countAgain(): Rewrite {
-  const heard = new Set<string>();
+export function countDuplicateVotes(): Rewrite {
+  const seenVotes = new Set<string>();
   const directories = new Map<number, number>();
   return (event, _, self) => {
     if (event.type === 'receive') directories.set(event.from, event.directory);
     if (event.type !== 'receive' || event.message.type !== 'voteReply' || !event.message.granted) return [event];
     const { term, preVote } = event.message;
     const key = (from: number): string => `${from} ${term} ${preVote}`;
-    if (!heard.has(key(event.from))) {
-      heard.add(key(event.from));
+    if (!seenVotes.has(key(event.from))) {
+      seenVotes.add(key(event.from));
       return [event];
     }
-    const other = self.members.find((id) => directories.has(id) && !heard.has(key(id)));
+    const other = self.members.find((id) => directories.has(id) && !seenVotes.has(key(id)));
     const directory = directories.get(other ?? 0);
     return other === undefined || directory === undefined ? [event] : [event, { ...event, from: other, directory }];
   };

@@ -12,7 +12,7 @@ import { type RaftSabotage, SimulatedCluster } from '../protocol.ts';
 import { defineRaftBugs } from './in-raft.ts';
 import type { Schedule } from './schedules.ts';
 
-type Turn = Parameters<Lessor['onTurn']>;
+type OnTurnArguments = Parameters<Lessor['onTurn']>;
 
 class WallClockLessor extends Lessor {
   readonly #clock: Clock;
@@ -30,7 +30,7 @@ class WallClockLessor extends Lessor {
     return this.#clock.monotonicUs() + Math.max(0, super.dueUs - this.#wallUs);
   }
 
-  override onTurn(_: number, ...[status, state]: [Turn[1], Turn[2]]): readonly Uint8Array[] {
+  override onTurn(_: number, ...[status, state]: [OnTurnArguments[1], OnTurnArguments[2]]): readonly Uint8Array[] {
     return super.onTurn(this.#wallUs, status, state);
   }
 
@@ -46,21 +46,21 @@ class WallClockLessor extends Lessor {
 /**
  * Rules under which a revocation does not name its proposer, so it takes effect even if another member leads by then.
  */
-const unfenced = {
+const unfencedRules = {
   ...LESSOR_RULES,
   revocation: ({ id }: { readonly id: LeaseId }) => ({ type: 'leaseRevoke', id }) as const,
 };
 
-/** Counts every lease from its grant, and knows only the keep-alives that this member answered. */
-class EverCountingLessor extends Lessor {
+/** Measures every lease's TTL from its grant, and knows only the keep-alives that this member served. */
+class NeverResettingLessor extends Lessor {
   constructor() {
-    super(unfenced);
+    super(unfencedRules);
   }
 
   override onTurn(
     nowUs: number,
     { role }: Pick<ReplicaStatus, 'role' | 'term'>,
-    state: Turn[2],
+    state: OnTurnArguments[2],
   ): readonly Uint8Array[] {
     const commands = super.onTurn(nowUs, { role: 'leader', term: 1 }, state);
     return role === 'leader' ? commands : [];
@@ -73,18 +73,18 @@ function unconfirmedReads(members: number, purpose: QuorumPurpose): number {
 
 const LEASE = 2n ** 62n;
 const TTL_US = 1_000_000;
-/** Followers wait at least this long for their leader; see QUICK. */
+/** The minimum election timeout; see `QUICK`. */
 const ELECTION_US = 100_000;
 
-interface Holding {
+interface LeasedCluster {
   readonly cluster: SimulatedCluster;
-  /** The leader, and the other members. */
+  /** The ID of the initial leader. `others` are the remaining members. */
   readonly old: number;
   readonly others: readonly number[];
 }
 
 /** Returns a cluster that has just granted a lease of one second and attached a key to it. */
-function holding(sabotage: RaftSabotage, seed: number, recording?: Recording): Holding {
+function createLeasedCluster(sabotage: RaftSabotage, seed: number, recording?: Recording): LeasedCluster {
   const cluster = recorded(new SimulatedCluster({ seed, members: 3, sabotage }), recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3 * TTL_US);
   const old = cluster.leader();
@@ -96,11 +96,11 @@ function holding(sabotage: RaftSabotage, seed: number, recording?: Recording): H
 }
 
 /**
- * The leader is cut off just before the lease expires by its count. It proposes the revocation, which reaches nobody,
- * and is replaced. The new leader keeps the lease alive. Then the old one is heard again and forwards its proposal.
+ * The leader is cut off just before the lease expires by its clock. It proposes the revocation, which reaches nobody,
+ * and is replaced. The new leader renews the lease. Then the old leader reconnects and forwards its proposal.
  */
-export const revocationComesLate: Schedule = (sabotage, seed, recording) => {
-  const { cluster, old, others } = holding(sabotage, seed, recording);
+export const lateRevocation: Schedule = (sabotage, seed, recording) => {
+  const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);
   cluster.run(TTL_US - ELECTION_US);
   cluster.partition([old], others);
   cluster.runUntil(() => others.includes(cluster.leader()), TTL_US);
@@ -111,11 +111,11 @@ export const revocationComesLate: Schedule = (sabotage, seed, recording) => {
 };
 
 /**
- * The leader asks another member to take over and is cut off before it hears of the election. Then it is asked to keep
- * the lease alive.
+ * The leader starts a leadership transfer and is cut off before it learns of the election. Then it receives a
+ * keep-alive.
  */
-export const keptAliveInVain: Schedule = (sabotage, seed, recording) => {
-  const { cluster, old, others } = holding(sabotage, seed, recording);
+export const keepAliveAtDeposedLeader: Schedule = (sabotage, seed, recording) => {
+  const { cluster, old, others } = createLeasedCluster(sabotage, seed, recording);
   const [next = 0] = others;
   cluster.filter = (_, to, message) => (message.type === 'requestVote' && to === old ? 'drop' : 'deliver');
   cluster.transferLeadership(old, next);
@@ -136,15 +136,15 @@ export const LEASE_BUGS = defineRaftBugs({
   'lease-counts-from-its-grant': {
     breaks: 'a new leader counts a lease from its grant and ignores later keep-alives',
     source: 'etcd pull request 4778',
-    change: { lessor: () => new EverCountingLessor() },
+    change: { lessor: () => new NeverResettingLessor() },
   },
   'lease-revoked-by-a-former-leader': {
     breaks: "a former leader's revocation takes effect although its successor has renewed the lease",
     source: 'etcd issues 12528 and 15247',
     change: {
-      lessor: () => new Lessor(unfenced),
+      lessor: () => new Lessor(unfencedRules),
     },
-    needs: { why: 'a leader must be cut off in the moment in which a lease runs out', schedule: revocationComesLate },
+    needs: { why: 'a leader must be cut off in the moment in which a lease runs out', schedule: lateRevocation },
   },
   'lease-kept-alive-by-a-former-leader': {
     breaks: 'a leader answers a keep-alive without confirming that it still leads',
@@ -154,7 +154,7 @@ export const LEASE_BUGS = defineRaftBugs({
     },
     needs: {
       why: 'the keep-alive must fall into the moment in which another already leads',
-      schedule: keptAliveInVain,
+      schedule: keepAliveAtDeposedLeader,
     },
   },
 });

@@ -5,7 +5,7 @@ import type { KvRequest, KvResult } from '../../../../kv/index.ts';
 import { WrappedStateMachine } from '../../store/observed.ts';
 import { raftMembershipStorm } from '../searches.ts';
 import { defineRaftBugs } from './in-raft.ts';
-import { exchangeBehindAPartition, lastVoterDies } from './schedules.ts';
+import { replaceVotersDuringPartition, lastVoterDies } from './schedules.ts';
 
 const NONE = new Uint8Array(0);
 
@@ -22,7 +22,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     change: { rules: { votingSets: (configuration) => [[...new Set(votingSets(configuration).flat())]] } },
     needs: {
       why: 'an exchange of two voters at once must meet a partition between them and the others',
-      schedule: exchangeBehindAPartition,
+      schedule: replaceVotersDuringPartition,
     },
   },
   'r14-new-voters-decide': {
@@ -31,7 +31,7 @@ export const MEMBERSHIP_BUGS = defineRaftBugs({
     change: { rules: { votingSets: (configuration) => votingSets(configuration).slice(0, 1) } },
     needs: {
       why: 'an exchange of two voters at once must meet a partition between them and the others',
-      schedule: exchangeBehindAPartition,
+      schedule: replaceVotersDuringPartition,
     },
   },
   'r14-leaves-joint-early': {

@@ -28,7 +28,7 @@ export const REPLICATION_BUGS = defineRaftBugs({
     source: 'Raft paper §5.3',
     change: {
       rules: { majority: (members, purpose) => (purpose === 'commit' ? 1 : RAFT_RULES.majority(members, purpose)) },
-      replica: copyWithHeartbeat,
+      replica: replicateOnHeartbeat,
     },
   },
   'r2-acknowledged-before-durable': {
@@ -171,22 +171,22 @@ export const REPLICATION_BUGS = defineRaftBugs({
 });
 
 /**
- * Holds the writes of clients back until the next heartbeat. Copies that were sent immediately would arrive even if the
- * leader stopped.
+ * Holds client writes back until the next heartbeat. Appends that were sent immediately would arrive even if the leader
+ * then stopped.
  */
-function copyWithHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMessage>): Replica<RaftMessage> {
+function replicateOnHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMessage>): Replica<RaftMessage> {
   const codec = map(varint, raftCodec);
   let held = new Map<number, RaftMessage>();
   let isHeartbeat = false;
   const put = outbox.put.bind(outbox);
   outbox.put = (effect) => {
     if (effect.type !== 'send' || effect.message.type !== 'append') return put(effect);
-    const message = joined(held.get(effect.to), effect.message);
+    const message = mergeAppends(held.get(effect.to), effect.message);
     held.delete(effect.to);
     if (isHeartbeat || message.entries.every(({ origin }) => origin === null)) put({ ...effect, message });
     else held.set(effect.to, message);
   };
-  // The lab goes back in time, so what is held belongs to the saved state.
+  // The lab seeks backwards in time, so the held messages must be part of the saved state.
   const [save, load] = [replica.save.bind(replica), replica.load.bind(replica)];
   replica.save = (writer) => {
     save(writer);
@@ -204,8 +204,8 @@ function copyWithHeartbeat(replica: Replica<RaftMessage>, outbox: Outbox<RaftMes
 
 type Append = Extract<RaftMessage, { type: 'append' }>;
 
-/** Returns one message for both. If the later one does not continue the earlier one, the earlier one is dropped. */
-function joined(earlier: RaftMessage | undefined, later: Append): Append {
+/** Merges two appends. If the later one does not continue the earlier one, the earlier one is dropped. */
+function mergeAppends(earlier: RaftMessage | undefined, later: Append): Append {
   if (earlier?.type !== 'append' || earlier.term !== later.term) return later;
   const { previousIndex, previousTerm, entries, round } = earlier;
   if (previousIndex + entries.length !== later.previousIndex) return later;

@@ -28,7 +28,7 @@ function newCluster(
 }
 
 /** Lets only `electable` become leader, and only `followers` receive its entries. */
-function steer(cluster: SimulatedCluster, electable: number, followers: readonly number[]): void {
+function restrictMessages(cluster: SimulatedCluster, electable: number, followers: readonly number[]): void {
   cluster.filter = (from, to, message: RaftMessage) => {
     if (message.type === 'requestVote' && from !== electable) return 'drop';
     const appends = message.type === 'append' && message.entries.length > 0;
@@ -38,7 +38,7 @@ function steer(cluster: SimulatedCluster, electable: number, followers: readonly
 
 /** Waits until the member leads. Returns false if it is not elected, which is correct in some of these schedules. */
 function elect(cluster: SimulatedCluster, member: number, followers: readonly number[]): boolean {
-  steer(cluster, member, followers);
+  restrictMessages(cluster, member, followers);
   return cluster.runUntil(() => cluster.member(member).status()?.role === 'leader', 3_000_000);
 }
 
@@ -48,7 +48,7 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
   // (a) Only member 2 receives X. The entry fills a message, so nothing travels with it in (c).
-  steer(cluster, 1, [2]);
+  restrictMessages(cluster, 1, [2]);
   cluster.propose(1, put('x'.repeat(1 << 20)));
   cluster.run(20_000);
   cluster.crash(1);
@@ -62,8 +62,8 @@ export const figure8: Schedule = (sabotage, seed, recording) => {
   cluster.filter = (_, to, message) => {
     if (message.type === 'requestVote') return 'drop';
     if (message.type !== 'append' || message.entries.length === 0) return 'deliver';
-    // Member 2 may have everything, as two of five are no majority. Member 3 receives only X and the probe that it
-    // rejects.
+    // Member 2 may receive everything, because two of five are not a majority. Member 3 receives only X and the probe
+    // that it rejects.
     const rejected = message.previousIndex > (cluster.member(3).status()?.lastIndex ?? 0);
     const old = message.entries.every((entry) => entry.term < message.term);
     return to === 2 || (to === 3 && (rejected || old)) ? 'deliver' : 'drop';
@@ -84,7 +84,7 @@ export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(3, sabotage, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);
-  steer(cluster, 1, []);
+  restrictMessages(cluster, 1, []);
   for (let i = 0; i < 8; i++) cluster.propose(1, put(`lost ${i}`));
   cluster.run(5_000);
   cluster.crash(1);
@@ -93,29 +93,27 @@ export const oldLeaderReturns: Schedule = (sabotage, seed, recording) => {
   cluster.runUntil(() => cluster.outcome(kept).type === 'applied', 1_000_000);
   cluster.crash(2);
   cluster.restart(1);
-  steer(cluster, 1, [2, 3]);
+  restrictMessages(cluster, 1, [2, 3]);
   cluster.run(2_000_000);
   cluster.filter = null;
   cluster.restart(2);
   cluster.run(2_000_000);
 };
 
-/**
- * Two members are candidates in the same term. One of them is heard by a single voter, whose reply arrives twice (R4).
- */
+/** Two members are candidates in the same term. One of them reaches a single voter, whose reply arrives twice (R4). */
 export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(200_000);
-  // Members 2 and 4 may be candidates. Member 3 hears only member 2; members 1 and 5 hear only member 4.
+  // Members 2 and 4 may be candidates. Member 2 reaches only member 3; member 4 reaches only members 1 and 5.
   const voters = new Map([
     [2, [3]],
     [4, [1, 5]],
   ]);
   cluster.filter = (from, to, message) => {
     if (message.type === 'requestVote') {
-      const stands = voters.get(from)?.includes(to) ?? false;
-      return stands || (message.preVote && voters.has(from) && to !== 2 && to !== 4) ? 'deliver' : 'drop';
+      const reachesVoter = voters.get(from)?.includes(to) ?? false;
+      return reachesVoter || (message.preVote && voters.has(from) && to !== 2 && to !== 4) ? 'deliver' : 'drop';
     }
     if (message.type !== 'voteReply') return 'drop';
     return from === 3 && to === 2 && !message.preVote ? 'hold' : message.preVote || to !== 2 ? 'deliver' : 'drop';
@@ -124,7 +122,7 @@ export const duplicatedVotes: Schedule = (sabotage, seed, recording) => {
   cluster.restart(1);
   for (let i = 0; i < 100; i++) {
     cluster.run(10_000);
-    // The messages that the network held arrive a second time.
+    // Each held message is delivered twice.
     cluster.releaseHeld(2);
   }
 };
@@ -141,11 +139,11 @@ export const lateVotes: Schedule = (sabotage, seed, recording) => {
     return message.type === 'voteReply' && !message.preVote && to === 2 ? 'hold' : 'deliver';
   };
   cluster.runUntil(() => cluster.network.heldCount >= 3, 2_000_000);
-  // Member 2 becomes a candidate again, and nobody hears of it. The others elect member 3 in the same term.
+  // Member 2 campaigns again, but its vote requests are lost. The others elect member 3 in the same term.
   cluster.filter = (from, to, message) => {
-    const asks = message.type === 'requestVote';
-    if (asks && from === 2) return message.preVote ? 'deliver' : 'drop';
-    if (asks) return from === 3 && to !== 2 ? 'deliver' : 'drop';
+    const isVoteRequest = message.type === 'requestVote';
+    if (isVoteRequest && from === 2) return message.preVote ? 'deliver' : 'drop';
+    if (isVoteRequest) return from === 3 && to !== 2 ? 'deliver' : 'drop';
     return from === 3 && to === 2 ? 'drop' : 'deliver';
   };
   for (let i = 0; i < 30; i++) {
@@ -180,18 +178,18 @@ export const longAbsence: Schedule = (sabotage, seed, recording) => {
   throw new Violation('Stability', sentence, cluster.nowUs);
 };
 
-/** A leader that everyone hears but that hears nobody must step down, because it cannot commit anything (R11). */
+/** A leader that can send but not receive must step down, because it cannot commit anything (R11). */
 export const deafLeader: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording);
   cluster.runUntil(() => cluster.leader() !== 0, 3_000_000);
   cluster.run(500_000);
   const deaf = cluster.leader();
   for (const id of cluster.ids) if (id !== deaf) cluster.blockOneWay(id, deaf);
-  const asked = cluster.ids.find((id) => id !== deaf) ?? 0;
-  let id = cluster.propose(asked, put('through'));
+  const follower = cluster.ids.find((id) => id !== deaf) ?? 0;
+  let id = cluster.propose(follower, put('through'));
   const accepted = (): boolean => {
     const { type } = cluster.outcome(id);
-    if (type === 'rejected') id = cluster.propose(asked, put('through'));
+    if (type === 'rejected') id = cluster.propose(follower, put('through'));
     return type === 'applied';
   };
   if (cluster.runUntil(accepted, 5_000_000)) return;
@@ -203,7 +201,7 @@ export const deafLeader: Schedule = (sabotage, seed, recording) => {
  * Two of three old voters are cut off together, while the third replaces both by two learners. The other three are a
  * majority of all five members, but not of the old three.
  */
-export const exchangeBehindAPartition: Schedule = (sabotage, seed, recording) => {
+export const replaceVotersDuringPartition: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(5, sabotage, seed, recording, 3);
   elect(cluster, 1, [2, 3, 4, 5]);
   cluster.run(100_000);
@@ -242,7 +240,7 @@ export const lastVoterDies: Schedule = (sabotage, seed, recording) => {
  * A member loses power right after a sync has failed. If it reported those writes as durable, it has now forgotten
  * them.
  */
-export const powerAfterFailedSync: Schedule = (sabotage, seed, recording) => {
+export const powerLossAfterFailedSync: Schedule = (sabotage, seed, recording) => {
   const cluster = newCluster(3, sabotage, seed, recording);
   elect(cluster, 1, [2, 3]);
   cluster.run(100_000);

@@ -19,7 +19,7 @@ const put = (key: number, bytes: number) =>
  * Returns a cluster in which member 3 was down while the others wrote and compacted their logs. Member 3 has just
  * restarted, and its snapshot has not been sent yet.
  */
-function withOneBehind(
+function createLaggingCluster(
   options: Omit<ClusterOptions, 'members'>,
   keys: number,
   valueBytes: number,
@@ -56,7 +56,7 @@ function isBehind(cluster: SimulatedCluster): boolean {
  * wrongly.
  */
 export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) => {
-  const cluster = withOneBehind(
+  const cluster = createLaggingCluster(
     { seed, sabotage, durable: seed % 2 === 0, snapshotChunkBytes: 512 },
     40,
     200,
@@ -107,7 +107,7 @@ export const snapshotOverLossyNetwork: Schedule = (sabotage, seed, recording) =>
  * up.
  */
 export const snapshotsUnderLoad: Schedule = (sabotage, seed, recording) => {
-  const cluster = withOneBehind({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
+  const cluster = createLaggingCluster({ seed, sabotage, snapshotChunkBytes: 4_096 }, 20, 4_000, recording);
   cluster.setWeather({ ...NORMAL_NETWORK, bytesPerSecond: 500_000 });
   while (cluster.invariants.snapshotsInstalled < 5) {
     const leader = cluster.leader();
