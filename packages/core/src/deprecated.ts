@@ -1,4 +1,4 @@
-/** The names under which earlier releases exported these. */
+/** Aliases for the names that earlier releases exported. */
 export {
   /** @deprecated Use `areDifferentClusters`. */
   areDifferentClusters as areApart,

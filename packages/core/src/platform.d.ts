@@ -1,5 +1,5 @@
-// The little of the platform that pure code uses, the same in Node, browsers and workers. Nothing here
-// reads a clock, draws a random number or waits.
+// The few platform APIs that pure code uses, identical in Node, browsers and workers. None of them is a clock, a random
+// source or a timer.
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>;
 }
@@ -8,7 +8,7 @@ declare class TextDecoder {
   decode(bytes: Uint8Array): string;
 }
 interface JSON {
-  /** A primitive that `stringify` writes as it stands here. */
+  /** Wraps a JSON primitive that `stringify` emits verbatim. */
   rawJSON(text: string): { readonly rawJSON: string };
   isRawJSON(value: unknown): value is { readonly rawJSON: string };
 }

@@ -4,14 +4,14 @@
  */
 import { PolderError } from './error.ts';
 
-/** Returns what is wrong with a value, as a sentence that begins with its name, or null. */
+/** A validator: returns an error message that begins with the argument's name, or null if the value is valid. */
 export type Kind = (value: unknown, name: string) => string | null;
 
 /** One entry for each field of `Given`, so that a new field does not compile until it is added. */
 export type KindsOf<Given> = { readonly [Name in keyof Given]-?: Kind };
 
-export function kind(fits: (value: unknown) => boolean, what: string): Kind {
-  return (value, name) => (fits(value) ? null : `${name} must be ${what}, and is ${shown(value)}`);
+export function kind(isValid: (value: unknown) => boolean, what: string): Kind {
+  return (value, name) => (isValid(value) ? null : `${name} must be ${what}, and is ${shown(value)}`);
 }
 
 export const ANYTHING: Kind = () => null;
@@ -32,17 +32,17 @@ export const ITERABLE = kind(
   'a list',
 );
 
-/** Throws `InvalidArgument` if the value is wrong. `name`: the name of the argument. `usage`: a correct call. */
+/** Throws `InvalidArgument` if the value is invalid. `usage` is an example call for the error message. */
 export function checkArgument(of: Kind, value: unknown, name: string, usage: string): void {
-  const wrong = of(value, name);
-  if (wrong !== null) throw invalidArgument(wrong, usage);
+  const problem = of(value, name);
+  if (problem !== null) throw invalidArgument(problem, usage);
 }
 
 export function invalidArgument(problem: string, usage: string): PolderError {
   return new PolderError('InvalidArgument', `${problem}. Usage: ${usage}`);
 }
 
-/** Accepts an object that has these properties, and ignores its others. `what` names such an object. */
+/** Accepts any object that has these properties. `what` describes it in the error message. */
 export function objectWith(what: string, ...properties: readonly string[]): Kind {
   return kind((value) => Object(value) === value && properties.every((name) => name in Object(value)), what);
 }
@@ -51,7 +51,7 @@ export function oneOf(...words: readonly string[]): Kind {
   return kind((value) => words.some((word) => word === value), `one of ${words.join(', ')}`);
 }
 
-/** Also accepts null, if it has a meaning of its own for the option. */
+/** Also accepts null, for options where null is meaningful. */
 export function orNull(other: Kind): Kind {
   return (value, name) => (value === null ? null : other(value, name));
 }
@@ -63,35 +63,32 @@ export function optional(other: Kind): Kind {
 export function listOf(each: Kind): Kind {
   return (value, name) => {
     if (!Array.isArray(value)) return `${name} must be a list, and is ${shown(value)}`;
-    return value.reduce<string | null>((wrong, one, at) => wrong ?? each(one, `${name}[${at}]`), null);
+    return value.reduce<string | null>((problem, one, at) => problem ?? each(one, `${name}[${at}]`), null);
   };
 }
 
-/**
- * Accepts an object with these fields and no others. An undefined field counts as missing. `needed`: fields that must
- * be there.
- */
-export function fields<Given>(kinds: KindsOf<Given>, ...needed: readonly (keyof Given & string)[]): Kind {
+/** Accepts an object with these fields and no others. An undefined field counts as missing. */
+export function fields<Given>(kinds: KindsOf<Given>, ...required: readonly (keyof Given & string)[]): Kind {
   const known = new Map(Object.entries<Kind>(kinds as Readonly<Record<string, Kind>>));
   return (value, name) => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      return `${name} must be an object with ${listed([...known.keys()])}, and is ${shown(value)}`;
+      return `${name} must be an object with ${formatList([...known.keys()])}, and is ${shown(value)}`;
     }
     const given = value as Readonly<Record<string, unknown>>;
     for (const field of Object.keys(given)) {
-      const kindOf = known.get(field);
-      if (kindOf === undefined) return `${name} has no field "${field}": ${advice(field, [...known.keys()])}`;
-      const wrong = given[field] === undefined ? null : kindOf(given[field], `${name}.${field}`);
-      if (wrong !== null) return wrong;
+      const validate = known.get(field);
+      if (validate === undefined) return `${name} has no field "${field}": ${suggestField(field, [...known.keys()])}`;
+      const problem = given[field] === undefined ? null : validate(given[field], `${name}.${field}`);
+      if (problem !== null) return problem;
     }
-    const missing = needed.find((field) => given[field] === undefined);
+    const missing = required.find((field) => given[field] === undefined);
     return missing === undefined ? null : `${name} lacks ${missing}`;
   };
 }
 
 /** Like `fields`, for options that callers share among several functions: it ignores fields that it does not know. */
-export function openFields(kinds: Readonly<Record<string, Kind>>, ...needed: readonly string[]): Kind {
-  const strict = fields<Record<string, unknown>>(kinds, ...needed);
+export function openFields(kinds: Readonly<Record<string, Kind>>, ...required: readonly string[]): Kind {
+  const strict = fields<Record<string, unknown>>(kinds, ...required);
   return (value, name) => {
     if (OBJECT(value, name) !== null) return strict(value, name);
     const given = value as Readonly<Record<string, unknown>>;
@@ -99,20 +96,20 @@ export function openFields(kinds: Readonly<Record<string, Kind>>, ...needed: rea
   };
 }
 
-function advice(given: string, known: readonly string[]): string {
+function suggestField(given: string, known: readonly string[]): string {
   const nearest = nearestOf(given, known);
-  return nearest === null ? `there are ${listed(known)}` : `perhaps ${nearest} is meant`;
+  return nearest === null ? `there are ${formatList(known)}` : `perhaps ${nearest} is meant`;
 }
 
 /** Returns the most similar name, or null if none is similar. */
 export function nearestOf(given: string, known: readonly string[]): string | null {
-  const distances = known.map((name) => [distance(given.toLowerCase(), name.toLowerCase()), name] as const);
+  const distances = known.map((name) => [editDistance(given.toLowerCase(), name.toLowerCase()), name] as const);
   const [best] = distances.sort(([one], [other]) => one - other);
   return best !== undefined && best[0] <= Math.max(1, Math.floor(given.length / 3)) ? best[1] : null;
 }
 
 /** Returns how many letters must be inserted, deleted or replaced (Levenshtein distance). */
-function distance(one: string, other: string): number {
+function editDistance(one: string, other: string): number {
   let row = Array.from({ length: other.length + 1 }, (_, at) => at);
   for (let i = 1; i <= one.length; i++) {
     const next = [i];
@@ -125,11 +122,11 @@ function distance(one: string, other: string): number {
   return row[other.length] ?? 0;
 }
 
-function listed(names: readonly string[]): string {
+function formatList(names: readonly string[]): string {
   return names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }
 
-/** Describes a value briefly, without its content, which may be secret. */
+/** Describes a value briefly for an error message. Omits the contents of objects, which may be secret. */
 export function shown(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length <= 40 ? value : `${value.slice(0, 40)}…`);
   if (Array.isArray(value)) return 'a list';

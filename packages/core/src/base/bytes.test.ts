@@ -38,7 +38,7 @@ function readAll(reader: ByteReader, fields: readonly Field[]): unknown[] {
   return values;
 }
 
-test('taken bytes do not change while the next message is written after them', () => {
+test('bytes returned by take() do not change while the next message is written after them', () => {
   fc.assert(
     fc.property(fc.nat(200), fc.array(bytes, { maxLength: 20 }), (capacity, messages) => {
       const writer = new ByteWriter(capacity);
@@ -56,7 +56,7 @@ test('taken bytes do not change while the next message is written after them', (
 });
 
 /** Anything but a result or `MalformedBytes` is a bug. */
-function refuses(read: () => unknown): boolean {
+function isRejected(read: () => unknown): boolean {
   try {
     read();
     return false;
@@ -81,16 +81,16 @@ test('a message that is incomplete, or a byte too long, is rejected', () => {
     fc.property(fc.array(field, { minLength: 1, maxLength: 5 }), fc.nat(), (fields, where) => {
       const written = write(fields);
       const cut = written.slice(0, where % written.length);
-      expect(refuses(() => readAll(new ByteReader(cut), fields))).toBe(true);
-      expect(refuses(() => readAll(new ByteReader(new Uint8Array([...written, 0])), fields))).toBe(true);
+      expect(isRejected(() => readAll(new ByteReader(cut), fields))).toBe(true);
+      expect(isRejected(() => readAll(new ByteReader(new Uint8Array([...written, 0])), fields))).toBe(true);
     }),
   );
 });
 
-test('hostile bytes are read, or rejected with MalformedBytes', () => {
+test('arbitrary bytes are either read or rejected with MalformedBytes', () => {
   fc.assert(
     fc.property(bytes, fc.array(field, { maxLength: 8 }), (hostile, fields) => {
-      refuses(() => readAll(new ByteReader(hostile), fields));
+      isRejected(() => readAll(new ByteReader(hostile), fields));
     }),
     { numRuns: 1000 },
   );
@@ -99,17 +99,17 @@ test('hostile bytes are read, or rejected with MalformedBytes', () => {
 test('a length beyond the end is rejected before memory is allocated', () => {
   const writer = new ByteWriter();
   writer.varint(Number.MAX_SAFE_INTEGER);
-  expect(refuses(() => new ByteReader(writer.finish()).bytes())).toBe(true);
+  expect(isRejected(() => new ByteReader(writer.finish()).bytes())).toBe(true);
 });
 
 test('an integer above 2^53 is rejected, in eight bytes or in more', () => {
-  expect(refuses(() => new ByteReader(new Uint8Array(8).fill(0xff).fill(0x7f, 7)).varint())).toBe(true);
-  expect(refuses(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint())).toBe(true);
+  expect(isRejected(() => new ByteReader(new Uint8Array(8).fill(0xff).fill(0x7f, 7)).varint())).toBe(true);
+  expect(isRejected(() => new ByteReader(new Uint8Array(20).fill(0xff)).varint())).toBe(true);
 });
 
 test('a boolean other than 0 and 1, and text that is not UTF-8, are rejected', () => {
-  expect(refuses(() => new ByteReader(Uint8Array.of(2)).bool())).toBe(true);
-  expect(refuses(() => new ByteReader(Uint8Array.of(1, 0xff)).string())).toBe(true);
+  expect(isRejected(() => new ByteReader(Uint8Array.of(2)).bool())).toBe(true);
+  expect(isRejected(() => new ByteReader(Uint8Array.of(1, 0xff)).string())).toBe(true);
 });
 
 test('the writer rejects numbers that the reader could not return', () => {
@@ -154,7 +154,7 @@ test('text survives UTF-8', () => {
 
 test('finds one different byte anywhere in a long array', () => {
   const bytes = Uint8Array.from({ length: 1_003 }, (_, i) => (i * 31) & 0xff);
-  // Another place in memory, and so another alignment.
+  // A different byte offset, to test unaligned access.
   const copy = new Uint8Array(1_010).subarray(5, 1_008);
   copy.set(bytes);
   expect(equalBytes(bytes, copy)).toBe(true);

@@ -8,8 +8,8 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export const EMPTY_BYTES = new Uint8Array(0);
 
 /**
- * V8 keeps the contents of arrays up to this size in its own heap. For a longer array, or a view of a short one, it calls
- * the system's allocator, which takes ten times as long.
+ * V8 stores typed arrays up to this size on its own heap. For a longer array, or a view of a short one, it calls the
+ * system allocator, which takes ten times as long.
  */
 const SMALL_BYTES = 64;
 
@@ -50,11 +50,11 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a === b) return true;
   if (a.length !== b.length) return false;
-  return a.length < VIEWED_BYTES ? compareBytes(a, b) === 0 : equalWords(a, b);
+  return a.length < MIN_DATA_VIEW_BYTES ? compareBytes(a, b) === 0 : equalWords(a, b);
 }
 
 /** For shorter arrays, creating views takes longer than it saves. */
-const VIEWED_BYTES = 256;
+const MIN_DATA_VIEW_BYTES = 256;
 
 /** Compares eight bytes at a time, which is five times as fast for large values. */
 function equalWords(a: Uint8Array, b: Uint8Array): boolean {
@@ -65,8 +65,8 @@ function equalWords(a: Uint8Array, b: Uint8Array): boolean {
   return compareBytes(a.subarray(words), b.subarray(words)) === 0;
 }
 
-/** Maximum length of strings that are written and read without an encoder. Their length takes one byte. */
-const SHORT = 40;
+/** Maximum length of strings on the ASCII fast path. Their length prefix fits in one byte. */
+const MAX_SHORT_STRING_LENGTH = 40;
 
 /** Space for the fields that follow a large value, which would otherwise double the buffer. */
 const HEADROOM_BYTES = 64;
@@ -89,7 +89,7 @@ export class ByteWriter {
     this.#end = this.#start;
   }
 
-  /** Starts again at the beginning of the buffer. Nobody may use earlier results of `take` any more. */
+  /** Resets to the start of the buffer, which invalidates earlier results of `take`. */
   rewind(): void {
     this.#start = 0;
     this.#end = 0;
@@ -145,14 +145,14 @@ export class ByteWriter {
   }
 
   string(value: string): void {
-    if (value.length > SHORT || !this.#ascii(value)) this.bytes(encoder.encode(value));
+    if (value.length > MAX_SHORT_STRING_LENGTH || !this.#tryAscii(value)) this.bytes(encoder.encode(value));
   }
 
   /**
    * Writes ASCII text several times faster than the encoder; most names are ASCII. Returns false, and writes nothing,
    * for other text.
    */
-  #ascii(value: string): boolean {
+  #tryAscii(value: string): boolean {
     this.#reserve(1 + value.length);
     let at = this.#end;
     this.#bytes[at++] = value.length;
@@ -198,37 +198,37 @@ export class ByteWriter {
 }
 
 /** Maximum size of a writer that `encoded` keeps for its next call. */
-const SPARE_BYTES = 64 * 1_024;
-let spare: ByteWriter | null = null;
+const MAX_POOLED_BYTES = 64 * 1_024;
+let pooledWriter: ByteWriter | null = null;
 
 /** Returns the bytes that `write` writes. Reuses a writer, which is faster than creating one for each call. */
 export function encoded(write: (writer: ByteWriter) => void): Uint8Array {
-  const writer = spare ?? new ByteWriter(1_024);
+  const writer = pooledWriter ?? new ByteWriter(1_024);
   // If `write` calls `encoded` itself, the inner call gets another writer.
-  spare = null;
+  pooledWriter = null;
   writer.clear();
   write(writer);
-  if (writer.capacity <= SPARE_BYTES) spare = writer;
+  if (writer.capacity <= MAX_POOLED_BYTES) pooledWriter = writer;
   return writer.finish();
 }
 
-/** Size of the memory that results of `encodedBriefly` share. */
-const BRIEF_BYTES = 16 * 1_024;
-let brief: ByteWriter | null = null;
+/** Size of the memory that results of `encodeShortLived` share. */
+const SLAB_BYTES = 16 * 1_024;
+let slabWriter: ByteWriter | null = null;
 
-/** Like `encoded`, for bytes that are soon dropped. It is faster, because results share memory (see `ByteWriter.take`). */
-export function encodedBriefly(write: (writer: ByteWriter) => void): Uint8Array {
-  const writer = brief ?? new ByteWriter(BRIEF_BYTES);
-  brief = null;
+/** Like `encoded`, for short-lived bytes. It is faster, because results share memory (see `ByteWriter.take`). */
+export function encodeShortLived(write: (writer: ByteWriter) => void): Uint8Array {
+  const writer = slabWriter ?? new ByteWriter(SLAB_BYTES);
+  slabWriter = null;
   writer.clear();
   write(writer);
-  if (writer.capacity <= SPARE_BYTES) brief = writer;
+  if (writer.capacity <= MAX_POOLED_BYTES) slabWriter = writer;
   return writer.take();
 }
 
-/** Recently read short strings, by hash. The same names occur again and again, so most strings need not be created. */
-const NAMES = 256;
-const names: string[] = Array.from({ length: NAMES }, () => '');
+/** Size of the cache of recently read short strings. The same names recur, so most reads allocate no string. */
+const NAME_CACHE_SIZE = 256;
+const nameCache: string[] = Array.from({ length: NAME_CACHE_SIZE }, () => '');
 
 /**
  * Reads what a `ByteWriter` has written. The bytes may come from a hostile peer, so every read checks them and throws
@@ -236,13 +236,16 @@ const names: string[] = Array.from({ length: NAMES }, () => '');
  */
 export class ByteReader {
   readonly #bytes: Uint8Array;
-  readonly #shares: boolean;
+  readonly #returnsViews: boolean;
   #offset = 0;
 
-  /** `copied`: byte arrays are copies. `shared`: they may be views of `bytes`, which must not change afterwards. */
+  /**
+   * With `copied`, returned byte arrays are copies. With `shared`, they may be views of `bytes`, which must not change
+   * afterwards.
+   */
   constructor(bytes: Uint8Array, memory: 'copied' | 'shared' = 'copied') {
     this.#bytes = bytes;
-    this.#shares = memory === 'shared';
+    this.#returnsViews = memory === 'shared';
   }
 
   get remaining(): number {
@@ -251,14 +254,14 @@ export class ByteReader {
 
   u8(): number {
     const value = this.#bytes[this.#offset];
-    if (value === undefined) throw malformed('ends early');
+    if (value === undefined) throw malformedError('ends early');
     this.#offset++;
     return value;
   }
 
   bool(): boolean {
     const value = this.u8();
-    if (value > 1) throw malformed('holds a boolean that is neither 0 nor 1');
+    if (value > 1) throw malformedError('holds a boolean that is neither 0 nor 1');
     return value === 1;
   }
 
@@ -286,7 +289,7 @@ export class ByteReader {
       }
       scale *= 0x80;
     }
-    throw malformed('holds an integer above 2^53');
+    throw malformedError('holds an integer above 2^53');
   }
 
   bytes(): Uint8Array {
@@ -295,20 +298,20 @@ export class ByteReader {
 
   string(): string {
     const length = this.#bytes[this.#offset];
-    if (length !== undefined && length <= SHORT) {
-      const ascii = this.#ascii(length);
+    if (length !== undefined && length <= MAX_SHORT_STRING_LENGTH) {
+      const ascii = this.#tryAscii(length);
       if (ascii !== null) return ascii;
     }
     const bytes = this.bytes();
     try {
       return decoder.decode(bytes);
     } catch (cause) {
-      throw malformed('holds text that is not UTF-8', cause);
+      throw malformedError('holds text that is not UTF-8', cause);
     }
   }
 
   /** Returns null, and reads nothing, if the text is not ASCII or incomplete. */
-  #ascii(length: number): string | null {
+  #tryAscii(length: number): string | null {
     const from = this.#offset + 1;
     const to = from + length;
     if (to > this.#bytes.length) return null;
@@ -319,24 +322,24 @@ export class ByteReader {
       hash = Math.imul(hash, 31) + byte;
     }
     this.#offset = to;
-    const slot = hash & (NAMES - 1);
-    const known = names[slot] as string;
-    if (this.#holds(known, from, length)) return known;
+    const slot = hash & (NAME_CACHE_SIZE - 1);
+    const known = nameCache[slot] as string;
+    if (this.#matches(known, from, length)) return known;
     const name = String.fromCharCode.apply(null, this.#bytes.subarray(from, to) as unknown as number[]);
-    names[slot] = name;
+    nameCache[slot] = name;
     return name;
   }
 
-  #holds(name: string, from: number, length: number): boolean {
+  #matches(name: string, from: number, length: number): boolean {
     if (name.length !== length) return false;
     for (let i = 0; i < length; i++) if (name.charCodeAt(i) !== this.#bytes[from + i]) return false;
     return true;
   }
 
   raw(length: number): Uint8Array {
-    if (length > this.remaining) throw malformed('ends early');
+    if (length > this.remaining) throw malformedError('ends early');
     const end = this.#offset + length;
-    const isView = this.#shares && this.#bytes.length > SMALL_BYTES;
+    const isView = this.#returnsViews && this.#bytes.length > SMALL_BYTES;
     const value = isView ? this.#bytes.subarray(this.#offset, end) : this.#bytes.slice(this.#offset, end);
     this.#offset = end;
     return value;
@@ -351,11 +354,11 @@ export class ByteReader {
 
   /** Throws if bytes are left, because then writer and reader disagree about the format. */
   end(): void {
-    if (this.remaining !== 0) throw malformed('has bytes left over');
+    if (this.remaining !== 0) throw malformedError('has bytes left over');
   }
 }
 
-function malformed(what: string, cause?: unknown): PolderError {
+function malformedError(what: string, cause?: unknown): PolderError {
   const message = `A message ${what}. It is damaged, or another version of Polder wrote it.`;
   return new PolderError('MalformedBytes', message, { cause });
 }

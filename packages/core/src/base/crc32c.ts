@@ -3,16 +3,16 @@
  * wrong bits. It handles sixteen bytes at a time, which is many times faster than single bytes.
  */
 const SLICES = 16;
-/** The reflected polynomials of CRC-32C and CRC-32, and where their tables begin. */
+/** The reflected polynomials of CRC-32C and CRC-32, followed by the offsets of their lookup tables. */
 const POLYNOMIALS = [0x82f63b78, 0xedb88320];
 const CASTAGNOLI = 0;
 const IEEE = SLICES * 256;
 /** For shorter arrays, creating a view takes longer than it saves. */
-const VIEWED_BYTES = 256;
+const MIN_DATA_VIEW_BYTES = 256;
 const tables = new Int32Array(POLYNOMIALS.flatMap((polynomial) => [...makeTables(polynomial)]));
 
-/** From this length on, `fold` and its remainder take less time than the tables alone. */
-const FOLDED_BYTES = 8 * 1024;
+/** Minimum length at which `fold` is faster than table lookups alone. */
+const MIN_FOLD_BYTES = 8 * 1024;
 const WORD_BYTES = 8;
 /** The degree of the divisor in `fold`, and how far below it the other terms are. */
 const DEGREE = 209;
@@ -26,24 +26,24 @@ const windowBytes = new Uint8Array(words.buffer);
 const windowView = new DataView(words.buffer);
 
 function makeTables(polynomial: number): Int32Array {
-  const made = new Int32Array(SLICES * 256);
+  const table = new Int32Array(SLICES * 256);
   for (let byte = 0; byte < 256; byte++) {
     let value = byte;
     for (let bit = 0; bit < 8; bit++) value = (value & 1) === 1 ? (value >>> 1) ^ polynomial : value >>> 1;
-    made[byte] = value;
+    table[byte] = value;
   }
-  for (let i = 256; i < made.length; i++) {
-    const previous = made[i - 256] as number;
-    made[i] = (previous >>> 8) ^ (made[previous & 0xff] as number);
+  for (let i = 256; i < table.length; i++) {
+    const previous = table[i - 256] as number;
+    table[i] = (previous >>> 8) ^ (table[previous & 0xff] as number);
   }
-  return made;
+  return table;
 }
 
 /**
  * Returns the unsigned checksum of `bytes[start, end)`. `previous` is the checksum of the bytes before, to continue it.
  */
 export function crc32c(bytes: Uint8Array, start = 0, end: number = bytes.length, previous = 0): number {
-  if (end - start < FOLDED_BYTES) return checksum(CASTAGNOLI, bytes, start, end, previous);
+  if (end - start < MIN_FOLD_BYTES) return checksum(CASTAGNOLI, bytes, start, end, previous);
   const wordsEnd = end - ((end - start) % WORD_BYTES);
   // The initial value is already in the remainder, so its checksum starts from a register of zeros.
   const crc = checksum(CASTAGNOLI, fold(bytes, start, wordsEnd, previous), 0, REMAINDER_BYTES, ~0);
@@ -94,14 +94,14 @@ export function crc32(bytes: Uint8Array, start: number, end: number, previous: n
 function checksum(at: number, bytes: Uint8Array, start: number, end: number, previous: number): number {
   let crc = ~previous;
   let i = start;
-  if (end - start >= VIEWED_BYTES) {
+  if (end - start >= MIN_DATA_VIEW_BYTES) {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     for (; i + SLICES <= end; i += SLICES) {
       const a = crc ^ view.getInt32(i, true);
       const b = view.getInt32(i + 4, true);
       const c = view.getInt32(i + 8, true);
       const d = view.getInt32(i + 12, true);
-      crc = fourBytes(a, at + 3072) ^ fourBytes(b, at + 2048) ^ fourBytes(c, at + 1024) ^ fourBytes(d, at);
+      crc = lookUpWord(a, at + 3072) ^ lookUpWord(b, at + 2048) ^ lookUpWord(c, at + 1024) ^ lookUpWord(d, at);
     }
   }
   for (; i + 4 <= end; i += 4) {
@@ -110,14 +110,14 @@ function checksum(at: number, bytes: Uint8Array, start: number, end: number, pre
       ((bytes[i + 1] as number) << 8) |
       ((bytes[i + 2] as number) << 16) |
       ((bytes[i + 3] as number) << 24);
-    crc = fourBytes(crc ^ word, at);
+    crc = lookUpWord(crc ^ word, at);
   }
   for (; i < end; i++) crc = (crc >>> 8) ^ (tables[at + ((crc ^ (bytes[i] as number)) & 0xff)] as number);
   return ~crc >>> 0;
 }
 
-/** Looks up four bytes. `at`: the first of their tables. */
-function fourBytes(word: number, at: number): number {
+/** Looks up four bytes in the four tables that start at offset `at`. */
+function lookUpWord(word: number, at: number): number {
   return (
     (tables[at + 768 + (word & 0xff)] as number) ^
     (tables[at + 512 + ((word >>> 8) & 0xff)] as number) ^

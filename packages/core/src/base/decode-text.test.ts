@@ -13,7 +13,7 @@ function utf16(text: string, order: 'little' | 'big'): Uint8Array {
   );
 }
 
-describe('a text is the same in every supported encoding', () => {
+describe('decodes every supported encoding', () => {
   test.each([
     ['UTF-8', utf8(TEXT)],
     ['UTF-8 with a byte-order mark', utf8(`\ufeff${TEXT}`)],
@@ -35,7 +35,7 @@ describe('a text is the same in every supported encoding', () => {
   });
 });
 
-test('other text is rejected with the reason and the line, and no letter is ever replaced', () => {
+test('rejects other encodings with the reason and the line, instead of replacing characters', () => {
   const latin1 = Uint8Array.from('first\nsecond\ncafé\n', (character) => character.charCodeAt(0));
   expect(() => decodeText(latin1)).toThrow(/not UTF-8 from line 3 on, but perhaps Latin-1 or Windows-1252.*iconv/);
   expect(() => decodeText(utf8(TEXT).subarray(0, 13))).toThrow(/not UTF-8 from line 1 on/);

@@ -2,8 +2,8 @@ import { PolderError } from './error.ts';
 
 /** Number of bytes that are checked to recognize UTF-16 without a byte-order mark. */
 const SAMPLE_BYTES = 4_096;
-/** The first bytes of files that are not plain text, in hex, with advice. */
-const FOREIGN: readonly (readonly [string, string])[] = [
+/** Magic numbers (in hex) of unsupported file formats, each with its error message. */
+const UNSUPPORTED_FORMATS: readonly (readonly [string, string])[] = [
   ['fffe0000', 'is UTF-32, which is not supported: save it as UTF-8'],
   ['0000feff', 'is UTF-32, which is not supported: save it as UTF-8'],
   ['504b0304', 'is a ZIP archive or a workbook: unpack it, or save it as plain text'],
@@ -22,7 +22,7 @@ const FOREIGN: readonly (readonly [string, string])[] = [
  * is already decoded. Throws `UnreadableText` for anything else, because a guessed encoding could change letters.
  */
 export function decodeText(source: Uint8Array | string): string {
-  const text = typeof source === 'string' ? source : decoded(source);
+  const text = typeof source === 'string' ? source : decodeBytes(source);
   const start = text.startsWith('\ufeff') ? text.slice(1) : text;
   if (!start.includes('\r')) return start;
   // A file from before Mac OS X has no \n at all. In any other file a single \r is part of a line.
@@ -36,20 +36,20 @@ export function withoutColours(text: string): string {
   return text.replace(COLOUR, '');
 }
 
-function decoded(bytes: Uint8Array): string {
+function decodeBytes(bytes: Uint8Array): string {
   const start = hex(bytes.subarray(0, 4));
-  const foreign = FOREIGN.find(([beginning]) => start.startsWith(beginning));
-  if (foreign !== undefined) throw unreadable(foreign[1]);
-  const encoding = encodingOf(bytes, start);
+  const unsupported = UNSUPPORTED_FORMATS.find(([magic]) => start.startsWith(magic));
+  if (unsupported !== undefined) throw unreadableError(unsupported[1]);
+  const encoding = detectEncoding(bytes, start);
   try {
     return new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes);
   } catch {
-    if (encoding !== 'utf-8') throw unreadable('is damaged UTF-16: save it as UTF-8');
-    throw unreadable(whyNotUtf8(bytes));
+    if (encoding !== 'utf-8') throw unreadableError('is damaged UTF-16: save it as UTF-8');
+    throw unreadableError(whyNotUtf8(bytes));
   }
 }
 
-function encodingOf(bytes: Uint8Array, start: string): 'utf-8' | 'utf-16le' | 'utf-16be' {
+function detectEncoding(bytes: Uint8Array, start: string): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (start.startsWith('fffe')) return 'utf-16le';
   if (start.startsWith('feff')) return 'utf-16be';
   // In UTF-16 every other byte of an ASCII character is 0. UTF-8 text has no such bytes.
@@ -88,6 +88,6 @@ function hex(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-function unreadable(what: string): PolderError {
+function unreadableError(what: string): PolderError {
   return new PolderError('UnreadableText', `the file ${what}`);
 }

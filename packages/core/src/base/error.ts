@@ -1,4 +1,4 @@
-/** An error that can happen in normal operation. Programs may rely on `code`. The message says what to do. */
+/** An operational error, as opposed to a bug. Programs may rely on `code`. The message says what to do. */
 export class PolderError extends Error {
   override readonly name: string = 'PolderError';
   readonly code: string;

@@ -1,6 +1,6 @@
 /**
- * Keeps integers that a JavaScript number cannot represent exactly as `JSON.rawJSON`. `JSON.stringify` writes them with
- * all digits, and `canonical` distinguishes them.
+ * Represents integers beyond 2^53 as `JSON.rawJSON` values. `JSON.stringify` writes them with all digits, and
+ * `canonical` distinguishes them.
  */
 
 /** Converts digits, with or without a sign, to an integer of any size. */

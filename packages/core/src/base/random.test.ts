@@ -25,7 +25,7 @@ test('the draws of a seed never change from version to version (D1)', () => {
   `);
 });
 
-test('each argument, and the part of the counter above 2^32, changes half of the bits (D1)', () => {
+test('changing any argument, or the high bits of the counter, flips about half of the output bits (D1)', () => {
   const base = [7, 11, 13, 17] as const;
   const neighbours = (i: number): [number, number, number, number] => [7 + i, 11, 13, 17];
   const moves: [string, (i: number) => readonly [number, number, number, number]][] = [
@@ -53,7 +53,7 @@ test('neighbouring streams are independent (D1)', () => {
   expect(Math.abs(equal - 5000)).toBeLessThan(250);
 });
 
-test('draws of one stream are spread evenly', () => {
+test('draws of one stream are uniformly distributed', () => {
   const buckets = new Array<number>(16).fill(0);
   for (let n = 0; n < 16_000; n++) {
     const bucket = scaled(draw(42, 1, 0, n), 16);

@@ -1,6 +1,7 @@
 /**
- * Returns a random number that depends only on (seed, concern, key, n). So an additional draw in one part of the
- * program does not change the draws of another (zoo rule D1). The mixing function is the finalizer of MurmurHash3.
+ * A counter-based PRNG: the result depends only on (seed, concern, key, n), where `concern` is a stream ID. An extra
+ * draw from one stream therefore does not shift any other (zoo rule D1). The mixing function is the finalizer of
+ * MurmurHash3.
  */
 export function draw(seed: number, concern: number, key: number, n: number): number {
   let hash = mix(seed >>> 0, 0x9e3779b9);
@@ -25,6 +26,6 @@ export function scaled(value: number, bound: number): number {
 
 /** A source of random numbers. The server seeds it from the system. */
 export interface Random {
-  /** Returns an integer in [0, bound). `concern` names the decision that needs it. */
+  /** Returns an integer in [0, bound). `concern` is the ID of the random stream to use. */
   below(concern: number, bound: number): number;
 }

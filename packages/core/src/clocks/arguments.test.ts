@@ -4,7 +4,7 @@ import * as clocks from './index.ts';
 
 const { DottedVersionVectorSet, EventLog, EventRecorder, HybridClock, LamportClock, VectorClock } = clocks;
 
-/** An argument that only a program without types can pass. */
+/** Casts an argument that only untyped JavaScript could pass. */
 const wrong = (value?: unknown) => value as never;
 
 function conversation() {
@@ -18,7 +18,7 @@ function conversation() {
   return { alice, bob, events, sent, alone, received, log: EventLog.from(events) };
 }
 
-describe('a wrong argument is rejected with a correct call', () => {
+describe('an invalid argument is rejected with a usage example', () => {
   const { alice, bob, events, sent, log } = conversation();
   const { clock } = sent;
   const hybrid = new HybridClock({ maxDriftMs: 5 });
@@ -80,7 +80,7 @@ it('a vector clock is empty without arguments, and shows its counts in the conso
   expect(inspect.call(clock)).toBe('VectorClock {"a":1}');
 });
 
-it('a log answers the same for a recorded event as for its id', () => {
+it('log queries accept a recorded event as well as its id', () => {
   const { log, sent, alone, received } = conversation();
   expect([sent, alone, received].map((event) => log.idOf(event))).toEqual([0, 1, 2]);
   expect([...log.past(received).events()]).toEqual([0, 1]);

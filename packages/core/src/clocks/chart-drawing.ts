@@ -1,6 +1,6 @@
 /**
- * Draws a chart as text or as SVG. Time runs down, and `x` is the number of a row. So whoever arranges a chart for these
- * drawings gives each mark with a label a whole `x` of its own. What began before the first row has an `x` of -1.
+ * Draws a chart as text or as SVG. Time runs downwards and `x` is a row number, so each labelled mark needs its own
+ * integer `x`. Anything that began before the first row has `x` = -1.
  */
 import { assert } from '../base/assert.ts';
 import type { Chart, ChartArrow, ChartBar, ChartMark, ChartSpan } from './chart.ts';
@@ -8,11 +8,11 @@ import type { Chart, ChartArrow, ChartBar, ChartMark, ChartSpan } from './chart.
 /** The characters of a text drawing. Each is one column wide. */
 export interface Strokes {
   readonly lane: string;
-  /** What stands for the lane while a span lasts. */
+  /** The character that replaces `lane` during each type of span. */
   readonly spans: { readonly [type in ChartSpan['type']]?: string };
-  /** null: the lane shows through. */
+  /** The character of a mark, or null to draw the lane instead. */
   readonly mark: string | null;
-  /** null: arrows are not drawn. Otherwise, each row can have only one. */
+  /** The characters of arrows, or null to draw none. A row can have at most one arrow. */
   readonly arrows: { readonly [part in 'line' | 'right' | 'left' | 'lost']: string } | null;
 }
 
@@ -25,11 +25,11 @@ export interface ChartText {
 
 const MAX_NAME_LENGTH = 16;
 
-/** Draws the lanes for a terminal. `columns` has the width of each. An arrow is drawn in the row where it ends. */
+/** Draws the lanes for a terminal. `columns` holds their widths. An arrow is drawn in the row where it ends. */
 export function chartText(chart: Chart, columns: readonly number[], strokes: Strokes): ChartText {
   const pad = (text: string, lane: number): string =>
     text + ' '.repeat(Math.max(0, (columns[lane] as number) - Array.from(text).length));
-  const names = chart.lanes.map(({ name }, lane) => pad(shortened(name, MAX_NAME_LENGTH), lane));
+  const names = chart.lanes.map(({ name }, lane) => pad(truncate(name, MAX_NAME_LENGTH), lane));
   const arrows = new Map(chart.arrows.map((arrow) => [arrow.endX, arrow]));
   const labelled = chart.marks.filter(({ label }) => label !== '');
   const rows = labelled.map((mark) => {
@@ -53,10 +53,10 @@ function withArrow(
   strokes: NonNullable<Strokes['arrows']>,
 ): string {
   assert(lane >= 0 && toLane >= 0 && lane !== toLane, 'a message goes from one drawn member to another');
-  const columnOf = (each: number): number => columns.slice(0, each).reduce((sum, width) => sum + width, 0);
-  const [start, end] = [columnOf(lane), columnOf(toLane)];
+  const startColumn = (each: number): number => columns.slice(0, each).reduce((sum, width) => sum + width, 0);
+  const [start, end] = [startColumn(lane), startColumn(toLane)];
   const step = end > start ? 1 : -1;
-  // The arrow of a lost message covers half of the way.
+  // The arrow of a lost message stops halfway.
   const last = type === 'lost' ? start + step * Math.max(2, Math.abs(end - start) >> 1) : end - step;
   for (let column = start + step; column !== last; column += step) row[column] = strokes.line;
   row[last] = type === 'lost' ? strokes.lost : step > 0 ? strokes.right : strokes.left;
@@ -65,11 +65,11 @@ function withArrow(
 
 export interface ChartSvgOptions {
   readonly title: string;
-  /** The time of each row, in words. */
+  /** The formatted time of each row. */
   readonly times?: readonly string[];
   /** Lines below the picture. */
   readonly notes?: readonly string[];
-  /** With `operation`, a link to `#operation-4` leads to the mark with the ID 4. */
+  /** Prefix of element IDs: with `operation`, the link `#operation-4` targets the mark with ID 4. */
   readonly anchor?: string;
 }
 
@@ -94,35 +94,35 @@ const STYLE = `.chart{--paper:#fff;--ink:#16242e;--soft:#566773;--line:#c3cdd3;-
 .chart circle{fill:var(--colour,var(--soft))}.chart .lead{--colour:var(--lead)}.chart .unknown{--colour:var(--ask)}.chart .fault,.chart .bad{--colour:var(--bad)}
 .chart .bad .label,.chart :target .label{font-weight:700}.chart .mark{scroll-margin:40vh}`;
 
-/** Returns an SVG picture that needs no other file. Labels stand beside the lanes, and the texts of marks are tooltips. */
+/** Returns a self-contained SVG. Labels are drawn beside the lanes, and each mark's `text` becomes a tooltip. */
 export function chartSvg(chart: Chart, { title, times = [], notes = [], anchor }: ChartSvgOptions): string {
   const { lanes, marks, length } = chart;
-  const names = lanes.map(({ name }) => shortened(name, MAX_NAME_LENGTH));
-  const labels = marks.map(({ label }) => shortened(label, MAX_LABEL_LENGTH));
+  const names = lanes.map(({ name }) => truncate(name, MAX_NAME_LENGTH));
+  const labels = marks.map(({ label }) => truncate(label, MAX_LABEL_LENGTH));
   const lanePx = Math.max(MIN_LANE_PX, widestPx(names) + 16);
   const leftPx = times.length === 0 ? 8 : TIMES_PX;
-  const xOf = (lane: number): number => leftPx + lane * lanePx + (lanePx >> 1);
+  const laneX = (lane: number): number => leftPx + lane * lanePx + (lanePx >> 1);
   const labelPx = leftPx + lanes.length * lanePx + 8;
   const width = Math.max(labelPx + widestPx(labels), widestPx(notes) + 16) + 16;
-  const height = yOf(length + notes.length) + 12;
+  const height = rowY(length + notes.length) + 12;
   const parts = [
-    ...names.map((name, lane) => text('name', xOf(lane), 20, name)),
-    ...lanes.map((_, lane) => `<path d="M${xOf(lane)} ${yOf(-1)}V${yOf(length)}"/>`),
+    ...names.map((name, lane) => text('name', laneX(lane), 20, name)),
+    ...lanes.map((_, lane) => `<path d="M${laneX(lane)} ${rowY(-1)}V${rowY(length)}"/>`),
     ...chart.spans.map(
-      ({ lane, x, endX, type }) => `<path class="span ${type}" d="M${xOf(lane)} ${yOf(x)}V${yOf(endX)}"/>`,
+      ({ lane, x, endX, type }) => `<path class="span ${type}" d="M${laneX(lane)} ${rowY(x)}V${rowY(endX)}"/>`,
     ),
-    ...chart.bars.map((bar) => barSvg(bar, xOf(bar.lane), marks[bar.from] as ChartMark)),
-    ...chart.arrows.map((arrow) => arrowSvg(arrow, xOf(arrow.lane), xOf(arrow.toLane))),
-    ...times.flatMap((time, row) => (time === times[row - 1] ? [] : text('time', leftPx - 8, yOf(row), time))),
+    ...chart.bars.map((bar) => barSvg(bar, laneX(bar.lane), marks[bar.from] as ChartMark)),
+    ...chart.arrows.map((arrow) => arrowSvg(arrow, laneX(arrow.lane), laneX(arrow.toLane))),
+    ...times.flatMap((time, row) => (time === times[row - 1] ? [] : text('time', leftPx - 8, rowY(row), time))),
     ...marks.flatMap((mark, i) => {
       if (mark.x < 0) return [];
-      const [x, y, label = ''] = [xOf(mark.lane), yOf(mark.x), labels[i]];
+      const [x, y, label = ''] = [laneX(mark.lane), rowY(mark.x), labels[i]];
       const id = anchor === undefined || mark.id < 0 ? '' : ` id="${anchor}-${mark.id}"`;
       const words =
         label === '' ? '' : `<path class="guide" d="M${x} ${y}H${labelPx - 6}"/>${text('label', labelPx, y, label)}`;
       return `<g${id} class="mark ${mark.tone}"><title>${escapeMarkup(mark.text)}</title>${words}<circle cx="${x}" cy="${y}" r="4"/></g>`;
     }),
-    ...notes.map((note, i) => text('note', 16, yOf(length + 1 + i), note)),
+    ...notes.map((note, i) => text('note', 16, rowY(length + 1 + i), note)),
   ];
   return `<svg xmlns="http://www.w3.org/2000/svg" class="chart" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">
 <title>${escapeMarkup(title)}</title>
@@ -135,13 +135,13 @@ ${parts.join('\n')}
 }
 
 function barSvg({ x, endX, outcome }: ChartBar, px: number, { tone }: ChartMark): string {
-  return `<rect class="operation ${outcome} ${tone}" x="${px - 8}" y="${yOf(x) - 8}" width="16" height="${yOf(endX) - yOf(x) + 16}" rx="8"/>`;
+  return `<rect class="operation ${outcome} ${tone}" x="${px - 8}" y="${rowY(x) - 8}" width="16" height="${rowY(endX) - rowY(x) + 16}" rx="8"/>`;
 }
 
 function arrowSvg({ x, endX, type }: ChartArrow, fromPx: number, toPx: number): string {
-  const [start, y] = [`M${fromPx} ${yOf(x)}`, yOf(endX)];
+  const [start, y] = [`M${fromPx} ${rowY(x)}`, rowY(endX)];
   if (type !== 'lost') return `<path class="arrow" d="${start}L${toPx} ${y}" marker-end="url(#head)"/>`;
-  // A lost message stops shortly before the lane that it was meant for.
+  // A lost message stops just short of its destination lane.
   const px = toPx - Math.sign(toPx - fromPx) * 20;
   return `<path class="lost" d="${start}L${px} ${y}"/><path class="cross" d="M${px - 4} ${y - 4}l8 8m0 -8l-8 8"/>`;
 }
@@ -150,18 +150,18 @@ function text(css: string, x: number, y: number, words: string): string {
   return `<text class="${css}" x="${x}" y="${y + 4}">${escapeMarkup(words)}</text>`;
 }
 
-function yOf(row: number): number {
+function rowY(row: number): number {
   return TOP_PX + row * ROW_PX;
 }
 
 /** Estimates the width. East Asian scripts and pictographs take two columns. */
 function widestPx(texts: readonly string[]): number {
-  const columnsOf = (each: string): number => each.replace(/[\u2e80-\ud7ff\uf900-\uffef]/g, '  ').length;
-  return Math.ceil(texts.reduce((most, each) => Math.max(most, columnsOf(each)), 0) * CHARACTER_PX);
+  const countColumns = (each: string): number => each.replace(/[\u2e80-\ud7ff\uf900-\uffef]/g, '  ').length;
+  return Math.ceil(texts.reduce((max, each) => Math.max(max, countColumns(each)), 0) * CHARACTER_PX);
 }
 
-/** Cuts a text to at most `length` code points. */
-export function shortened(words: string, length: number): string {
+/** Truncates a string to at most `length` code points. */
+export function truncate(words: string, length: number): string {
   const characters = Array.from(words);
   return characters.length <= length ? words : `${characters.slice(0, length - 1).join('')}…`;
 }
@@ -174,7 +174,7 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 };
 
-/** Escapes a text for SVG and HTML. XML 1.0 allows neither control characters nor halves of surrogate pairs. */
+/** Escapes a string for SVG and HTML. XML 1.0 allows neither control characters nor lone surrogates. */
 export function escapeMarkup(words: string): string {
   return words
     .replace(/[&<>"']/g, (found) => ENTITIES[found] ?? found)

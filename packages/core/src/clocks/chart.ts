@@ -1,33 +1,34 @@
 /**
- * A space-time diagram (Lamport 1978, figure 1) without pixels: moments on lanes, and what connects them. Logs,
- * histories and runs are all arranged as a chart. `chart-drawing.ts` draws it as text or SVG, and the lab on a canvas.
+ * The data model of a space-time diagram (Lamport 1978, figure 1): events (marks) on lanes, and the links between them.
+ * Logs, histories and runs are all converted to it. `chart-drawing.ts` renders it as text or SVG, and the lab renders
+ * it on a canvas.
  */
 
 /** What a mark means, which decides its colour. */
 export type ChartTone = 'plain' | 'good' | 'bad' | 'unknown' | 'lead' | 'fault';
 
-/** The line of a client or of a process. */
+/** The timeline of one client or process. */
 export interface ChartLane {
   readonly name: string;
   readonly type: 'client' | 'process';
 }
 
-/** Something that happened. The marks of a chart are in the order of `x`. */
+/** An event on a lane. A chart's marks are sorted by `x`. */
 export interface ChartMark {
-  /** Names it in the whole file, whichever part is drawn. -1: nothing refers to it. */
+  /** Identifies the event in the whole source file, whichever part is drawn; -1 if nothing refers to it. */
   readonly id: number;
   readonly lane: number;
   readonly x: number;
-  /** A sentence, for people who look closer. */
+  /** The full description, shown as a tooltip. */
   readonly text: string;
-  /** A few words for the diagram, or nothing. */
+  /** A short label for the diagram; may be empty. */
   readonly label: string;
   readonly tone: ChartTone;
 }
 
-/** An operation of a client, in the order of `x`. */
+/** A client operation. A chart's bars are sorted by `x`. */
 export interface ChartBar {
-  /** The marks at its ends. `to` is -1 if it never ended. */
+  /** Indexes of its first and last mark. `to` is -1 if the operation never completed. */
   readonly from: number;
   readonly to: number;
   readonly lane: number;
@@ -37,10 +38,10 @@ export interface ChartBar {
   readonly outcome: 'ok' | 'fail' | 'info';
 }
 
-/** A message, or what a client and a replica said to each other, in the order of `x`. */
+/** A message between processes, or between a client and a replica. A chart's arrows are sorted by `x`. */
 export interface ChartArrow {
   readonly from: number;
-  /** The mark at which it arrived, or -1. */
+  /** Index of the mark at which the message arrived, or -1 if it was lost. */
   readonly to: number;
   readonly lane: number;
   readonly toLane: number;
@@ -50,7 +51,9 @@ export interface ChartArrow {
   readonly type: 'message' | 'lost' | 'client';
 }
 
-/** A state that lasts. `cut`: the process cannot reach a majority. `alone`: it leads and is cut off. */
+/**
+ * A period in which a process is in some state. `cut`: it cannot reach a majority. `alone`: it is a partitioned leader.
+ */
 export interface ChartSpan {
   readonly lane: number;
   readonly x: number;
@@ -58,13 +61,13 @@ export interface ChartSpan {
   readonly type: 'leads' | 'alone' | 'down' | 'paused' | 'cut' | 'candidate' | 'fault';
 }
 
-/** Real time at some places of the axis, both ascending. */
+/** Maps sample positions on the x axis to real time. Both arrays are ascending. */
 export interface ChartClock {
   readonly xs: readonly number[];
   readonly timesUs: readonly number[];
 }
 
-/** Plain data, because saved pages contain it. `x` is a place on the axis of time, from 0 to `length`. */
+/** Plain data, because saved pages embed it. `x` is a position on the time axis, from 0 to `length`. */
 export interface Chart {
   readonly lanes: readonly ChartLane[];
   readonly marks: readonly ChartMark[];
@@ -72,7 +75,7 @@ export interface Chart {
   readonly arrows: readonly ChartArrow[];
   readonly spans: readonly ChartSpan[];
   readonly length: number;
-  /** null: the file has no times, only an order. */
+  /** Null if the source has no timestamps, only an order. */
   readonly clock: ChartClock | null;
 }
 
@@ -84,7 +87,7 @@ export class ChartBuilder {
   readonly #bars: ChartBar[] = [];
   readonly #arrows: ChartArrow[] = [];
 
-  /** Returns the mark's number for `bar` and `arrow`. */
+  /** Returns the mark's index, to pass to `bar` and `arrow`. */
   mark(mark: ChartMark): number {
     return this.#marks.push(mark) - 1;
   }
@@ -105,29 +108,29 @@ export class ChartBuilder {
   }
 
   finish(length: number, clock: ChartClock | null): Chart {
-    const order = this.#marks.map((_, i) => i).sort((a, b) => this.#xOf(a) - this.#xOf(b) || a - b);
-    const placeOf = new Int32Array(order.length);
-    for (const [position, i] of order.entries()) placeOf[i] = position;
-    const moved = <Item extends { readonly from: number; readonly to: number; readonly x: number }>(items: Item[]) =>
+    const order = this.#marks.map((_, i) => i).sort((a, b) => this.#markX(a) - this.#markX(b) || a - b);
+    const sortedIndex = new Int32Array(order.length);
+    for (const [position, i] of order.entries()) sortedIndex[i] = position;
+    const reindex = <Item extends { readonly from: number; readonly to: number; readonly x: number }>(items: Item[]) =>
       items
         .map((item) => ({
           ...item,
-          from: placeOf[item.from] as number,
-          to: item.to < 0 ? -1 : (placeOf[item.to] as number),
+          from: sortedIndex[item.from] as number,
+          to: item.to < 0 ? -1 : (sortedIndex[item.to] as number),
         }))
         .sort((a, b) => a.x - b.x);
     return {
       lanes: this.lanes,
       marks: order.map((i) => this.#marks[i] as ChartMark),
-      bars: moved(this.#bars),
-      arrows: moved(this.#arrows),
+      bars: reindex(this.#bars),
+      arrows: reindex(this.#arrows),
       spans: this.spans,
       length,
       clock,
     };
   }
 
-  #xOf(mark: number): number {
+  #markX(mark: number): number {
     return (this.#marks[mark] as ChartMark).x;
   }
 }

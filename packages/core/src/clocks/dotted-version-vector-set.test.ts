@@ -6,7 +6,7 @@ import { VectorClock } from './vector-clock.ts';
 
 type Set_ = DottedVersionVectorSet<number>;
 
-/** The specification: a list of all dots, and the values that some of them still have. */
+/** The reference model: every dot seen so far, and the values that are still live. */
 class Histories {
   seen = new Set<string>();
   live = new Map<string, number>();
@@ -74,7 +74,7 @@ function run(steps: readonly { type: string; at: number; from: number; client: n
 }
 
 describe('dotted version vector sets', () => {
-  test('have exactly the values that nobody who knew them has replaced, like explicit histories (DV1)', () => {
+  test('keep exactly the values that no later write has superseded, like explicit causal histories (DV1)', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const { sets, models } = run(steps);
@@ -132,7 +132,7 @@ describe('dotted version vector sets', () => {
     );
   });
 
-  test('give the result of the paper’s example: two clients write at one member without seeing each other, a third resolves (DV4)', () => {
+  test('match the paper’s example: two clients write concurrently at one member, and a third resolves the conflict (DV4)', () => {
     const first = DottedVersionVectorSet.new(VectorClock.empty, 'a', 'v1');
     const both = first.update(VectorClock.empty, 'a', 'v2');
     expect(both.values()).toEqual(['v2', 'v1']);

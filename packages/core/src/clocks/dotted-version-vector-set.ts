@@ -89,7 +89,7 @@ export class DottedVersionVectorSet<Value> {
     });
   }
 
-  /** Returns all known dots, which a reader must pass on as the context of its next write. */
+  /** Returns the version vector of all known dots, which a reader passes as the context of its next write. */
   join(): VectorClock {
     return VectorClock.from(this.#entries.map(({ id, count }) => [id, count] as const));
   }
@@ -147,21 +147,21 @@ export class DottedVersionVectorSet<Value> {
 }
 
 /**
- * Merges the values of one id. Each replica has seen all dots below its lowest value replaced. So the other replica's
- * values with such dots are dropped.
+ * Merges the values of one id. All dots below a replica's oldest value are known to be superseded, so the other
+ * replica's values with those dots are dropped.
  */
 function syncEntries<Value>(a: Entry<Value>, b: Entry<Value>): Entry<Value> {
   const [newer, older] = a.count >= b.count ? [a, b] : [b, a];
-  const kept = newer.count - older.count + older.values.length;
-  assert(kept >= 0, 'a set has no more values than dots');
-  return newer.values.length <= kept ? newer : { ...newer, values: newer.values.slice(0, kept) };
+  const keepCount = newer.count - older.count + older.values.length;
+  assert(keepCount >= 0, 'a set has no more values than dots');
+  return newer.values.length <= keepCount ? newer : { ...newer, values: newer.values.slice(0, keepCount) };
 }
 
-/** Merges two lists ordered by id. `both` merges the elements of an id that is in both lists. */
+/** Merges two lists ordered by id. `mergeEntries` merges the elements of an id that is in both lists. */
 function join<Value>(
   a: readonly Entry<Value>[],
   b: readonly Entry<Value>[],
-  both: (a: Entry<Value>, b: Entry<Value>) => Entry<Value>,
+  mergeEntries: (a: Entry<Value>, b: Entry<Value>) => Entry<Value>,
 ): Entry<Value>[] {
   const joined: Entry<Value>[] = [];
   let i = 0;
@@ -176,7 +176,7 @@ function join<Value>(
       joined.push(right);
       j++;
     } else {
-      joined.push(both(left as Entry<Value>, right as Entry<Value>));
+      joined.push(mergeEntries(left as Entry<Value>, right as Entry<Value>));
       i++;
       j++;
     }

@@ -25,19 +25,19 @@ const time: fc.Arbitrary<HybridTime> = fc.record({
   logical: fc.oneof(fc.nat(3), fc.constantFrom(MAX_LOGICAL - 1, MAX_LOGICAL)),
 });
 
-function accepted(reading: HybridReading): HybridTime {
+function unwrapTime(reading: HybridReading): HybridTime {
   if (reading.type === 'drift') throw new Error(`refused: ${reading.aheadMs} ms ahead`);
   return reading.time;
 }
 
-function bytesOf(value: HybridTime): Uint8Array {
+function encode(value: HybridTime): Uint8Array {
   const writer = new ByteWriter();
   writeHybridTime(writer, value);
   return writer.finish();
 }
 
 describe('the clock', () => {
-  test('every accepted time is later than all before it and than the received one, and within the limit (HC1)', () => {
+  test('accepted times increase, exceed the received time, and stay within the drift limit (HC1)', () => {
     const step = fc.oneof(
       fc.record({ type: fc.constant('send' as const), physicalMs: fc.nat(60) }),
       fc.record({
@@ -49,13 +49,13 @@ describe('the clock', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.nat(20), (steps, maxDriftMs) => {
         const clock = new HybridClock({ maxDriftMs });
-        let refused = 0;
+        let rejections = 0;
         for (const each of steps) {
           const before = clock.last;
           const remote = each.type === 'receive' ? each.remote : HYBRID_TIME_ZERO;
           const reading = each.type === 'send' ? clock.send(each.physicalMs) : clock.receive(remote, each.physicalMs);
           if (reading.type === 'drift') {
-            refused++;
+            rejections++;
             expect(reading.aheadMs).toBeGreaterThan(maxDriftMs);
             expect(clock.last).toEqual(before);
           } else {
@@ -66,7 +66,7 @@ describe('the clock', () => {
             expect(clock.last).toEqual(reading.time);
           }
         }
-        expect(clock.refusedSends + clock.refusedReceives).toBe(refused);
+        expect(clock.refusedSends + clock.refusedReceives).toBe(rejections);
       }),
       { numRuns: 1000 },
     );
@@ -74,12 +74,12 @@ describe('the clock', () => {
 
   test('follows the paper: uses physical time if that is ahead, otherwise the counter (HC2)', () => {
     const clock = new HybridClock({ maxDriftMs: 10 });
-    expect(accepted(clock.send(100))).toEqual({ physicalMs: 100, logical: 0 });
-    expect(accepted(clock.send(100))).toEqual({ physicalMs: 100, logical: 1 });
-    expect(accepted(clock.receive({ physicalMs: 100, logical: 7 }, 99))).toEqual({ physicalMs: 100, logical: 8 });
-    expect(accepted(clock.receive({ physicalMs: 105, logical: 3 }, 101))).toEqual({ physicalMs: 105, logical: 4 });
-    expect(accepted(clock.receive({ physicalMs: 101, logical: 9 }, 102))).toEqual({ physicalMs: 105, logical: 5 });
-    expect(accepted(clock.receive({ physicalMs: 90, logical: 0 }, 200))).toEqual({ physicalMs: 200, logical: 0 });
+    expect(unwrapTime(clock.send(100))).toEqual({ physicalMs: 100, logical: 0 });
+    expect(unwrapTime(clock.send(100))).toEqual({ physicalMs: 100, logical: 1 });
+    expect(unwrapTime(clock.receive({ physicalMs: 100, logical: 7 }, 99))).toEqual({ physicalMs: 100, logical: 8 });
+    expect(unwrapTime(clock.receive({ physicalMs: 105, logical: 3 }, 101))).toEqual({ physicalMs: 105, logical: 4 });
+    expect(unwrapTime(clock.receive({ physicalMs: 101, logical: 9 }, 102))).toEqual({ physicalMs: 105, logical: 5 });
+    expect(unwrapTime(clock.receive({ physicalMs: 90, logical: 0 }, 200))).toEqual({ physicalMs: 200, logical: 0 });
   });
 
   test('a received time beyond the limit is rejected and counted, and does not change the clock (G10)', () => {
@@ -92,8 +92,8 @@ describe('the clock', () => {
     });
     expect(clock.receive({ physicalMs: MAX_PHYSICAL_MS, logical: MAX_LOGICAL }, 1_000).type).toBe('drift');
     expect([clock.refusedReceives, clock.refusedSends]).toEqual([2, 0]);
-    expect(accepted(clock.send(1_000))).toEqual({ physicalMs: 1_000, logical: 1 });
-    expect(accepted(clock.receive({ physicalMs: 1_500, logical: 0 }, 1_000)).physicalMs).toBe(1_500);
+    expect(unwrapTime(clock.send(1_000))).toEqual({ physicalMs: 1_000, logical: 1 });
+    expect(unwrapTime(clock.receive({ physicalMs: 1_500, logical: 0 }, 1_000)).physicalMs).toBe(1_500);
   });
 
   test('after physical time jumped back too far, nothing is sent until it has caught up, and rejections are counted (G10)', () => {
@@ -101,12 +101,12 @@ describe('the clock', () => {
     clock.send(10_000);
     expect(clock.send(9_499)).toEqual({ type: 'drift', aheadMs: 501, maxDriftMs: 500 });
     expect([clock.refusedReceives, clock.refusedSends]).toEqual([0, 1]);
-    expect(accepted(clock.send(9_500))).toEqual({ physicalMs: 10_000, logical: 1 });
+    expect(unwrapTime(clock.send(9_500))).toEqual({ physicalMs: 10_000, logical: 1 });
   });
 
-  test('a full counter raises the milliseconds, which counts as drift (HC3)', () => {
+  test('a full counter carries into the milliseconds, which counts as drift (HC3)', () => {
     const full = { physicalMs: 1_000, logical: MAX_LOGICAL };
-    expect(accepted(new HybridClock({ maxDriftMs: 1 }).receive(full, 1_000))).toEqual({
+    expect(unwrapTime(new HybridClock({ maxDriftMs: 1 }).receive(full, 1_000))).toEqual({
       physicalMs: 1_001,
       logical: 0,
     });
@@ -141,12 +141,12 @@ describe('the 64-bit form', () => {
     fc.assert(
       fc.property(time, time, (a, b) => {
         expect(unpackHybridTime(packHybridTime(a))).toEqual(a);
-        expect(readHybridTime(new ByteReader(bytesOf(a)))).toEqual(a);
-        expect(bytesOf(a).length).toBe(8);
+        expect(readHybridTime(new ByteReader(encode(a)))).toEqual(a);
+        expect(encode(a).length).toBe(8);
         const order = Math.sign(compareHybridTimes(a, b));
         const [x, y] = [packHybridTime(a), packHybridTime(b)];
         expect(x < y ? -1 : x > y ? 1 : 0).toBe(order);
-        expect(Math.sign(compareBytes(bytesOf(a), bytesOf(b)))).toBe(order);
+        expect(Math.sign(compareBytes(encode(a), encode(b)))).toBe(order);
       }),
     );
     expect(packHybridTime({ physicalMs: MAX_PHYSICAL_MS, logical: MAX_LOGICAL })).toBe(2n ** 64n - 1n);

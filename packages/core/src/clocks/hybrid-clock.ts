@@ -56,9 +56,7 @@ export class HybridClock {
     return this.#last;
   }
 
-  /**
-   * Number of rejected local and send events. They are rejected while physical time, which went back, is too far behind.
-   */
+  /** Number of rejected local and send events. They are rejected after physical time has jumped back too far. */
   get refusedSends(): number {
     return this.#refusedSends;
   }
@@ -75,7 +73,7 @@ export class HybridClock {
     return reading;
   }
 
-  /** Returns the time at which a message from time `remote` is received, later than that and than all before it. */
+  /** Returns the time of a receive event: later than `remote` and than all earlier times of this clock. */
   receive(remote: HybridTime, physicalMs: number): HybridReading {
     checkArgument(TIME, remote, 'remote', 'clock.receive(reading.time, Date.now())');
     const latest = compareHybridTimes(remote, this.#last) > 0 ? remote : this.#last;
@@ -97,8 +95,8 @@ export class HybridClock {
   }
 
   /**
-   * The four cases of figure 5 in two: `latest` is the later of this clock's time and the received one, and the new time is physical time
-   * or the successor of `latest`.
+   * Merges the four cases of figure 5 into two: `latest` is the later of this clock's time and the received one, and
+   * the new time is physical time or the successor of `latest`.
    */
   #advance(latest: HybridTime, physicalMs: number): HybridReading {
     checkArgument(PHYSICAL_MS, physicalMs, 'physicalMs', 'clock.send(Date.now()), or clock.receive(time, Date.now())');
@@ -116,7 +114,7 @@ export class HybridClock {
   }
 }
 
-/** Returns the next time. If the counter is full, the milliseconds rise. Throws `ClockOverflow` after the last time. */
+/** Returns the next time. A full counter carries into the milliseconds. Throws `ClockOverflow` after the last time. */
 export function successorOf(time: HybridTime): HybridTime {
   checkArgument(TIME, time, 'time', 'successorOf(reading.time)');
   if (time.logical < MAX_LOGICAL) return { physicalMs: time.physicalMs, logical: time.logical + 1 };
@@ -140,7 +138,7 @@ export function packHybridTime(time: HybridTime): bigint {
   return (BigInt(time.physicalMs) << 16n) | BigInt(time.logical);
 }
 
-/** Throws `MalformedHybridTime` for what does not fit 64 unsigned bits. */
+/** Throws `MalformedHybridTime` unless `packed` is an unsigned 64-bit integer. */
 export function unpackHybridTime(packed: bigint): HybridTime {
   checkArgument(PACKED, packed, 'packed', 'unpackHybridTime(packHybridTime(time))');
   if (packed < 0n || packed > 0xffff_ffff_ffff_ffffn) {

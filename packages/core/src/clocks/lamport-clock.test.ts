@@ -4,7 +4,7 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { LamportClock } from './lamport-clock.ts';
 import { VectorClock } from './vector-clock.ts';
 
-test('an earlier event has a smaller time than its effects, in every run of messages (LC1)', () => {
+test('a cause has a smaller time than its effects in every run (LC1)', () => {
   const step = fc.record({ at: fc.nat(2), from: fc.nat(2), type: fc.constantFrom('local', 'message') });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 30 }), (steps) => {

@@ -9,9 +9,9 @@ import { PolderError } from '../base/error.ts';
 export class LamportClock {
   #time: number;
 
-  /** `time`: the time of the last event; 0: there was none. */
+  /** `time` is the time of the last event, or 0 if there was none. */
   constructor(time = 0) {
-    this.#time = checked(time);
+    this.#time = checkTime(time);
   }
 
   get time(): number {
@@ -20,7 +20,7 @@ export class LamportClock {
 
   /** Returns the time of a local or send event. Throws `ClockOverflow` after 2^53 − 1. */
   tick(): number {
-    if (this.#time === Number.MAX_SAFE_INTEGER) throw overflow(this.#time);
+    if (this.#time === Number.MAX_SAFE_INTEGER) throw overflowError(this.#time);
     this.#time++;
     return this.#time;
   }
@@ -30,9 +30,9 @@ export class LamportClock {
    * change.
    */
   receive(sentAt: number): number {
-    const latest = Math.max(this.#time, checked(sentAt));
-    // After a message from the last possible time there would be no time for its receipt.
-    if (latest === Number.MAX_SAFE_INTEGER) throw overflow(latest);
+    const latest = Math.max(this.#time, checkTime(sentAt));
+    // The receive event would need a time beyond the maximum.
+    if (latest === Number.MAX_SAFE_INTEGER) throw overflowError(latest);
     this.#time = latest + 1;
     return this.#time;
   }
@@ -46,14 +46,14 @@ export class LamportClock {
   }
 }
 
-function checked(time: number): number {
+function checkTime(time: number): number {
   if (typeof time !== 'number')
     checkArgument(COUNT, time, 'time', 'new LamportClock(), then clock.tick() or clock.receive(sentAt)');
   if (Number.isSafeInteger(time) && time >= 0) return time;
-  throw overflow(time);
+  throw overflowError(time);
 }
 
-function overflow(time: number): PolderError {
+function overflowError(time: number): PolderError {
   return new PolderError(
     'ClockOverflow',
     `${time} is no Lamport time with a successor: times are integers from 0 to 2^53 − 2; ignore the message`,

@@ -33,15 +33,15 @@ export function readVectorClock(reader: ByteReader): VectorClock {
     throw new PolderError('ClockLimit', `a clock of ${size} members came, above ${MAX_CLOCK_MEMBERS}: it is not read`);
   }
   const last = recent[size % recent.length];
-  const alike = last?.ids.length === size ? last : NOBODY;
-  /** null: so far all ids are the same as those of a recently read clock. */
+  const cached = last?.ids.length === size ? last : EMPTY_MEMBERSHIP;
+  /** Stays null while all ids match those of a recently read clock. */
   let ids: string[] | null = null;
   const counts: number[] = [];
   let before = '';
   for (let i = 0; i < size; i++) {
     const id = reader.string();
     const count = reader.varint();
-    if (ids === null && id !== alike.ids[i]) ids = alike.ids.slice(0, i);
+    if (ids === null && id !== cached.ids[i]) ids = cached.ids.slice(0, i);
     if ((ids !== null && id <= before) || count === 0) {
       throw new PolderError(
         'MalformedClock',
@@ -52,7 +52,7 @@ export function readVectorClock(reader: ByteReader): VectorClock {
     counts.push(count);
     before = id;
   }
-  return VectorClock.ofMembership(ids === null ? alike : membershipOf(ids), counts);
+  return VectorClock.ofMembership(ids === null ? cached : internMembership(ids), counts);
 }
 
 /**
@@ -60,10 +60,10 @@ export function readVectorClock(reader: ByteReader): VectorClock {
  * share a membership.
  */
 const recent: (Membership | undefined)[] = Array.from({ length: 16 });
-const NOBODY = new Membership([]);
+const EMPTY_MEMBERSHIP = new Membership([]);
 
-/** `ids` ascend. Throws `InvalidMemberId`. */
-function membershipOf(ids: readonly string[]): Membership {
+/** `ids` must be sorted. Throws `InvalidMemberId`. */
+function internMembership(ids: readonly string[]): Membership {
   const read = new Membership(ids);
   const slot = ids.length % recent.length;
   const known = recent[slot];
@@ -81,14 +81,14 @@ export function encodeVectorClock(clock: VectorClock): Uint8Array {
 }
 
 /**
- * Throws like `readVectorClock`, and also if bytes are left. `known`: a clock that probably has the same members, such
- * as the receiver's own. If it has, no id is decoded, and both clocks share their membership.
+ * Throws like `readVectorClock`, and also on trailing bytes. `known` is a clock that probably has the same members,
+ * such as the receiver's own. If it does, no id is decoded and both clocks share their membership.
  */
 export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): VectorClock {
   checkArgument(BYTES, bytes, 'bytes', 'decodeVectorClock(encodeVectorClock(clock))');
   if (known !== undefined) checkArgument(CLOCK, known, 'known', 'decodeVectorClock(bytes, ownClock)');
-  const quick = known === undefined ? null : decodeWithMembership(bytes, known.membership);
-  if (quick !== null) return quick;
+  const fastResult = known === undefined ? null : decodeWithMembership(bytes, known.membership);
+  if (fastResult !== null) return fastResult;
   const reader = new ByteReader(bytes);
   const clock = readVectorClock(reader);
   reader.end();
@@ -99,13 +99,13 @@ export function decodeVectorClock(bytes: Uint8Array, known?: VectorClock): Vecto
 function decodeWithMembership(bytes: Uint8Array, membership: Membership): VectorClock | null {
   const ids = membership.encodedIds;
   const cursor = { offset: 0 };
-  if (varintAt(bytes, cursor) !== ids.length) return null;
+  if (readVarint(bytes, cursor) !== ids.length) return null;
   const counts: number[] = [];
   for (let slot = 0; slot < ids.length; slot++) {
     const id = ids[slot] as Uint8Array;
-    if (varintAt(bytes, cursor) !== id.length) return null;
+    if (readVarint(bytes, cursor) !== id.length) return null;
     for (let i = 0; i < id.length; i++) if (bytes[cursor.offset++] !== id[i]) return null;
-    const count = varintAt(bytes, cursor);
+    const count = readVarint(bytes, cursor);
     if (count <= 0) return null;
     counts.push(count);
   }
@@ -113,7 +113,7 @@ function decodeWithMembership(bytes: Uint8Array, membership: Membership): Vector
 }
 
 /** Returns −1 if there is no safe integer at this position. */
-function varintAt(bytes: Uint8Array, cursor: { offset: number }): number {
+function readVarint(bytes: Uint8Array, cursor: { offset: number }): number {
   let value = 0;
   let scale = 1;
   for (let i = 0; i < 8; i++) {

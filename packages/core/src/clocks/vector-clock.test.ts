@@ -5,7 +5,7 @@ import { PolderError } from '../base/error.ts';
 import { type Causality, MAX_CLOCK_MEMBERS, VectorClock } from './vector-clock.ts';
 import { decodeVectorClock, encodeVectorClock, MAX_CLOCK_TEXT_LENGTH, parseVectorClock } from './vector-clock-codec.ts';
 
-/** Ordinary ids, numeric ones, and ids that cause errors if objects have them as keys. */
+/** Ordinary ids, numeric ids, and ids that are unsafe as object keys. */
 const HOSTILE = [
   '__proto__',
   'constructor',
@@ -23,21 +23,21 @@ const HOSTILE = [
 const id = fc.constantFrom(...HOSTILE);
 const anyModel = fc.uniqueArray(fc.tuple(id, fc.nat(4)), { selector: ([key]) => key, maxLength: 6 });
 /** Clocks that mostly have the same members, so that many pairs differ only in their counts. */
-const likeModel = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, maxLength: 3 }).map((counts) => {
+const similarModel = fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 3, maxLength: 3 }).map((counts) => {
   return counts.map((count, i): [string, number] => [HOSTILE[i] as string, count]);
 });
-const model = fc.oneof(anyModel, likeModel).map((pairs) => new Map(pairs));
+const model = fc.oneof(anyModel, similarModel).map((pairs) => new Map(pairs));
 type Model = Map<string, number>;
 
 /** Creates half of the clocks event by event, so that pairs with and without a shared membership occur. */
 const clock = fc
   .tuple(model, fc.boolean())
-  .map(([counts, ticked]) => [counts, ticked ? byTicks(counts) : VectorClock.from(counts)] as const);
+  .map(([counts, ticked]) => [counts, ticked ? buildByTicks(counts) : VectorClock.from(counts)] as const);
 
-function byTicks(counts: Model): VectorClock {
-  let made = VectorClock.empty;
-  for (const [key, count] of counts) for (let i = 0; i < count; i++) made = made.tick(key);
-  return made;
+function buildByTicks(counts: Model): VectorClock {
+  let built = VectorClock.empty;
+  for (const [key, count] of counts) for (let i = 0; i < count; i++) built = built.tick(key);
+  return built;
 }
 
 /** The definition: component by component, absent = 0. */
@@ -48,7 +48,7 @@ function modelCompare(a: Model, b: Model): Causality {
   return less ? (greater ? 'concurrent' : 'before') : greater ? 'after' : 'equal';
 }
 
-function codeOf(action: () => unknown): string {
+function catchCode(action: () => unknown): string {
   try {
     action();
     return 'nothing thrown';
@@ -59,9 +59,9 @@ function codeOf(action: () => unknown): string {
 }
 
 const leq = (a: VectorClock, b: VectorClock): boolean => ['before', 'equal'].includes(a.compare(b));
-const three = fc
+const clockTriple = fc
   .tuple(clock, clock, clock)
-  .map((clocks) => clocks.map(([, made]) => made) as [VectorClock, VectorClock, VectorClock]);
+  .map((clocks) => clocks.map(([, built]) => built) as [VectorClock, VectorClock, VectorClock]);
 
 describe('compare', () => {
   test('follows the definition, distinguishes equal from concurrent, and treats missing members as zero (VC1, C1, C2)', () => {
@@ -94,7 +94,7 @@ describe('compare', () => {
   test('is a partial order, and swapping the clocks mirrors the result (VC2)', () => {
     const mirror = { before: 'after', after: 'before', equal: 'equal', concurrent: 'concurrent' } as const;
     fc.assert(
-      fc.property(three, ([x, y, z]) => {
+      fc.property(clockTriple, ([x, y, z]) => {
         expect(x.compare(x)).toBe('equal');
         expect(y.compare(x)).toBe(mirror[x.compare(y)]);
         if (leq(x, y) && leq(y, z)) expect(leq(x, z)).toBe(true);
@@ -107,7 +107,7 @@ describe('compare', () => {
 describe('merge and tick', () => {
   test('merge is the least upper bound: idempotent, commutative, associative, above both and no higher (VC3)', () => {
     fc.assert(
-      fc.property(three, ([x, y, z]) => {
+      fc.property(clockTriple, ([x, y, z]) => {
         const text = (value: VectorClock): string => value.toString();
         expect(text(x.merge(x))).toBe(text(x));
         expect(text(x.merge(y))).toBe(text(y.merge(x)));
@@ -122,9 +122,9 @@ describe('merge and tick', () => {
 
   test('a tick gives a later clock with one more event of one member (VC4)', () => {
     fc.assert(
-      fc.property(clock, id, ([counts, made], key) => {
-        const ticked = made.tick(key);
-        expect(made.compare(ticked)).toBe('before');
+      fc.property(clock, id, ([counts, built], key) => {
+        const ticked = built.tick(key);
+        expect(built.compare(ticked)).toBe('before');
         for (const each of HOSTILE) expect(ticked.get(each)).toBe((counts.get(each) ?? 0) + (each === key ? 1 : 0));
       }),
     );
@@ -143,7 +143,7 @@ describe('merge and tick', () => {
     );
   });
 
-  test('a new member is known to everyone who hears of it, even indirectly (S10)', () => {
+  test('a new member spreads to other clocks through merges, even indirectly (S10)', () => {
     const joined = VectorClock.empty.tick('d');
     const a = VectorClock.empty.tick('a').merge(joined).tick('a');
     const b = VectorClock.empty.tick('b').tick('b').merge(a).tick('b');
@@ -155,16 +155,16 @@ describe('merge and tick', () => {
 
 describe('hostile and impossible input', () => {
   test('ids such as __proto__ are ordinary ids in every form, and do no harm (C3)', () => {
-    const made = byTicks(new Map(HOSTILE.map((key, i) => [key, i + 1])));
-    HOSTILE.forEach((key, i) => expect(made.get(key)).toBe(i + 1));
-    expect(made.size).toBe(HOSTILE.length);
+    const built = buildByTicks(new Map(HOSTILE.map((key, i) => [key, i + 1])));
+    HOSTILE.forEach((key, i) => expect(built.get(key)).toBe(i + 1));
+    expect(built.size).toBe(HOSTILE.length);
     for (const copy of [
-      decodeVectorClock(encodeVectorClock(made)),
-      parseVectorClock(made.toString()),
-      parseVectorClock(JSON.stringify(made)),
-      VectorClock.fromJson(made.toJSON()),
+      decodeVectorClock(encodeVectorClock(built)),
+      parseVectorClock(built.toString()),
+      parseVectorClock(JSON.stringify(built)),
+      VectorClock.fromJson(built.toJSON()),
     ]) {
-      expect(copy.compare(made)).toBe('equal');
+      expect(copy.compare(built)).toBe('equal');
     }
     expect(VectorClock.empty.get('constructor')).toBe(0);
     expect(({} as Record<string, unknown>)['10']).toBeUndefined();
@@ -193,18 +193,18 @@ describe('hostile and impossible input', () => {
       return writer.finish();
     };
     expect(decodeVectorClock(bytes(['a', 1], ['b', 2])).toString()).toBe('{"a":1,"b":2}');
-    expect(codeOf(() => decodeVectorClock(bytes(['b', 1], ['a', 2])))).toBe('MalformedClock');
-    expect(codeOf(() => decodeVectorClock(bytes(['a', 1], ['a', 2])))).toBe('MalformedClock');
-    expect(codeOf(() => decodeVectorClock(bytes(['a', 0])))).toBe('MalformedClock');
-    expect(codeOf(() => decodeVectorClock(bytes(['', 1])))).toBe('MalformedClock');
-    expect(codeOf(() => decodeVectorClock(bytes(['x'.repeat(256), 1])))).toBe('InvalidMemberId');
-    expect(codeOf(() => decodeVectorClock(Uint8Array.of(0, 0)))).toBe('MalformedBytes');
+    expect(catchCode(() => decodeVectorClock(bytes(['b', 1], ['a', 2])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(bytes(['a', 1], ['a', 2])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(bytes(['a', 0])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(bytes(['', 1])))).toBe('MalformedClock');
+    expect(catchCode(() => decodeVectorClock(bytes(['x'.repeat(256), 1])))).toBe('InvalidMemberId');
+    expect(catchCode(() => decodeVectorClock(Uint8Array.of(0, 0)))).toBe('MalformedBytes');
     const many = new ByteWriter();
     many.varint(MAX_CLOCK_MEMBERS + 1);
-    expect(codeOf(() => decodeVectorClock(many.finish()))).toBe('ClockLimit');
+    expect(catchCode(() => decodeVectorClock(many.finish()))).toBe('ClockLimit');
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (hostile) => {
-        const code = codeOf(() => decodeVectorClock(hostile));
+        const code = catchCode(() => decodeVectorClock(hostile));
         expect(['nothing thrown', 'MalformedBytes', 'MalformedClock', 'InvalidMemberId', 'ClockLimit']).toContain(code);
       }),
       { numRuns: 1000 },
@@ -249,31 +249,31 @@ describe('hostile and impossible input', () => {
       '{"a":1e99}',
     ]) {
       expect(
-        codeOf(() => parseVectorClock(json)),
+        catchCode(() => parseVectorClock(json)),
         json,
       ).toBe('MalformedClock');
     }
-    expect(codeOf(() => parseVectorClock('{"":1}'))).toBe('InvalidMemberId');
-    expect(codeOf(() => parseVectorClock('{"\\ud800":1}'))).toBe('InvalidMemberId');
-    expect(codeOf(() => parseVectorClock(' '.repeat(MAX_CLOCK_TEXT_LENGTH + 1)))).toBe('ClockLimit');
+    expect(catchCode(() => parseVectorClock('{"":1}'))).toBe('InvalidMemberId');
+    expect(catchCode(() => parseVectorClock('{"\\ud800":1}'))).toBe('InvalidMemberId');
+    expect(catchCode(() => parseVectorClock(' '.repeat(MAX_CLOCK_TEXT_LENGTH + 1)))).toBe('ClockLimit');
     // Properties of a prototype are not counts.
     expect(VectorClock.fromJson(Object.create({ a: 1 })).size).toBe(0);
   });
 
   test('too many members, an invalid id and a count that cannot grow are rejected with a code (VC8)', () => {
     const full = VectorClock.from(Array.from({ length: MAX_CLOCK_MEMBERS }, (_, i) => [`m${i}`, 1] as const));
-    expect(codeOf(() => full.tick('one more'))).toBe('ClockLimit');
-    expect(codeOf(() => full.merge(VectorClock.empty.tick('one more')))).toBe('ClockLimit');
-    expect(codeOf(() => VectorClock.from([...full.entries(), ['one more', 1]]))).toBe('ClockLimit');
+    expect(catchCode(() => full.tick('one more'))).toBe('ClockLimit');
+    expect(catchCode(() => full.merge(VectorClock.empty.tick('one more')))).toBe('ClockLimit');
+    expect(catchCode(() => VectorClock.from([...full.entries(), ['one more', 1]]))).toBe('ClockLimit');
     expect(full.tick('m7').get('m7')).toBe(2);
     expect(decodeVectorClock(encodeVectorClock(full)).compare(full)).toBe('equal');
-    expect(codeOf(() => VectorClock.empty.tick(''))).toBe('InvalidMemberId');
-    expect(codeOf(() => VectorClock.empty.tick('é'.repeat(128)))).toBe('InvalidMemberId');
+    expect(catchCode(() => VectorClock.empty.tick(''))).toBe('InvalidMemberId');
+    expect(catchCode(() => VectorClock.empty.tick('é'.repeat(128)))).toBe('InvalidMemberId');
     expect(VectorClock.empty.tick('é'.repeat(127)).size).toBe(1);
-    expect(codeOf(() => VectorClock.empty.tick('\udc00'))).toBe('InvalidMemberId');
-    expect(codeOf(() => VectorClock.from([['a', Number.MAX_SAFE_INTEGER]]).tick('a'))).toBe('ClockOverflow');
+    expect(catchCode(() => VectorClock.empty.tick('\udc00'))).toBe('InvalidMemberId');
+    expect(catchCode(() => VectorClock.from([['a', Number.MAX_SAFE_INTEGER]]).tick('a'))).toBe('ClockOverflow');
     expect(
-      codeOf(() =>
+      catchCode(() =>
         VectorClock.from([
           ['a', 1],
           ['a', 2],

@@ -48,21 +48,21 @@ export class VectorClock {
    * `ClockLimit`, or `MalformedClock` if an id occurs twice or a count is not an integer from 0 to 2^53 − 1.
    */
   static from(entries: Iterable<readonly [string, number]>): VectorClock {
-    const kept: (readonly [string, number])[] = [];
+    const nonZero: (readonly [string, number])[] = [];
     checkArgument(ITERABLE, entries, 'entries', FROM_USAGE);
     for (const entry of entries) {
       if (!Array.isArray(entry))
         throw invalidArgument(`An entry must be [id, count], and is ${shown(entry)}`, CREATE_USAGE);
       checkCount(entry[0], entry[1]);
       checkMemberId(entry[0]);
-      if (entry[1] > 0) kept.push(entry);
-      checkMembers(kept.length);
+      if (entry[1] > 0) nonZero.push(entry);
+      checkMembers(nonZero.length);
     }
-    kept.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0));
-    const ids = kept.map((entry) => entry[0]);
-    const twice = ids.find((id, i) => id === ids[i + 1]);
-    if (twice !== undefined) throw malformed(`names ${JSON.stringify(twice)} twice`);
-    const counts = kept.map((entry) => entry[1]);
+    nonZero.sort((a, b) => (a[0] < b[0] ? -1 : a[0] > b[0] ? 1 : 0));
+    const ids = nonZero.map((entry) => entry[0]);
+    const duplicate = ids.find((id, i) => id === ids[i + 1]);
+    if (duplicate !== undefined) throw malformed(`names ${JSON.stringify(duplicate)} twice`);
+    const counts = nonZero.map((entry) => entry[1]);
     return new VectorClock(new Membership(ids), counts);
   }
 
@@ -128,7 +128,7 @@ export class VectorClock {
   merge(other: VectorClock): VectorClock;
   merge(other: VectorClock, extra?: unknown): VectorClock {
     if (extra instanceof VectorClock) throw invalidArgument('merge takes one clock', 'clock.merge(a).merge(b)');
-    if (!this.#sharesMembership(other)) return this.#mergeOfDifferentMembers(other);
+    if (!this.#sharesMembership(other)) return this.#mergeSlow(other);
     const mine = this.slotCounts;
     const theirs = other.slotCounts;
     // If one clock includes the other, it is the result. It can be shared, because clocks are immutable.
@@ -148,7 +148,7 @@ export class VectorClock {
 
   /** `before`: the other clock knows everything that this one knows, and more. */
   compare(other: VectorClock): Causality {
-    if (!this.#sharesMembership(other)) return this.#compareOfDifferentMembers(other);
+    if (!this.#sharesMembership(other)) return this.#compareSlow(other);
     return compareCounts(this.slotCounts, other.slotCounts);
   }
 
@@ -185,7 +185,7 @@ export class VectorClock {
     return true;
   }
 
-  #compareOfDifferentMembers(other: VectorClock): Causality {
+  #compareSlow(other: VectorClock): Causality {
     const mine = this.#membership.ids;
     const theirs = other.#membership.ids;
     let less = false;
@@ -211,20 +211,17 @@ export class VectorClock {
     return order(less || j < theirs.length, greater || i < mine.length);
   }
 
-  #mergeOfDifferentMembers(other: VectorClock): VectorClock {
+  #mergeSlow(other: VectorClock): VectorClock {
     const [larger, smaller] = this.size >= other.size ? [this, other] : [other, this];
-    const covering = larger.#mergeSomeMembers(smaller);
+    const covering = larger.#tryMergeSubset(smaller);
     if (covering !== null) return covering;
     const merged = new Map(this.entries());
     for (const [id, count] of other.entries()) merged.set(id, Math.max(merged.get(id) ?? 0, count));
     return VectorClock.from(merged);
   }
 
-  /**
-   * Merges quickly if this clock has all members of the other, as is common after one has joined. Otherwise returns
-   * null.
-   */
-  #mergeSomeMembers(smaller: VectorClock): VectorClock | null {
+  /** Fast path for when this clock has all members of the other, as is common after a join. Otherwise returns null. */
+  #tryMergeSubset(smaller: VectorClock): VectorClock | null {
     const ids = this.#membership.ids;
     const wanted = smaller.#membership.ids;
     let counts: number[] | null = null;

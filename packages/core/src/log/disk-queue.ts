@@ -9,7 +9,7 @@ import type { DiskOperation } from '../world/world.ts';
 
 export class DiskQueue extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
-  /** Operations that have not completed. The first ones have been submitted, one for each token. */
+  /** Pending operations. The first `#tokens.length` of them have been submitted. */
   #operations: DiskOperation[] = [];
   #tokens: number[] = [];
 

@@ -4,7 +4,7 @@
  * the log was durable when the batch was written. This distinguishes damage from a torn end (SPEC.md L3).
  */
 import { assert } from '../base/assert.ts';
-import { type ByteWriter, encodedBriefly } from '../base/bytes.ts';
+import { type ByteWriter, encodeShortLived } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 
 const SEGMENT_MAGIC = 0x474c4f50; // 'POLG'
@@ -12,7 +12,7 @@ const BATCH_MAGIC = 0x54424f50; // 'POBT'
 const VERSION = 1;
 export const SEGMENT_HEADER_BYTES = 16;
 export const BATCH_HEADER_BYTES = 44;
-const ROOM_FOR_HEADER = new Uint8Array(BATCH_HEADER_BYTES);
+const HEADER_PLACEHOLDER = new Uint8Array(BATCH_HEADER_BYTES);
 /** Offsets have 32 bits. Batches are much smaller, because proposals have a size limit. */
 export const MAX_SEGMENT_BYTES = 0x40000000;
 
@@ -25,9 +25,9 @@ export interface Position {
 export interface BatchHeader {
   readonly segment: number;
   readonly offset: number;
-  /** Number of the batch, counted from 1 across all starts. A gap means that a batch is missing. */
+  /** Batch sequence number, counted from 1 across restarts. A gap means that a batch is missing. */
   readonly ordinal: number;
-  /** The highest mark of the batch. It is only for debugging. */
+  /** The highest write sequence number in the batch. For debugging only. */
   readonly mark: number;
   /** Everything before this position was durable when the batch was written. */
   readonly synced: Position;
@@ -75,11 +75,11 @@ export function encodeBatch(
   memory: ByteWriter | null = null,
 ): Uint8Array {
   const write = (writer: ByteWriter): void => {
-    writer.raw(ROOM_FOR_HEADER);
+    writer.raw(HEADER_PLACEHOLDER);
     writePayload(writer);
   };
   if (memory !== null) write(memory);
-  const bytes = memory?.take() ?? encodedBriefly(write);
+  const bytes = memory?.take() ?? encodeShortLived(write);
   assert(header.offset + bytes.length <= MAX_SEGMENT_BYTES, 'a batch must fit its segment');
   const view = new DataView(bytes.buffer, bytes.byteOffset);
   view.setUint32(0, BATCH_MAGIC, true);
@@ -94,20 +94,20 @@ export function encodeBatch(
   return bytes;
 }
 
-/** The decisions of the recovery. Replaced only by the zoo. */
+/** The predicates that recovery relies on. Only the zoo replaces them, to inject bugs. */
 export interface LogRules {
   /** Whether a batch is undamaged. */
   readonly checksumHolds: (stored: number, computed: number) => boolean;
   /**
-   * Whether damaged bytes had been durable, as opposed to a torn tail. `witness` is the offset of a later batch that
-   * proves it, or null (L3).
+   * Whether the damaged bytes had been durable, as opposed to a torn tail. `proofOffset` is the offset of a later batch
+   * that proves it, or null (L3).
    */
-  readonly isCorruptMiddle: (witness: number | null) => witness is number;
+  readonly isCorruptMiddle: (proofOffset: number | null) => proofOffset is number;
 }
 
 export const LOG_RULES: LogRules = {
   checksumHolds: (stored, computed) => stored === computed,
-  isCorruptMiddle: (witness) => witness !== null,
+  isCorruptMiddle: (proofOffset) => proofOffset !== null,
 };
 
 /** Returns the batch at `offset`, or null if there is no complete batch that belongs to this position. */
@@ -128,7 +128,7 @@ export function readBatch(bytes: Uint8Array, segment: number, offset: number, ru
  * Returns the offset of a later batch that was written after the position `bad` had become durable, or null. Lengths
  * after a damaged position cannot be trusted, so the search tries every byte.
  */
-export function findWitness(bytes: Uint8Array, segment: number, bad: number): number | null {
+export function findDurabilityProof(bytes: Uint8Array, segment: number, bad: number): number | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   for (let offset = bad + 1; offset + BATCH_HEADER_BYTES <= bytes.length; offset++) {
     if (view.getUint32(offset, true) !== BATCH_MAGIC) continue;

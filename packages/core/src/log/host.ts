@@ -20,7 +20,7 @@ export const HOST_PHASE = oneOf(PHASES);
 
 export interface JournalHostOptions {
   readonly world: World;
-  /** Called when the host has failed for good, because of its disk, its log or a bug. */
+  /** Called when the host has failed permanently, because of its disk, its log or a bug. */
   readonly onStopped: (error: Error) => void;
   readonly segmentBytes?: number;
   /** For tests that break one rule at a time. */
@@ -36,8 +36,8 @@ type WorldInput =
 type CommonEvent = { readonly type: 'tick' } | { readonly type: 'persisted'; readonly mark: Mark };
 
 /**
- * The owner calls `start` once, passes on frames and disk results, and calls `turn` after that. It saves the host between turns. A subclass
- * creates the replica with `outbox`, and passes events to it in `step`.
+ * The owner calls `start` once, passes on frames and disk results, and then calls `turn` to run one iteration. It saves
+ * the host only between iterations. A subclass creates the replica with `outbox`, and passes events to it in `step`.
  */
 export abstract class JournalHost<Event, Effect, Request = never> extends Archived {
   protected readonly world: World;
@@ -70,7 +70,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     this.journal.open();
   }
 
-  /** `from`: the sender's number; 0 if it is not known. */
+  /** `from` is the sender's member ID, or 0 if it is unknown. */
   onFrame(from: number, frame: Uint8Array): void {
     this.inbox.push({ type: 'frame', from, frame });
   }
@@ -83,7 +83,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     this.inbox.push({ type: 'wake' });
   }
 
-  /** Handles everything that has arrived since the last turn. */
+  /** Runs one iteration: handles all inputs that have arrived since the last one. */
   turn(): void {
     const inputs = this.inbox;
     this.inbox = [];
@@ -91,17 +91,17 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     if (this.phase === 'running') this.#guard(() => this.endTurn());
   }
 
-  /** The log was read, and the replica starts with these records. */
+  /** Called once the log has been read. Starts the replica from the recovered records. */
   protected abstract onOpen(recovered: Recovered): void;
   protected abstract step(event: Event | CommonEvent): void;
   /** Returns the event for a frame, or null to ignore it. Throws a `PolderError` if the frame is malformed. */
   protected abstract decode(from: number, reader: ByteReader): Event | null;
-  /** Receives a caller's request in every phase, because each needs an answer. */
+  /** Called in every phase, because each request needs a response. */
   protected abstract onRequest(request: Request): void;
   /** Calls `drain`, and writes the journal. */
   protected abstract endTurn(): void;
   protected abstract carryOut(effect: Effect): void;
-  /** Answers the requests in progress before `onStopped` is called. */
+  /** Settles the requests in flight before `onStopped` is called. */
   protected onFailed(_error: Error): void {}
 
   /** Executes the replica's effects. */
@@ -113,7 +113,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     }
   }
 
-  /** Requests can wait between turns, because they come from this process. Other inputs are handled in their turn. */
+  /** Serializes the inbox. Between iterations it can hold only local requests; other inputs are handled immediately. */
   protected archiveRequests(field: Archive, request: Codec<Request>): void {
     this.inbox = field(list(request as Codec<WorldInput | Request>), this.inbox);
   }
@@ -151,7 +151,7 @@ export abstract class JournalHost<Event, Effect, Request = never> extends Archiv
     }
   }
 
-  /** Drops all messages. */
+  /** Stops the host and drops all unsent messages. */
   #fail(error: Error): void {
     this.phase = 'failed';
     this.journal.dropFrames();

@@ -10,7 +10,7 @@ import type { LogRules } from './format.ts';
 import { Log } from './log.ts';
 import { logRecordCodec } from './records.ts';
 
-/** What to do if only the registers' log is damaged. */
+/** The recovery advice for when only the registers' log is damaged. */
 export const REPLACE_JOURNAL =
   'Stop the member, keep a copy of the log\'s directory ("registers" in the data directory), and check the disk. Then delete ' +
   'that directory and start the member. It fetches the data from the other members.';
@@ -18,11 +18,11 @@ export const REPLACE_JOURNAL =
 export interface JournalOptions {
   readonly world: World;
   readonly segmentBytes?: number;
-  /** Replaced only by the zoo. */
+  /** Only the zoo replaces these, to inject bugs. */
   readonly rules?: LogRules;
   /** Called with the log's contents. Nothing may be appended before. */
   readonly onOpen: (recovered: Recovered) => void;
-  /** Called when all records up to this mark are durable. */
+  /** Called when all records up to this write sequence number are durable. */
   readonly onDurable: (mark: Mark) => void;
 }
 
@@ -72,8 +72,8 @@ export class HeldFrames extends Archived {
 }
 
 /**
- * Its owner calls `open` first and appends nothing before `onOpen`. It calls `write` at the end of each turn; while a group is being synced,
- * that does nothing, and the next group grows.
+ * Its owner calls `open` first and appends nothing before `onOpen`. It calls `write` at the end of each iteration;
+ * while a group is being synced, that is a no-op and the next group keeps growing.
  */
 export class Journal extends Archived {
   readonly #options: JournalOptions;
@@ -83,8 +83,8 @@ export class Journal extends Archived {
   #persisted: Mark = 0;
   #group: { records: LogRecord[]; mark: Mark } = { records: [], mark: 0 };
   #writing = false;
-  /** The log starts after this entry, once the current group is durable. */
-  #startsAfter = 0;
+  /** The index to compact through once the current group is durable. */
+  #compactThrough = 0;
   readonly #frames: HeldFrames;
 
   constructor(options: JournalOptions) {
@@ -114,7 +114,7 @@ export class Journal extends Archived {
     return this.#log.busy || this.#writing;
   }
 
-  /** Index of the last entry that is not waiting for the next group. */
+  /** Index of the last entry that has been handed to the log. */
   get written(): number {
     return this.#index - this.#group.records.filter(({ type }) => type === 'entry').length;
   }
@@ -129,17 +129,17 @@ export class Journal extends Archived {
     this.#group.mark = mark;
   }
 
-  /** Permanently binds a member number to a directory id. The binding is durable with the next entry. */
+  /** Permanently binds a member ID to a directory ID. The binding becomes durable with the next entry. */
   bind(member: number, directory: number): void {
     this.#group.records.push({ type: 'directory', member, directory });
   }
 
-  /** Compacts the log through this entry, because the records appended last contain everything up to it. */
+  /** Compacts the log through `index`. The most recent records must contain the whole state up to it. */
   beginAfter(index: number): void {
     this.#group.records.push({ type: 'snapshot', index, term: TERM, file: '' });
   }
 
-  /** Compacts the log up to the last record, which contains everything before it. */
+  /** Compacts everything before the last record, which must contain the whole state. */
   beginWithLast(): void {
     if (this.#index > 1) this.beginAfter(this.#index - 1);
   }
@@ -148,7 +148,7 @@ export class Journal extends Archived {
     this.#frames.send(to, frame, after, this.#persisted);
   }
 
-  /** Drops all frames that wait. */
+  /** Drops all held frames. */
   dropFrames(): void {
     this.#frames.drop();
   }
@@ -158,7 +158,7 @@ export class Journal extends Archived {
     this.#writing = true;
     const { records, mark } = this.#group;
     this.#group = { records: [], mark };
-    for (const record of records) if (record.type === 'snapshot') this.#startsAfter = record.index;
+    for (const record of records) if (record.type === 'snapshot') this.#compactThrough = record.index;
     this.#log.write(records, mark);
   }
 
@@ -172,7 +172,7 @@ export class Journal extends Archived {
     this.#writing = false;
     this.#persisted = this.#log.persisted;
     this.#frames.release(this.#persisted);
-    if (this.#startsAfter > 0) this.#log.compact(this.#startsAfter);
+    if (this.#compactThrough > 0) this.#log.compact(this.#compactThrough);
     this.#options.onDurable(this.#persisted);
   }
 
@@ -205,7 +205,7 @@ export class Journal extends Archived {
     this.#index = field(varint, this.#index);
     this.#persisted = field(varint, this.#persisted);
     this.#group.mark = field(varint, this.#group.mark);
-    this.#startsAfter = field(varint, this.#startsAfter);
+    this.#compactThrough = field(varint, this.#compactThrough);
     this.#group.records = field(list(logRecordCodec), this.#group.records);
     this.#writing = field(bool, this.#writing);
     archivePart(field, this.#frames);

@@ -91,24 +91,24 @@ function seeded(seed: number): (bound: number) => number {
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
 
-const losesAll = (): number => 0;
+const loseUnsynced = (): number => 0;
 
 describe('a log', () => {
-  it('returns everything that was written, and counts its starts (L1)', () => {
+  it('returns everything that was written, and counts its boots (L1)', () => {
     const machine = new Machine(new SimulatedDisk());
     expect(machine.open()).toMatchObject({ boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, entries: [] });
     machine.write(3, { type: 'vote', term: 7, votedFor: 2 }, { type: 'directory', member: 2, directory: 99 });
     machine.write(9, { type: 'registered' }, entry(1, 7), entry(2, 7));
-    machine.disk.crash(losesAll);
+    machine.disk.crash(loseUnsynced);
     const again = new Machine(machine.disk).open();
     expect(again).toMatchObject({ boot: 2, term: 7, votedFor: 2, registered: true });
     expect(again.directories).toEqual(new Map([[2, 99]]));
     expect(again.entries).toEqual([entry(1, 7), entry(2, 7)].map((each) => each.type === 'entry' && each.entry));
-    machine.disk.crash(losesAll);
+    machine.disk.crash(loseUnsynced);
     expect(new Machine(machine.disk).open().boot).toBe(3);
   });
 
-  it('writes the same file if its batches share memory, also after one that is larger than that', () => {
+  it('writes the same file when it reuses its batch buffer, even after an oversized batch', () => {
     const [own, shared] = [false, true].map((reusesMemory) => {
       const machine = new Machine(new SimulatedDisk(), 64 * 1024 * 1024, reusesMemory);
       machine.open();
@@ -121,7 +121,7 @@ describe('a log', () => {
     expect(equalBytes(own ?? EMPTY_BYTES, shared ?? EMPTY_BYTES)).toBe(true);
   });
 
-  it('writes a batch with one append and one sync, and reports its mark only after the sync (L2)', () => {
+  it('writes a batch with one append and one sync, and reports it as persisted only after the sync (L2)', () => {
     const machine = new Machine(new SimulatedDisk());
     machine.open();
     machine.done.length = 0;
@@ -178,13 +178,13 @@ describe('a log', () => {
     expect(recovered).toMatchObject({ snapshotIndex: 3, snapshotTerm: 9, snapshotFile: 'b', entries: [] });
   });
 
-  it('ignores the tokens of others', () => {
+  it('ignores disk tokens that it does not own', () => {
     expect(new Machine(new SimulatedDisk()).log.onDisk(77, { type: 'done' })).toBe(false);
   });
 });
 
-describe('a torn end (R20)', () => {
-  it('is cut off wherever the last batch ends, and nothing before it is lost (R20, L3)', () => {
+describe('a torn tail (R20)', () => {
+  it('is truncated wherever the last batch ends, and nothing before it is lost (R20, L3)', () => {
     const machine = new Machine(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1), entry(2));
@@ -202,7 +202,7 @@ describe('a torn end (R20)', () => {
     }
   });
 
-  it('the log continues after a cut, and can be read completely (R20)', () => {
+  it('the log continues after a truncation, and can be read completely (R20)', () => {
     const machine = new Machine(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1));
@@ -216,13 +216,13 @@ describe('a torn end (R20)', () => {
 
 describe('damage before the end (R20)', () => {
   for (const segmentBytes of [300, 10_000]) {
-    it(`any damaged byte before the last batch is refused (segments of ${segmentBytes} bytes) (R20, L3)`, () => {
+    it(`any damaged byte before the last batch is rejected (segments of ${segmentBytes} bytes) (R20, L3)`, () => {
       const machine = new Machine(new SimulatedDisk(), segmentBytes);
       machine.open();
       for (let i = 1; i <= 7; i++) machine.write(i, entry(i));
       const before = new Map(files(machine.disk).map((name) => [name, machine.disk.contents(name)?.length ?? 0]));
       machine.write(8, entry(8));
-      let refused = 0;
+      let rejections = 0;
       for (const name of files(machine.disk)) {
         const length = machine.disk.contents(name)?.length ?? 0;
         for (let offset = 0; offset < length; offset++) {
@@ -232,18 +232,18 @@ describe('damage before the end (R20)', () => {
           if (offset < (before.get(name) ?? 0)) {
             expect(code, `${name} ${offset}`).toBe('CorruptLog');
             expect(message).toMatch(/log-\d+\.wal at byte \d+ .*--replace/);
-            refused++;
+            rejections++;
           } else if (code === '') {
             // Damage in the last batch looks like a torn end. Everything before it must still be there.
             expect(indexes(defined(recovered ?? undefined, 'opened'))).toEqual(upTo(7));
           }
         }
       }
-      expect(refused).toBeGreaterThan(500);
+      expect(rejections).toBeGreaterThan(500);
     });
   }
 
-  it('a damaged end is refused if the next segment exists, even if that one is torn (R20, L4)', () => {
+  it('a damaged tail is rejected if the next segment exists, even if that one is torn (R20, L4)', () => {
     const machine = new Machine(new SimulatedDisk(), 10_000);
     machine.open();
     machine.write(1, entry(1));
@@ -263,14 +263,14 @@ describe('damage before the end (R20)', () => {
   it('the error names the file and the position (R20)', () => {
     const machine = new Machine(new SimulatedDisk(), 10_000);
     machine.open();
-    const place = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
+    const offset = defined(machine.disk.contents('log-1.wal') ?? undefined, 'the segment exists').length;
     machine.write(1, entry(1));
     machine.write(2, entry(2));
-    machine.disk.corrupt('log-1.wal', place + 50);
-    expect(reopen(machine.disk).message).toContain(`log-1.wal at byte ${place} is damaged in the middle`);
+    machine.disk.corrupt('log-1.wal', offset + 50);
+    expect(reopen(machine.disk).message).toContain(`log-1.wal at byte ${offset} is damaged in the middle`);
   });
 
-  it('a missing segment is refused (R20, L4)', () => {
+  it('a missing segment is rejected (R20, L4)', () => {
     const machine = new Machine(new SimulatedDisk(), 300);
     machine.open();
     for (let i = 1; i <= 12; i++) machine.write(i, entry(i));
@@ -319,19 +319,19 @@ describe('a crash (R20)', () => {
 
   it('during recovery loses nothing, however often it happens (R20, L7)', () => {
     for (let seed = 0; seed < 150; seed++) {
-      const draws = seeded(seed);
+      const random = seeded(seed);
       let machine = new Machine(new SimulatedDisk(), 250);
       machine.open();
       for (let i = 1; i <= 6; i++) machine.write(i, entry(i));
       machine.log.write([entry(7)], 7);
       machine.step();
       for (let crashes = 0; crashes < 4; crashes++) {
-        machine.disk.crash(draws);
+        machine.disk.crash(random);
         machine = new Machine(machine.disk, 250);
         machine.log.open();
-        for (let steps = draws(14); steps > 0 && !machine.idle; steps--) machine.step();
+        for (let steps = random(14); steps > 0 && !machine.idle; steps--) machine.step();
       }
-      machine.disk.crash(draws);
+      machine.disk.crash(random);
       const recovered = new Machine(machine.disk, 250).open();
       expect(indexes(recovered).slice(0, 6), `seed ${seed}`).toEqual(upTo(6));
     }
@@ -339,7 +339,7 @@ describe('a crash (R20)', () => {
 });
 
 describe('an I/O error (R24)', () => {
-  it('in any operation stops the log for good, and no further operation is submitted (R24, L8)', () => {
+  it('in any operation stops the log permanently, and no further operation is submitted (R24, L8)', () => {
     const kinds = ['append', 'sync', 'syncDirectory', 'read', 'size', 'list'] as const;
     for (const kind of kinds) {
       const disk = new SimulatedDisk();
@@ -370,8 +370,8 @@ describe('an I/O error (R24)', () => {
     expect(indexes(new Machine(machine.disk).open())).toEqual([1]);
   });
 
-  it('data dropped by a failed sync are never missing unnoticed (R24, L8)', () => {
-    let refused = 0;
+  it('data dropped by a failed sync are never lost silently (R24, L8)', () => {
+    let rejections = 0;
     for (let seed = 0; seed < 40; seed++) {
       const machine = new Machine(new SimulatedDisk());
       machine.open();
@@ -385,10 +385,10 @@ describe('an I/O error (R24)', () => {
       second.write(1, entry(3));
       second.disk.crash(seeded(seed));
       const { recovered, code } = reopen(second.disk);
-      if (code === 'CorruptLog') refused++;
+      if (code === 'CorruptLog') rejections++;
       else expect(indexes(defined(recovered ?? undefined, 'opened')), `seed ${seed}`).toEqual([1, 2, 3]);
     }
-    expect(refused).toBe(40);
+    expect(rejections).toBe(40);
   });
 
   it('a full disk stops the log; with free space it opens with every acknowledged write (R24)', () => {
@@ -404,7 +404,7 @@ describe('an I/O error (R24)', () => {
 });
 
 describe('compaction', () => {
-  it('removes whole old segments and keeps votes, directories, starts and later entries (L9)', () => {
+  it('removes whole old segments and keeps votes, directories, the boot count and later entries (L9)', () => {
     const machine = new Machine(new SimulatedDisk(), 250);
     machine.open();
     machine.write(1, { type: 'vote', term: 4, votedFor: 3 }, { type: 'directory', member: 5, directory: 55 });
@@ -415,7 +415,7 @@ describe('compaction', () => {
     machine.run();
     expect(files(machine.disk).length).toBeLessThan(before);
     expect(files(machine.disk)).not.toContain('log-1.wal');
-    machine.disk.crash(losesAll);
+    machine.disk.crash(loseUnsynced);
     const recovered = new Machine(machine.disk).open();
     expect(recovered).toMatchObject({ boot: 2, term: 4, votedFor: 3, snapshotIndex: 15, snapshotFile: 'snapshot-15' });
     expect(recovered.directories.get(5)).toBe(55);
@@ -431,7 +431,7 @@ describe('compaction', () => {
 });
 
 describe('random writes and crashes', () => {
-  it('recovers every batch whose mark was reported, as the first part of what was written (L1, R20)', () => {
+  it('recovers every batch reported as persisted, as a prefix of what was written (L1, R20)', () => {
     for (let seed = 0; seed < 150; seed++) runRandom(seed);
   });
 });
@@ -441,52 +441,52 @@ describe('random writes and crashes', () => {
  * ones.
  */
 function runRandom(seed: number): void {
-  const draws = seeded(seed);
+  const random = seeded(seed);
   const replay = `seed ${seed}: runRandom(${seed})`;
   const disk = new SimulatedDisk();
   let model = { term: 0, entries: [] as string[] };
   for (let boot = 1; boot <= 4; boot++) {
-    const machine = new Machine(disk, 200 + draws(400));
+    const machine = new Machine(disk, 200 + random(400));
     const recovered = machine.open();
     expect(recovered.boot, replay).toBe(boot);
-    expect(shown(recovered.term, recovered.entries), replay).toBe(JSON.stringify(model));
+    expect(formatState(recovered.term, recovered.entries), replay).toBe(JSON.stringify(model));
     const states = [model];
     let pending = 0;
     for (let mark = 1; mark <= 8; mark++) {
-      const { records, next } = randomBatch(defined(states.at(-1), 'a state'), draws);
+      const { records, next } = randomBatch(defined(states.at(-1), 'a state'), random);
       machine.log.write(records, mark);
       states.push(next);
       pending = mark;
-      const steps = mark === 8 || draws(10) === 0 ? draws(6) : 100;
+      const steps = mark === 8 || random(10) === 0 ? random(6) : 100;
       for (let i = 0; i < steps && !machine.idle; i++) machine.step();
       if (machine.log.busy) break;
     }
     const persisted = machine.log.persisted;
-    disk.crash(draws);
+    disk.crash(random);
     // The next start must have the state after the persisted batches, or after the one that was being written.
     const after = new Machine(clone(disk)).open();
-    const found = shown(after.term, after.entries);
+    const found = formatState(after.term, after.entries);
     const allowed = states.slice(persisted, pending + 1).map((state) => JSON.stringify(state));
     expect(allowed, replay).toContain(found);
     model = JSON.parse(found) as typeof model;
   }
 }
 
-function shown(term: number, entries: readonly Entry[]): string {
+function formatState(term: number, entries: readonly Entry[]): string {
   return JSON.stringify({ term, entries: entries.map((each) => `${each.index}:${each.term}:${each.command.length}`) });
 }
 
 function randomBatch(
   state: { term: number; entries: string[] },
-  draws: (bound: number) => number,
+  random: (bound: number) => number,
 ): { records: LogRecord[]; next: typeof state } {
-  const term = state.term + (draws(3) === 0 ? 1 : 0);
+  const term = state.term + (random(3) === 0 ? 1 : 0);
   const records: LogRecord[] = [{ type: 'vote', term, votedFor: 1 }];
-  const keep = draws(4) === 0 ? draws(state.entries.length + 1) : state.entries.length;
+  const keep = random(4) === 0 ? random(state.entries.length + 1) : state.entries.length;
   const entries = state.entries.slice(0, keep);
-  const count = keep < state.entries.length ? 1 + draws(3) : draws(4);
+  const count = keep < state.entries.length ? 1 + random(3) : random(4);
   for (let i = 0; i < count; i++) {
-    const size = draws(8) === 0 ? 1500 : draws(80);
+    const size = random(8) === 0 ? 1500 : random(80);
     records.push(entry(entries.length + 1, term, size));
     entries.push(`${entries.length + 1}:${term}:${size}`);
   }

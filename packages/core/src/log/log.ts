@@ -35,11 +35,11 @@ import {
   segmentName,
   segmentNumber,
 } from './format.ts';
-import { HardState, indexOf, type StoredRecord, writeRecord } from './records.ts';
-import { corrupt, Recovery, SEGMENT, type Segment } from './recovery.ts';
+import { HardState, entryIndex, type StoredRecord, writeRecord } from './records.ts';
+import { corruptLogError, Recovery, SEGMENT, type Segment } from './recovery.ts';
 
 /**
- * What to do if a member's data are damaged. The member cannot start again with an empty directory under its old name,
+ * The recovery advice for a member with damaged data. It cannot restart with an empty directory under its old name,
  * because it would have forgotten its votes (zoo rule R26).
  */
 export const REPLACE_MEMBER =
@@ -66,9 +66,9 @@ export interface LogOptions {
   readonly reusesMemory?: boolean;
   /** Size at which a segment ends. The next batch starts a new one. Default: 16 MiB. */
   readonly segmentBytes?: number | undefined;
-  /** What an error message about a damaged log advises. Default: how to replace the member. */
+  /** The advice appended to errors about a damaged log. Default: how to replace the member. */
   readonly advice?: string;
-  /** Replaced only by the zoo. */
+  /** Only the zoo replaces these, to inject bugs. */
   readonly rules?: LogRules | undefined;
 }
 
@@ -92,8 +92,8 @@ export class Log extends Archived {
   readonly #hardState = new HardState();
   /** All durable segments, oldest first. New batches go into the last one. */
   #segments: Segment[] = [];
-  /** The new segment that the current batch starts; null: it continues the last one. */
-  #rolling: Segment | null = null;
+  /** The new segment that the current batch starts, or null if it appends to the last one. */
+  #pendingSegment: Segment | null = null;
   #ordinal = 0;
   #persisted: Mark = 0;
   #pendingMark: Mark = 0;
@@ -103,7 +103,7 @@ export class Log extends Archived {
   #memory: ByteWriter | null;
   readonly #rules: LogRules;
   #recovery: Recovery;
-  #unread: number[] = [];
+  #unreadSegments: number[] = [];
   #buffer: Uint8Array = new Uint8Array(0);
   #filled = 0;
 
@@ -144,7 +144,7 @@ export class Log extends Archived {
     return this.#state === 'open' && this.#main.busy;
   }
 
-  /** The highest mark whose records are durable. */
+  /** The highest write sequence number whose records are durable. */
   get persisted(): Mark {
     return this.#persisted;
   }
@@ -180,12 +180,12 @@ export class Log extends Archived {
     assert(records.length > 0, 'a batch holds at least one record');
     assert(mark >= this.#persisted, 'marks never fall');
     this.#pendingMark = mark;
-    this.#begin('write', this.#batch(records, mark));
+    this.#begin('write', this.#prepareBatch(records, mark));
   }
 
   /**
-   * Removes the oldest segments that have no entry above `throughIndex`, but never the last one. A durable snapshot
-   * that this log names must contain the entries up to `throughIndex`.
+   * Removes the oldest segments that have no entry above `throughIndex`, but never the last one. The log must have a
+   * durable snapshot record that covers `throughIndex`.
    */
   compact(throughIndex: number): void {
     assert(this.#state === 'open', 'only an open log compacts');
@@ -202,14 +202,14 @@ export class Log extends Archived {
     this.#failure = field(FAILURE, this.#failure);
     archivePart(field, this.#hardState);
     this.#segments = field(list(SEGMENT), this.#segments);
-    this.#rolling = field(orNull(SEGMENT), this.#rolling);
+    this.#pendingSegment = field(orNull(SEGMENT), this.#pendingSegment);
     this.#ordinal = field(varint, this.#ordinal);
     this.#persisted = field(varint, this.#persisted);
     this.#pendingMark = field(varint, this.#pendingMark);
     this.#durableSnapshotIndex = field(varint, this.#durableSnapshotIndex);
     this.#compactThrough = field(varint, this.#compactThrough);
     archivePart(field, this.#recovery);
-    this.#unread = field(list(varint), this.#unread);
+    this.#unreadSegments = field(list(varint), this.#unreadSegments);
     this.#buffer = field(bytes, this.#buffer);
     this.#filled = field(varint, this.#filled);
     const boot = field(varint, this.#recovered?.boot ?? 0);
@@ -249,26 +249,26 @@ export class Log extends Archived {
   #onListed(names: readonly string[]): void {
     for (const name of names) {
       const number = segmentNumber(name);
-      if (number !== null) this.#unread.push(number);
+      if (number !== null) this.#unreadSegments.push(number);
     }
-    this.#unread.sort((a, b) => a - b);
-    for (let i = 1; i < this.#unread.length; i++) {
-      const expected = defined(this.#unread[i - 1], 'inside the list') + 1;
-      if (this.#unread[i] !== expected) return this.#fail(corrupt(expected, 0, 'is missing, yet later segments exist'));
+    this.#unreadSegments.sort((a, b) => a - b);
+    for (let i = 1; i < this.#unreadSegments.length; i++) {
+      const expected = defined(this.#unreadSegments[i - 1], 'inside the list') + 1;
+      if (this.#unreadSegments[i] !== expected) return this.#fail(corruptLogError(expected, 0, 'is missing, yet later segments exist'));
     }
     this.#readNext();
   }
 
   #readNext(): void {
-    const next = this.#unread[0];
+    const next = this.#unreadSegments[0];
     if (next === undefined) this.#repair();
     else this.#begin('size', [{ type: 'size', file: segmentName(next) }]);
   }
 
   #onSized(sizeBytes: number): void {
-    const number = defined(this.#unread[0], 'a segment is being read');
+    const number = defined(this.#unreadSegments[0], 'a segment is being read');
     if (sizeBytes > MAX_SEGMENT_BYTES)
-      return this.#fail(corrupt(number, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
+      return this.#fail(corruptLogError(number, MAX_SEGMENT_BYTES, 'is larger than any that Polder writes'));
     this.#buffer = new Uint8Array(sizeBytes);
     this.#filled = 0;
     this.#readMore(number);
@@ -281,7 +281,7 @@ export class Log extends Archived {
   }
 
   #onRead(bytes: Uint8Array): void {
-    const number = defined(this.#unread[0], 'a segment is being read');
+    const number = defined(this.#unreadSegments[0], 'a segment is being read');
     if (bytes.length === 0 || bytes.length > this.#buffer.length - this.#filled) {
       const operation: DiskOperation = { type: 'read', file: segmentName(number), offset: this.#filled, length: 0 };
       return this.#fail(diskError(operation, 'EIO', 'the file changed its length while it was read'));
@@ -294,16 +294,14 @@ export class Log extends Archived {
   #check(number: number): void {
     const bytes = this.#buffer;
     this.#buffer = new Uint8Array(0);
-    this.#unread.shift();
-    if (this.#passes(() => this.#recovery.addSegment(number, bytes, this.#unread.length === 0))) this.#readNext();
+    this.#unreadSegments.shift();
+    if (this.#tryOrFail(() => this.#recovery.addSegment(number, bytes, this.#unreadSegments.length === 0))) this.#readNext();
   }
 
-  /**
-   * Cuts a torn end and syncs the rest. If only the process died, not the machine, valid data may not be durable yet.
-   */
+  /** Truncates a torn tail and syncs the rest. If only the process crashed, valid data may not be durable yet. */
   #repair(): void {
     const recovery = this.#recovery;
-    if (!this.#passes(() => recovery.finish(0))) return;
+    if (!this.#tryOrFail(() => recovery.finish(0))) return;
     // Copies the hard state, because later writes must not change the recovered one.
     this.#hardState.load(new ByteReader(recovery.hardState.encode()));
     this.#segments = recovery.segments.map((segment) => ({ ...segment }));
@@ -327,7 +325,7 @@ export class Log extends Archived {
 
   #onRepaired(): void {
     this.#durableSnapshotIndex = this.#hardState.snapshotIndex;
-    this.#begin('boot', this.#batch([{ type: 'boot', boot: this.#hardState.boot + 1 }], 0));
+    this.#begin('boot', this.#prepareBatch([{ type: 'boot', boot: this.#hardState.boot + 1 }], 0));
   }
 
   #onBooted(): void {
@@ -347,18 +345,18 @@ export class Log extends Archived {
   #finishBatch(): void {
     this.#goal = 'idle';
     // Older segments may be removed from now on, because the new one has the hard state and is durable.
-    if (this.#rolling !== null) this.#segments.push(this.#rolling);
-    this.#rolling = null;
+    if (this.#pendingSegment !== null) this.#segments.push(this.#pendingSegment);
+    this.#pendingSegment = null;
   }
 
   /** Returns the operations that make one batch durable. */
-  #batch(records: readonly StoredRecord[], mark: Mark): DiskOperation[] {
+  #prepareBatch(records: readonly StoredRecord[], mark: Mark): DiskOperation[] {
     const operations: DiskOperation[] = [];
     let segment = defined(this.#segments.at(-1), 'an open log has a segment');
     if (segment.sizeBytes >= this.#segmentBytes) {
       const rolled = this.#newSegment(segment.number + 1, { segment: segment.number, offset: segment.sizeBytes });
       segment = rolled.segment;
-      this.#rolling = segment;
+      this.#pendingSegment = segment;
       const file = segmentName(segment.number);
       operations.push({ type: 'append', file, bytes: rolled.bytes }, { type: 'sync', file }, { type: 'syncDirectory' });
     }
@@ -367,7 +365,7 @@ export class Log extends Archived {
       const older = record.type === 'snapshot' && record.index < this.#hardState.snapshotIndex;
       assert(!older, 'a snapshot never replaces a newer one');
       this.#hardState.apply(record);
-      segment.lastIndex = Math.max(segment.lastIndex, indexOf(record));
+      segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
     }
     const position = { segment: segment.number, offset: segment.sizeBytes };
     this.#ordinal += 1;
@@ -375,7 +373,7 @@ export class Log extends Archived {
     const writeRecords = (writer: ByteWriter): void => {
       for (const record of records) writeRecord(writer, record);
     };
-    const bytes = encodeBatch(header, writeRecords, this.#reusedMemory());
+    const bytes = encodeBatch(header, writeRecords, this.#reuseBuffer());
     segment.sizeBytes += bytes.length;
     const file = segmentName(segment.number);
     operations.push({ type: 'append', file, bytes }, { type: 'sync', file });
@@ -383,7 +381,7 @@ export class Log extends Archived {
   }
 
   /** The previous batch is complete. If it was larger than usual, its memory is released. */
-  #reusedMemory(): ByteWriter | null {
+  #reuseBuffer(): ByteWriter | null {
     if (this.#memory !== null && this.#memory.capacity > MEMORY_BYTES) this.#memory = new ByteWriter(MEMORY_BYTES);
     this.#memory?.rewind();
     return this.#memory;
@@ -414,7 +412,7 @@ export class Log extends Archived {
   }
 
   /** Returns false, and fails the log, if the check throws. */
-  #passes(check: () => void): boolean {
+  #tryOrFail(check: () => void): boolean {
     try {
       check();
       return true;
@@ -435,11 +433,11 @@ export class Log extends Archived {
   }
 }
 
-const FULL: readonly string[] = ['ENOSPC', 'EDQUOT'];
+const DISK_FULL_CODES: readonly string[] = ['ENOSPC', 'EDQUOT'];
 
 function diskError(operation: DiskOperation, code: string, message: string): PolderError {
   const file = 'file' in operation ? ` of ${operation.file}` : '';
-  if (operation.type === 'append' && FULL.includes(code)) {
+  if (operation.type === 'append' && DISK_FULL_CODES.includes(code)) {
     const advice = 'No acknowledged write is lost. Free some space, then start the member.';
     return new PolderError('DiskFull', `The disk is full: an append${file} failed (${code}: ${message}). ${advice}`);
   }

@@ -9,7 +9,7 @@ import type { Codec, LogRecord } from '../consensus/replica.ts';
 /** A replica's record, or the log's own record of a boot. */
 export type StoredRecord = LogRecord | { readonly type: 'boot'; readonly boot: number };
 
-/** In the order of their numbers, from 1. */
+/** Ordered by type tag, starting at 1. */
 const TYPES = ['vote', 'entry', 'snapshot', 'directory', 'registered', 'boot', 'accepted', 'chosen'] as const;
 const ENTRY = 1 + TYPES.indexOf('entry');
 
@@ -52,8 +52,8 @@ export const logRecordCodec: Codec<LogRecord> = {
   },
 };
 
-/** Returns the index of a record's entry; 0: the record has no entry. */
-export function indexOf(record: StoredRecord): number {
+/** Returns the index of a record's entry, or 0 if it has none. */
+export function entryIndex(record: StoredRecord): number {
   if (record.type === 'entry') return record.entry.index;
   return record.type === 'accepted' ? record.accepted.entry.index : 0;
 }

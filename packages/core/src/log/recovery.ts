@@ -10,18 +10,18 @@ import { isRaise } from '../consensus/rules-version.ts';
 import {
   type Batch,
   checkSegmentHeader,
-  findWitness,
+  findDurabilityProof,
   type LogRules,
   readBatch,
   SEGMENT_HEADER_BYTES,
   segmentName,
 } from './format.ts';
-import { HardState, indexOf, readRecord } from './records.ts';
+import { HardState, entryIndex, readRecord } from './records.ts';
 
 export interface Segment {
   readonly number: number;
   sizeBytes: number;
-  /** The highest index of all entries in the segment, including superseded ones; 0: there are none. */
+  /** The highest entry index in the segment, including superseded entries; 0 if there are none. */
   lastIndex: number;
 }
 
@@ -64,7 +64,7 @@ export class Recovery extends Archived {
     }
     const first = header === 'good' ? readBatch(bytes, number, SEGMENT_HEADER_BYTES, this.#rules) : null;
     if (first === null) {
-      this.#addTorn(number, bytes, header === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
+      this.#handleInvalidBytes(number, bytes, header === 'good' ? SEGMENT_HEADER_BYTES : 0, isLast);
       return;
     }
     this.#addCheckpoint(first);
@@ -73,7 +73,7 @@ export class Recovery extends Archived {
     while (segment.sizeBytes < bytes.length) {
       const batch = readBatch(bytes, number, segment.sizeBytes, this.#rules);
       if (batch === null) {
-        this.#addTorn(number, bytes, segment.sizeBytes, isLast);
+        this.#handleInvalidBytes(number, bytes, segment.sizeBytes, isLast);
         return;
       }
       this.#addBatch(batch, segment);
@@ -81,14 +81,14 @@ export class Recovery extends Archived {
     }
   }
 
-  /** `boot` is the number of the current start. Throws `CorruptLog` if entries are missing. */
+  /** `boot` is the current incarnation number. Throws `CorruptLog` if entries are missing. */
   finish(boot: number): Recovered {
     const state = this.hardState;
     const entries = this.#entries.filter((entry) => entry.index > state.snapshotIndex);
     const first = entries[0];
     if (first !== undefined && first.index !== state.snapshotIndex + 1) {
       const segment = defined(this.segments[0], 'entries lie in a segment');
-      throw corrupt(segment.number, 0, `begins with entry ${first.index}, after a gap: older segments are missing`);
+      throw corruptLogError(segment.number, 0, `begins with entry ${first.index}, after a gap: older segments are missing`);
     }
     return {
       boot,
@@ -126,15 +126,15 @@ export class Recovery extends Archived {
   /**
    * The bytes from `offset` on are not a valid batch. They are a torn end, unless they are known to have been durable.
    */
-  #addTorn(number: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
+  #handleInvalidBytes(number: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
     // A segment is created only after the one before it is durable, so this cannot be a torn end.
-    if (!isLast) throw corrupt(number, offset, `is damaged, yet ${segmentName(number + 1)} was written after it`);
-    const witness = findWitness(bytes, number, offset);
-    if (this.#rules.isCorruptMiddle(witness)) {
-      throw corrupt(
+    if (!isLast) throw corruptLogError(number, offset, `is damaged, yet ${segmentName(number + 1)} was written after it`);
+    const proofOffset = findDurabilityProof(bytes, number, offset);
+    if (this.#rules.isCorruptMiddle(proofOffset)) {
+      throw corruptLogError(
         number,
         offset,
-        `is damaged in the middle: the batch at ${witness} was written after it was synced`,
+        `is damaged in the middle: the batch at ${proofOffset} was written after it was synced`,
       );
     }
     const last = this.segments.at(-1);
@@ -143,7 +143,7 @@ export class Recovery extends Archived {
       return;
     }
     // Older segments are removed only after this one is durable, so a first segment cannot be torn at its start.
-    if (last === undefined && number > 1) throw corrupt(number, offset, 'is damaged at its start');
+    if (last === undefined && number > 1) throw corruptLogError(number, offset, 'is damaged at its start');
     this.repair = { type: 'drop', segment: number, offset: 0 };
   }
 
@@ -154,10 +154,10 @@ export class Recovery extends Archived {
       this.#decode(batch, () => this.hardState.load(new ByteReader(batch.payload)));
     } else {
       if (batch.synced.segment !== previous.number || batch.synced.offset !== previous.sizeBytes) {
-        throw corrupt(previous.number, previous.sizeBytes, `ends here, but held ${batch.synced.offset} durable bytes`);
+        throw corruptLogError(previous.number, previous.sizeBytes, `ends here, but held ${batch.synced.offset} durable bytes`);
       }
       if (!equalBytes(batch.payload, this.hardState.encode())) {
-        throw corrupt(batch.segment, batch.offset, 'begins with another state than the segment before it ends with');
+        throw corruptLogError(batch.segment, batch.offset, 'begins with another state than the segment before it ends with');
       }
     }
     this.#advance(batch);
@@ -170,7 +170,7 @@ export class Recovery extends Archived {
       while (reader.remaining > 0) {
         const record = readRecord(reader);
         this.hardState.apply(record);
-        segment.lastIndex = Math.max(segment.lastIndex, indexOf(record));
+        segment.lastIndex = Math.max(segment.lastIndex, entryIndex(record));
         if (record.type === 'entry') {
           this.#addEntry(record.entry, batch);
         } else if (record.type === 'accepted') {
@@ -186,7 +186,7 @@ export class Recovery extends Archived {
 
   #advance(batch: Batch): void {
     if (batch.ordinal !== this.ordinal + 1) {
-      throw corrupt(batch.segment, batch.offset, `holds batch ${batch.ordinal} where ${this.ordinal + 1} belongs`);
+      throw corruptLogError(batch.segment, batch.offset, `holds batch ${batch.ordinal} where ${this.ordinal + 1} belongs`);
     }
     this.ordinal = batch.ordinal;
   }
@@ -196,7 +196,7 @@ export class Recovery extends Archived {
     if (first !== undefined) {
       const keep = Math.max(0, entry.index - first.index);
       if (keep > this.#entries.length) {
-        throw corrupt(batch.segment, batch.offset, `holds entry ${entry.index}, but the one before it is missing`);
+        throw corruptLogError(batch.segment, batch.offset, `holds entry ${entry.index}, but the one before it is missing`);
       }
       while (this.#entries.length > keep) this.#entries.pop();
     }
@@ -223,12 +223,12 @@ export class Recovery extends Archived {
       decode();
     } catch (error) {
       if (!(error instanceof PolderError) || error.code !== 'MalformedBytes') throw error;
-      throw corrupt(batch.segment, batch.offset, `cannot be understood: ${error.message}`);
+      throw corruptLogError(batch.segment, batch.offset, `cannot be understood: ${error.message}`);
     }
   }
 }
 
-export function corrupt(segment: number, offset: number, what: string): PolderError {
+export function corruptLogError(segment: number, offset: number, what: string): PolderError {
   assert(segment > 0 && offset >= 0, 'a corrupt place must exist');
   return new PolderError(
     'CorruptLog',
@@ -237,23 +237,20 @@ export function corrupt(segment: number, offset: number, what: string): PolderEr
   );
 }
 
-/**
- * Returns the first command of a state machine that a segment contains, committed or not; null: there is none that can
- * be read.
- */
+/** Returns the first state machine command in a segment, committed or not, or null if none is readable. */
 export function firstCommand(segment: Uint8Array, number: number): Uint8Array | null {
   if (checkSegmentHeader(segment, number) !== 'good') return null;
   // The first batch of a segment contains only the hard state.
   let batch = readBatch(segment, number, SEGMENT_HEADER_BYTES);
   while (batch !== null) {
     batch = readBatch(segment, number, batch.end);
-    const command = batch === null ? null : commandIn(batch.payload);
+    const command = batch === null ? null : findCommand(batch.payload);
     if (command !== null) return command;
   }
   return null;
 }
 
-function commandIn(payload: Uint8Array): Uint8Array | null {
+function findCommand(payload: Uint8Array): Uint8Array | null {
   const reader = new ByteReader(payload, 'shared');
   try {
     while (reader.remaining > 0) {

@@ -1,6 +1,6 @@
 /** Runs a replica of the registers on a World, and shortens its log with checkpoints. */
 import { assert } from '../base/assert.ts';
-import { type ByteReader, encodedBriefly } from '../base/bytes.ts';
+import { type ByteReader, encodeShortLived } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
 import { type Archive, Archived, archivePart, json, messages, record, varint } from '../consensus/codecs.ts';
 import { type Membership, membershipCodec } from '../consensus/epochs.ts';
@@ -188,7 +188,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   }
 
   #frameOf({ epoch, addressee, message }: Extract<RegisterEffect, { type: 'send' }>): Uint8Array {
-    return encodedBriefly((writer) => {
+    return encodeShortLived((writer) => {
       writer.u32((this.#replica.storeId + epoch) >>> 0);
       writer.varint(this.#options.directory);
       writer.varint(addressee);

@@ -2,7 +2,7 @@
  * The record types of the registers' log. Replayed in order, they yield a replica's durable state. Only the store
  * applies them.
  */
-import { ByteReader, encoded, encodedBriefly } from '../base/bytes.ts';
+import { ByteReader, encoded, encodeShortLived } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { DottedVersionVectorSet, VectorClock } from '../clocks/index.ts';
@@ -199,7 +199,7 @@ export const REGISTER_RECORD: Codec<RegisterRecord> = RECORDS;
 
 /** Encodes into a shared buffer, so the result should be appended to the log and not retained. */
 export function encodeRegisterRecord(record: RegisterRecord): Uint8Array {
-  return encodedBriefly((writer) => RECORDS.encode(writer, record));
+  return encodeShortLived((writer) => RECORDS.encode(writer, record));
 }
 
 export function decodeRegisterRecord(bytes: Uint8Array): RegisterRecord {

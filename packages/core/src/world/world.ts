@@ -16,7 +16,7 @@ export interface Clock {
   monotonicUs(): number;
   /** Milliseconds since 1970 by this member's clock, which can be wrong and jump in both directions. */
   wallMs(): number;
-  /** Sets the time of the next wake-up and replaces the earlier one. `Infinity`: none. */
+  /** Sets the time of the next wake-up, replacing the earlier one. `Infinity` cancels it. */
   wakeAt(monotonicUs: number): void;
 }
 
@@ -26,7 +26,7 @@ export interface Network {
    * the frame afterwards.
    */
   send(peer: number, frame: Uint8Array): void;
-  /** Called when more work follows that these frames need not wait for. Otherwise they leave at the end of the turn. */
+  /** Sends buffered frames now, ahead of unrelated work. Otherwise they leave at the end of the driver iteration. */
   flush?(): void;
 }
 
@@ -35,7 +35,7 @@ export interface Network {
  * submitted. Appended bytes must not be modified afterwards, unless the disk releases them.
  */
 export interface Disk {
-  /** Whether the disk uses appended bytes only until it has reported the result. Default: false. */
+  /** Whether the caller may reuse appended bytes once the result is reported. Default: false. */
   readonly releasesBytes?: boolean;
   submit(token: number, operation: DiskOperation): void;
 }

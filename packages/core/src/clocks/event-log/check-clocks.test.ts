@@ -12,7 +12,7 @@ function event(process: string, counts: Counts): LoggedEvent {
   return { process, clock: VectorClock.from(Object.entries(counts)), kind: null, key: null, text: `${process} does` };
 }
 
-function problemOf(events: readonly LoggedEvent[]): ClockProblem | null {
+function findProblem(events: readonly LoggedEvent[]): ClockProblem | null {
   const built = buildEventLog(events);
   return built.type === 'malformed' ? built.problem : null;
 }
@@ -37,19 +37,19 @@ function isValid(events: readonly LoggedEvent[]): boolean {
   });
 }
 
-describe('which logs are accepted', () => {
+describe('clock validation accepts', () => {
   test('the log of every real run, with its lines in any order (CL1)', () => {
     fc.assert(
       fc.property(randomRun, fc.infiniteStream(fc.nat()), ({ events }, numbers) => {
         const shuffled = events
           .map((each) => ({ each, order: numbers.next().value as number }))
           .sort((a, b) => a.order - b.order);
-        expect(problemOf(shuffled.map(({ each }) => each))).toBeNull();
+        expect(findProblem(shuffled.map(({ each }) => each))).toBeNull();
       }),
     );
   });
 
-  test('a log with one or two changed clocks, exactly if it breaks no rule (CL2, C4)', () => {
+  test('a log with one or two mutated clocks if and only if it breaks no rule (CL2, C4)', () => {
     const change = fc.record({
       where: fc.nat(),
       process: fc.constantFrom('a', '__proto__', '10', 'z'),
@@ -67,7 +67,7 @@ describe('which logs are accepted', () => {
         }
         const valid = isValid(events);
         if (!valid) malformed++;
-        expect(problemOf(events) === null).toBe(valid);
+        expect(findProblem(events) === null).toBe(valid);
       }),
       { numRuns: 500 },
     );
@@ -75,7 +75,7 @@ describe('which logs are accepted', () => {
   });
 });
 
-describe('the first bad line and the clock it should have had', () => {
+describe('diagnosis of the first bad line and its expected clock', () => {
   test('an event that does not count itself is reported, with its clock (CL3, C4)', () => {
     fc.assert(
       fc.property(randomRun, fc.nat(), (run, where) => {
@@ -83,7 +83,7 @@ describe('the first bad line and the clock it should have had', () => {
         const at = where % events.length;
         const good = events[at] as LoggedEvent;
         events[at] = { ...good, clock: VectorClock.from(good.clock.entries().filter(([id]) => id !== good.process)) };
-        const problem = problemOf(events);
+        const problem = findProblem(events);
         expect(problem?.event).toBe(at);
         expect(problem?.reason).toContain('does not count the event itself');
         expect(problem?.expected.toString()).toBe(good.clock.toString());
@@ -101,7 +101,7 @@ describe('the first bad line and the clock it should have had', () => {
         const [id, count] = others[which % Math.max(1, others.length)] ?? ['', 0];
         if (count === 0) return;
         events[at] = { ...good, clock: VectorClock.from(new Map(good.clock.entries()).set(id, count - 1)) };
-        const problem = problemOf(events);
+        const problem = findProblem(events);
         if (problem === null) return;
         expect(problem.event).toBe(at);
         expect(problem.expected.get(id)).toBeGreaterThan(count - 1);
@@ -209,7 +209,7 @@ describe('the first bad line and the clock it should have had', () => {
     },
   ];
   test.each(cases)('$title (CL4)', ({ events, at, says, expected }) => {
-    const problem = problemOf(events.map(([process, counts]) => event(process, counts)));
+    const problem = findProblem(events.map(([process, counts]) => event(process, counts)));
     expect(problem?.reason).toContain(says);
     expect(problem?.event).toBe(at);
     expect(problem?.process).toBe(events[at]?.[0]);

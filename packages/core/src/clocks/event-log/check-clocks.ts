@@ -24,8 +24,8 @@ export interface ClockProblem {
   readonly found: VectorClock;
   readonly expected: VectorClock;
   /**
-   * The process that the reason is about if the log has none of its events, or null. Its events are probably in another
-   * file, and then `expected` says nothing.
+   * The process named in `reason` if the log has none of its events, otherwise null. Its events are probably in another
+   * file, in which case `expected` is meaningless.
    */
   readonly absent: string | null;
 }
@@ -42,7 +42,7 @@ export function checkClocks(table: EventTable): CheckedClocks {
   return { type: 'valid', bySequence };
 }
 
-/** Returns the events of each process in order; null: a count is missing, repeated or too large. */
+/** Returns the events of each process in order, or null if a count is missing, duplicated or too large. */
 function eventsBySequence(table: EventTable): Uint32Array[] | null {
   const lengths = new Uint32Array(table.processes.length);
   for (let event = 0; event < table.size; event++) {
@@ -90,20 +90,20 @@ function isClosed(
   const row = event * stride;
   const sequence = clocks[row + own] as number;
   const covered: EventId[] = previous === null ? [] : [previous];
-  if (previous !== null && !knowsAll(table, row, previous * stride)) return false;
+  if (previous !== null && !dominates(table, row, previous * stride)) return false;
   for (let slot = 0; slot < bySequence.length; slot++) {
     const count = clocks[row + slot] as number;
     if (slot === own || count === 0) continue;
     if (covered.some((known) => (clocks[known * stride + slot] as number) === count)) continue;
     const cause = defined(bySequence[slot], 'a column for each process')[count - 1];
-    if (cause === undefined || !knowsAll(table, row, cause * stride)) return false;
+    if (cause === undefined || !dominates(table, row, cause * stride)) return false;
     if ((clocks[cause * stride + own] as number) >= sequence) return false;
     covered.push(cause);
   }
   return true;
 }
 
-function knowsAll(table: EventTable, row: number, other: number): boolean {
+function dominates(table: EventTable, row: number, other: number): boolean {
   const { clocks, processes } = table;
   for (let slot = 0; slot < processes.length; slot++) {
     if ((clocks[row + slot] as number) < (clocks[other + slot] as number)) return false;

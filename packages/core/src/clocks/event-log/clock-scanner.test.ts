@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { ClockScanner } from './clock-scanner.ts';
 import { EventTable } from './event-table.ts';
 
-/** Returns the counts that the scanner reads, or null if it leaves the clock to JSON.parse. */
+/** Returns the counts that the scanner reads, or null if it falls back to JSON.parse. */
 function scan(...clocks: string[]): Record<string, number> | null {
   const table = new EventTable();
   const scanner = new ClockScanner(table);
@@ -41,7 +41,7 @@ test('gives the same result as JSON.parse, whatever clock it read before, with o
   );
 });
 
-test('leaves everything to JSON.parse that this would reject or read differently (SC2)', () => {
+test('never accepts input that JSON.parse would reject or read differently (SC2)', () => {
   const valid = '{"ab": 12, "c":3}';
   expect(scan(valid)).toEqual(Object.assign(Object.create(null), { ab: 12, c: 3 }));
   fc.assert(

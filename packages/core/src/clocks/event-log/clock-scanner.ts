@@ -9,7 +9,7 @@ const NINE = 0x39;
 const COLON = 0x3a;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
-const NOT_PLAIN = /[\\\p{Cc}]/u;
+const ESCAPE_OR_CONTROL = /[\\\p{Cc}]/u;
 
 /**
  * Reads simple clocks, with ids without escapes and integer counts, several times faster than `JSON.parse`. Nearly all
@@ -19,7 +19,7 @@ const NOT_PLAIN = /[\\\p{Cc}]/u;
  */
 export class ClockScanner {
   readonly #table: EventTable;
-  /** For each position in a clock: the column of the id that was there last. */
+  /** For each position in a clock, the column of the id last seen at that position. */
   readonly #expected: number[] = [];
   readonly #slots: number[] = [];
   readonly #counts: number[] = [];
@@ -34,18 +34,18 @@ export class ClockScanner {
   scan(event: EventId, json: string): boolean {
     this.#json = json;
     this.#at = 0;
-    if (!this.#take(OPEN)) return false;
+    if (!this.#consume(OPEN)) return false;
     let entryCount = 0;
-    if (!this.#take(CLOSE)) {
+    if (!this.#consume(CLOSE)) {
       do {
-        const slot = this.#id(entryCount);
-        if (slot < 0 || !this.#take(COLON)) return false;
-        const count = this.#count();
+        const slot = this.#readId(entryCount);
+        if (slot < 0 || !this.#consume(COLON)) return false;
+        const count = this.#readCount();
         if (count < 0) return false;
         this.#slots[entryCount] = slot;
         this.#counts[entryCount++] = count;
-      } while (this.#take(COMMA));
-      if (!this.#take(CLOSE)) return false;
+      } while (this.#consume(COMMA));
+      if (!this.#consume(CLOSE)) return false;
     }
     if (this.#at !== json.length) return false;
     for (let position = 0; position < entryCount; position++) {
@@ -55,8 +55,8 @@ export class ClockScanner {
   }
 
   /** Returns the column of the next id, or −1. */
-  #id(position: number): number {
-    if (!this.#take(QUOTE)) return -1;
+  #readId(position: number): number {
+    if (!this.#consume(QUOTE)) return -1;
     const start = this.#at;
     const expected = this.#expected[position];
     if (expected !== undefined) {
@@ -70,19 +70,19 @@ export class ClockScanner {
     const end = this.#json.indexOf('"', start);
     if (end < 0) return -1;
     const id = this.#json.slice(start, end);
-    if (NOT_PLAIN.test(id) || !isMemberId(id)) return -1;
+    if (ESCAPE_OR_CONTROL.test(id) || !isMemberId(id)) return -1;
     this.#at = end + 1;
     const slot = this.#table.slotOf(id);
     this.#expected[position] = slot;
     return slot;
   }
 
-  /** Returns the next integer, up to the largest count, or −1. */
-  #count(): number {
+  /** Parses the next integer. Returns −1 if there is none or it exceeds `MAX_COUNT`. */
+  #readCount(): number {
     this.#skipSpaces();
     const start = this.#at;
     let count = 0;
-    for (let code = this.#code(); code >= ZERO && code <= NINE; code = this.#code()) {
+    for (let code = this.#peek(); code >= ZERO && code <= NINE; code = this.#peek()) {
       count = count * 10 + (code - ZERO);
       this.#at++;
     }
@@ -91,18 +91,18 @@ export class ClockScanner {
     return digits > 1 && this.#json.charCodeAt(start) === ZERO ? -1 : count;
   }
 
-  #take(wanted: number): boolean {
+  #consume(wanted: number): boolean {
     this.#skipSpaces();
-    if (this.#code() !== wanted) return false;
+    if (this.#peek() !== wanted) return false;
     this.#at++;
     return true;
   }
 
   #skipSpaces(): void {
-    while (this.#code() === 0x20) this.#at++;
+    while (this.#peek() === 0x20) this.#at++;
   }
 
-  #code(): number {
+  #peek(): number {
     return this.#json.charCodeAt(this.#at);
   }
 }

@@ -8,7 +8,7 @@ interface Finding {
   readonly reason: string;
   /** As in `ClockProblem`. */
   readonly absent: string | null;
-  /** The events with which this one was compared. If one of them is wrong itself, that one is the cause. */
+  /** The events that this one was compared with. If one of them is itself wrong, that one is blamed instead. */
   readonly against: readonly EventId[];
   readonly expected: readonly number[];
 }
@@ -18,12 +18,12 @@ interface Finding {
  * look wrong, and these must not be reported.
  */
 export function diagnose(table: EventTable): ClockProblem {
-  const orders = table.processes.map((_, slot) => order(table, slot));
-  const disorders = orders.map((events, slot) => events.find((event, i) => table.count(event, slot) !== i + 1));
+  const orders = table.processes.map((_, slot) => sortProcessEvents(table, slot));
+  const firstMiscounts = orders.map((events, slot) => events.find((event, i) => table.count(event, slot) !== i + 1));
   const findings = new Map<EventId, Finding>();
   for (const events of orders) {
     events.forEach((event, i) => {
-      const finding = examine(table, orders, disorders, event, i);
+      const finding = examine(table, orders, firstMiscounts, event, i);
       if (finding !== null) findings.set(event, finding);
     });
   }
@@ -47,7 +47,7 @@ export function diagnose(table: EventTable): ClockProblem {
  * Returns the events of a process, ordered by their own counts. An event without a count keeps its position in the
  * file.
  */
-function order(table: EventTable, slot: number): EventId[] {
+function sortProcessEvents(table: EventTable, slot: number): EventId[] {
   const events: { event: EventId; position: number }[] = [];
   for (let event = 0; event < table.size; event++) {
     if (table.processOf[event] !== slot) continue;
@@ -61,7 +61,7 @@ function order(table: EventTable, slot: number): EventId[] {
 function examine(
   table: EventTable,
   orders: readonly EventId[][],
-  disorders: readonly (EventId | undefined)[],
+  firstMiscounts: readonly (EventId | undefined)[],
   event: EventId,
   index: number,
 ): Finding | null {
@@ -84,25 +84,25 @@ function examine(
       if (reason === null && orders[slot]?.length === 0) absent = table.processes[slot] as string;
       reason ??= danglingReason(table, slot, known, orders[slot]?.length ?? 0);
       // If a process skipped or repeated a count, events that count its later events are not the cause.
-      const disorder = disorders[slot];
-      if (disorder !== undefined) against.push(disorder);
+      const firstMiscount = firstMiscounts[slot];
+      if (firstMiscount !== undefined) against.push(firstMiscount);
       continue;
     }
     against.push(cause);
     if (table.count(cause, own) >= index + 1) {
-      reason ??= `it counts event ${known} of ${quoted(table.processes[slot])}, which itself counts this event`;
+      reason ??= `it counts event ${known} of ${quote(table.processes[slot])}, which itself counts this event`;
       continue;
     }
     for (let each = 0; each < expected.length; each++) {
       if (each !== own) expected[each] = Math.max(expected[each] as number, table.count(cause, each));
     }
   }
-  reason ??= ignoranceReason(table, event, expected, previous);
+  reason ??= undercountReason(table, event, expected, previous);
   return reason === null ? null : { reason, absent, against, expected };
 }
 
 function miscountReason(process: string, count: number, before: number | null): string {
-  const name = quoted(process);
+  const name = quote(process);
   if (count === 0) return `its clock does not count the event itself: ${name} is missing or 0`;
   if (before === null) return `the first event of ${name} counts ${count}, not 1`;
   if (count === 1 && before === 1) {
@@ -113,12 +113,12 @@ function miscountReason(process: string, count: number, before: number | null): 
 }
 
 function danglingReason(table: EventTable, slot: number, known: number, length: number): string {
-  const process = quoted(table.processes[slot]);
+  const process = quote(table.processes[slot]);
   if (length === 0) return `it counts ${known} events of ${process}, which has none in this log`;
   return `it counts ${known} events of ${process}, which has only ${length} in this log`;
 }
 
-function ignoranceReason(
+function undercountReason(
   table: EventTable,
   event: EventId,
   expected: readonly number[],
@@ -126,7 +126,7 @@ function ignoranceReason(
 ): string | null {
   const slot = expected.findIndex((count, each) => table.count(event, each) < count);
   if (slot < 0) return null;
-  const process = quoted(table.processes[slot]);
+  const process = quote(table.processes[slot]);
   const [has, needs] = [table.count(event, slot), expected[slot]];
   if (previous !== undefined && table.count(previous, slot) > has) {
     return `it forgets: it counts ${has} events of ${process}, the event before it on its process ${table.count(previous, slot)}`;
@@ -134,6 +134,6 @@ function ignoranceReason(
   return `it counts ${has} events of ${process}, yet an event that it counts knows ${needs}`;
 }
 
-function quoted(process: string | undefined): string {
+function quote(process: string | undefined): string {
   return JSON.stringify(process ?? '');
 }

@@ -21,7 +21,7 @@ function expectSet(run: RandomRun, ranges: EventRanges, expected: readonly Event
   }
 }
 
-describe('queries, beside the causal order found by brute force', () => {
+describe('queries, compared with a brute-force causal order', () => {
   test('one event happened before another exactly if it is in the other’s past (EL1, S11, C1)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
@@ -38,7 +38,7 @@ describe('queries, beside the causal order found by brute force', () => {
     );
   });
 
-  test('past, future and concurrent events, and their numbers, match the causal order (EL2, S11)', () => {
+  test('past, future and concurrent events, and their counts, match the causal order (EL2, S11)', () => {
     fc.assert(
       fc.property(randomRun, (run) => {
         for (const event of all(run)) {
@@ -56,7 +56,7 @@ describe('queries, beside the causal order found by brute force', () => {
     );
   });
 
-  test('direct causes are the messages that brought news (EL3)', () => {
+  test('direct causes are the messages that advanced the clock (EL3)', () => {
     fc.assert(
       fc.property(randomRun, ({ log, steps, events }) => {
         events.forEach(({ process }, event) => {

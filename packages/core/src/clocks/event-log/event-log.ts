@@ -1,6 +1,6 @@
 /**
- * A log of events with correct clocks (check-clocks.ts). The clocks are the index: event a happened before event b
- * exactly if b's clock counts a (Mattern 1989, §4; Fidge 1988). So no query scans the log.
+ * A log of events with valid clocks (check-clocks.ts). The clocks serve as the index: event a happened before event b
+ * exactly if b's clock covers a (Mattern 1989, §4; Fidge 1988), so no query scans the log.
  */
 import {
   checkArgument,
@@ -37,10 +37,10 @@ export function buildEventLog(events: Iterable<LoggedEvent>): EventLogResult {
     const event = table.append(table.slotOf(process), kind ?? null, key ?? null, text, 0);
     for (const [slot, count] of counts) table.setCount(event, slot, count);
   }
-  return logOf(table);
+  return logFromTable(table);
 }
 
-export function logOf(table: EventTable): EventLogResult {
+export function logFromTable(table: EventTable): EventLogResult {
   const checked = checkClocks(table);
   return checked.type === 'malformed' ? checked : { type: 'valid', log: new EventLog(table, checked.bySequence) };
 }
@@ -75,7 +75,7 @@ export class EventLog {
     return this.#table.size;
   }
 
-  /** The processes in the order in which the log first names them. */
+  /** The processes in order of first appearance. */
   get processes(): readonly string[] {
     return this.#table.processes;
   }
@@ -173,7 +173,7 @@ export class EventLog {
     const sequence = this.#table.count(event, own);
     const { clocks, stride } = this.#table;
     const events = this.eventsOf(slot);
-    // A process never forgets, so its counts of `own` ascend, and a binary search works.
+    // Clocks are monotonic, so the counts of `own` ascend and a binary search works.
     let low = this.#table.count(event, slot);
     let high = events.length;
     while (low < high) {
@@ -204,7 +204,7 @@ export class EventLog {
     return this.#table.count(event, this.processSlotOf(event));
   }
 
-  /** Returns the number of events of a process that this event knows. */
+  /** Returns the entry of the event's clock for the process in `slot`. */
   countOf(event: EventId, slot: number): number {
     return this.#table.count(event, slot);
   }

@@ -8,7 +8,7 @@ function recorder(process: string): { recorder: EventRecorder; events: LoggedEve
   return { recorder: new EventRecorder({ process, sink: (event) => events.push(event) }), events };
 }
 
-test('counts its own events from 1 and knows what it received (ER1)', () => {
+test('counts its own events from 1 and merges received clocks (ER1)', () => {
   const [a, b] = [recorder('a'), recorder('b')];
   const sent = a.recorder.send('asks', { key: 'k' });
   expect(sent).toMatchObject({ process: 'a', kind: 'send', key: 'k', text: 'asks' });
@@ -23,7 +23,7 @@ test('counts its own events from 1 and knows what it received (ER1)', () => {
   expect(b.recorder.clock.toString()).toBe('{"a":1,"b":3}');
 });
 
-test('a process that has lost its past gets an error, and records nothing wrong (ER2, G6)', () => {
+test('a process restarted under its old name gets ForgottenPast and records nothing (ER2, G6)', () => {
   const { recorder: restarted, events } = recorder('a');
   restarted.local('starts again');
   const known = VectorClock.from([['a', 17]]);
@@ -45,7 +45,7 @@ test('an event is not recorded if its sink fails (ER3)', () => {
   expect(failing.local('one').clock.toString()).toBe('{"a":1}');
 });
 
-test('a name that a log cannot contain is rejected at the start (ER4)', () => {
+test('a name that a log cannot contain is rejected by the constructor (ER4)', () => {
   for (const process of ['', 'a b', 'a\n', 'x'.repeat(256), '\ud800']) {
     expect(() => recorder(process)).toThrow(expect.objectContaining({ code: 'InvalidProcessName' }));
   }

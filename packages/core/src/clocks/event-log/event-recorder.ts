@@ -10,8 +10,8 @@ const SENT = orNull(CLOCK);
 
 export interface EventRecorderOptions {
   /**
-   * The name under which this process counts its events, without white space. A restarted process has forgotten its
-   * count and needs a new name, such as `orders#2`.
+   * The process's name in vector clocks, without white space. A restarted process has lost its count and needs a new
+   * name, such as `orders#2`.
    */
   readonly process: string;
   /**
@@ -60,8 +60,9 @@ export class EventRecorder {
   }
 
   /**
-   * Records a receive event. `sent`: the result of `extractClock`; null: the message has no clock. Throws `ClockLimit`,
-   * or `ForgottenPast` if the sender knows events that this process has not recorded. Then nothing is recorded.
+   * Records a receive event. `sent` is the result of `extractClock`, or null if the message has no clock. Throws
+   * `ClockLimit`, or `ForgottenPast` if the sender knows events that this process has not recorded. Then nothing is
+   * recorded.
    */
   receive(sent: VectorClock | null, text: string, details: EventDetails = {}): LoggedEvent {
     checkArgument(SENT, sent, 'the received clock', "recorder.receive(sent.clock, 'gets the order')");
@@ -93,7 +94,7 @@ export function checkEvent(text: string, details: EventDetails = {}): void {
   checkArgument(DETAILS, details, 'details', usage);
 }
 
-/** In log files a space follows the name, so it cannot contain one. Throws `InvalidProcessName`. */
+/** Throws `InvalidProcessName`. White space is not allowed, because log files use it to delimit the name. */
 export function checkProcessName(process: string): void {
   if (isMemberId(process) && !/\s/.test(process)) return;
   throw new PolderError(

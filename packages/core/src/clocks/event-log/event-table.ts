@@ -1,7 +1,7 @@
 /**
- * The events of a log in arrays of numbers, so that a million of them fit into memory. An event takes about 55 bytes
- * including its text, and four bytes for each process, whose number is rounded up to a power of two. Its clock is a row
- * of the matrix `clocks`. check-clocks.ts checks the clocks.
+ * Columnar storage for a log's events, so that a million of them fit into memory. An event takes about 55 bytes
+ * including its text, plus four bytes per process (the process count is rounded up to a power of two). Its clock is a
+ * row of the matrix `clocks`. check-clocks.ts checks the clocks.
  */
 import { assert, defined } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
@@ -9,7 +9,7 @@ import { checkMemberId } from '../member-id.ts';
 import { MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
 import type { EventId, EventKind } from './event.ts';
 
-/** Maximum size of the matrix of clocks (events times processes): 1 GiB. */
+/** Maximum number of cells (events × processes) in the clock matrix: 1 GiB. */
 const MAX_CELLS = 2 ** 28;
 /** Counts have 32 bits. No log that fits into memory has that many events. */
 export const MAX_COUNT = 0xffffffff;
@@ -20,7 +20,7 @@ export class EventTable {
   readonly processes: string[] = [];
   readonly keys: string[] = [];
   readonly texts: string[] = [];
-  /** Why a clock could not be read, for the few events with such a clock. */
+  /** The parse error of each event whose clock could not be read. */
   readonly defects: Map<EventId, string> = new Map();
   readonly #slots = new Map<string, number>();
   readonly #keySlots = new Map<string, number>();
@@ -73,7 +73,7 @@ export class EventTable {
     if (known !== undefined) return known;
     const slot = this.processes.length;
     checkMemberId(process);
-    if (slot === MAX_CLOCK_MEMBERS) throw limit(`more than ${MAX_CLOCK_MEMBERS} processes`);
+    if (slot === MAX_CLOCK_MEMBERS) throw limitError(`more than ${MAX_CLOCK_MEMBERS} processes`);
     if (slot === this.#stride) this.#resize(this.capacity, this.#stride * 2);
     this.processes.push(process);
     this.#slots.set(process, slot);
@@ -92,7 +92,7 @@ export class EventTable {
     const event = this.#size++;
     this.#processOf[event] = slot;
     this.#kindOf[event] = KINDS.indexOf(kind);
-    this.#keyOf[event] = key === null ? NO_KEY : this.#keySlotOf(key);
+    this.#keyOf[event] = key === null ? NO_KEY : this.#internKey(key);
     this.#lineOf[event] = line;
     this.texts.push(text);
     return event;
@@ -116,12 +116,12 @@ export class EventTable {
     return VectorClock.from(this.processes.map((process, slot) => [process, counts[slot] ?? 0] as const));
   }
 
-  /** Number of events for which the arrays have room. */
+  /** Number of events that fit without growing the arrays. */
   get capacity(): number {
     return this.#processOf.length;
   }
 
-  #keySlotOf(key: string): number {
+  #internKey(key: string): number {
     const known = this.#keySlots.get(key);
     if (known !== undefined) return known;
     this.keys.push(key);
@@ -130,7 +130,7 @@ export class EventTable {
   }
 
   #resize(capacity: number, stride: number): void {
-    if (capacity * stride > MAX_CELLS) throw limit(`${this.#size} events of ${this.processes.length} processes`);
+    if (capacity * stride > MAX_CELLS) throw limitError(`${this.#size} events of ${this.processes.length} processes`);
     const clocks = new Uint32Array(capacity * stride);
     if (stride === this.#stride) clocks.set(this.#clocks);
     else {
@@ -142,20 +142,20 @@ export class EventTable {
     this.#clocks = clocks;
     this.#stride = stride;
     if (capacity === this.capacity) return;
-    this.#processOf = grown(this.#processOf, capacity);
-    this.#keyOf = grown(this.#keyOf, capacity);
-    this.#lineOf = grown(this.#lineOf, capacity);
+    this.#processOf = grow(this.#processOf, capacity);
+    this.#keyOf = grow(this.#keyOf, capacity);
+    this.#lineOf = grow(this.#lineOf, capacity);
     const kinds = new Uint8Array(capacity);
     kinds.set(this.#kindOf);
     this.#kindOf = kinds;
   }
 }
 
-function limit(what: string): PolderError {
+function limitError(what: string): PolderError {
   return new PolderError('EventLogLimit', `${what} do not fit into a log: split it into traces`);
 }
 
-function grown(column: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {
+function grow(column: Uint32Array, capacity: number): Uint32Array<ArrayBuffer> {
   const larger = new Uint32Array(capacity);
   larger.set(column);
   return larger;

@@ -20,7 +20,7 @@ export interface StoredEvent extends LoggedEvent {
   readonly line: number;
 }
 
-/** The number of an event, in the order in which the log was read. */
+/** The index of an event, in the order in which the log was read. */
 export type EventId = number;
 
 /** An event's id, or the event as `EventRecorder` or `EventLog.event` returned it. */

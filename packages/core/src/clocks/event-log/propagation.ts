@@ -7,15 +7,13 @@ import { checkArgument, kind, OBJECT, oneOf, STRING } from '../../base/argument-
 import { PolderError } from '../../base/error.ts';
 import { CLOCK, MAX_CLOCK_MEMBERS, VectorClock } from '../vector-clock.ts';
 
-/** A `Headers` or a `Map` does not keep its entries in properties, so the clock would be lost silently. */
+/** Rejects `Headers` and `Map`: their entries are not properties, so the clock would be lost silently. */
 const HEADERS = kind((value) => OBJECT(value, '') === null && !(Symbol.iterator in Object(value)), 'a plain object');
 const PROPAGATION = oneOf('header', 'baggage');
 
 export const CLOCK_HEADER = 'polder-clock';
 export const BAGGAGE_HEADER = 'baggage';
-/**
- * Maximum length. W3C Baggage §3.3.2 requires everybody to support it, and Node's HTTP server accepts twice as much.
- */
+/** The length that W3C Baggage §3.3.2 requires implementations to support. Node's HTTP server accepts twice as much. */
 export const MAX_CLOCK_HEADER_LENGTH = 8192;
 
 /** Header names are in lower case, as in Node and the Fetch standard. */
@@ -32,8 +30,8 @@ export function injectClock(clock: VectorClock, headers: Record<string, unknown>
     headers[CLOCK_HEADER] = formatClockHeader(clock);
     return;
   }
-  const before = textOf(headers[BAGGAGE_HEADER]) ?? '';
-  const others = before.split(',').filter((member) => member.trim() !== '' && nameOf(member) !== CLOCK_HEADER);
+  const before = joinHeader(headers[BAGGAGE_HEADER]) ?? '';
+  const others = before.split(',').filter((member) => member.trim() !== '' && baggageKey(member) !== CLOCK_HEADER);
   const baggage = [
     ...others.map((member) => member.trim()),
     `${CLOCK_HEADER}=${encodeBaggage(formatClockHeader(clock))}`,
@@ -52,13 +50,13 @@ export function extractClock(headers: ClockHeaders): VectorClock | null {
     'headers',
     'extractClock(request.headers), or extractClock(Object.fromEntries(response.headers))',
   );
-  const header = textOf(headers[CLOCK_HEADER]);
+  const header = joinHeader(headers[CLOCK_HEADER]);
   if (header !== null) return parseClockHeader(header);
-  const baggage = textOf(headers[BAGGAGE_HEADER]);
+  const baggage = joinHeader(headers[BAGGAGE_HEADER]);
   if (baggage === null) return null;
   if (baggage.length > MAX_CLOCK_HEADER_LENGTH) throw tooLong(baggage.length);
   for (const member of baggage.split(',')) {
-    if (nameOf(member) !== CLOCK_HEADER) continue;
+    if (baggageKey(member) !== CLOCK_HEADER) continue;
     const value = (member.split(';')[0] as string).slice(member.indexOf('=') + 1).trim();
     return parseClockHeader(decode(value));
   }
@@ -104,12 +102,12 @@ function decode(text: string): string {
   }
 }
 
-function nameOf(member: string): string {
+function baggageKey(member: string): string {
   return (member.split('=')[0] as string).trim();
 }
 
 /** Joins repeated headers, which count as one list (RFC 9110 §5.3). */
-function textOf(value: unknown): string | null {
+function joinHeader(value: unknown): string | null {
   if (typeof value === 'string') return value;
   return Array.isArray(value) && value.every((each) => typeof each === 'string') ? value.join(',') : null;
 }

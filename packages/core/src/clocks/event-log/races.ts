@@ -26,10 +26,7 @@ export function countRaces(log: EventLog): { readonly key: string; readonly coun
     .filter(({ count }) => count > 0);
 }
 
-/**
- * Yields all races, key by key. Stop early if you need only some, because there can be as many as the square of the
- * events.
- */
+/** Yields all races, key by key. Their number can be quadratic in the events, so stop early if you need only some. */
 export function* findRaces(log: EventLog): Generator<Race> {
   checkArgument(LOG, log, 'log', '[...findRaces(log)]');
   const byKey = eventsByKey(log);
@@ -57,7 +54,7 @@ function eventsByKey(log: EventLog): EventId[][][] {
   return byKey;
 }
 
-/** Yields, for each event and each later process, the range of that process's events that are concurrent with it. */
+/** For each event and each later process, calls `visit` with the range of that process's concurrent events. */
 function forEachRacingRange(
   log: EventLog,
   events: KeyEvents,

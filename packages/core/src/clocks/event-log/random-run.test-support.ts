@@ -9,7 +9,9 @@ export interface RandomRun {
   readonly log: EventLog;
   /** For each event, all events that happened before it. */
   readonly past: readonly ReadonlySet<EventId>[];
-  /** For each event, the previous one of its process, and the send events of received messages that brought news. */
+  /**
+   * For each event, its direct predecessors: the previous event of its process, and the sends that advanced its clock.
+   */
   readonly steps: readonly (readonly EventId[])[];
 }
 

@@ -1,5 +1,5 @@
 import { PolderError } from '../../base/error.ts';
-import { layoutOf } from './shiviz-layout.ts';
+import { detectLayout } from './shiviz-layout.ts';
 import { DEFAULT_PARSER, HOST_FIRST_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
 
 /** The patterns of a log, and the position where its events start. */
@@ -7,23 +7,23 @@ export interface ShiVizHeader extends ShiVizPatterns {
   readonly bodyStart: number;
 }
 
-const LIKE_A_PATTERN = /^\^|\(\?<|^\W+$/;
+const LOOKS_LIKE_PATTERN = /^\^|\(\?<|^\W+$/;
 
 /**
- * Uses the given patterns, or else those in the file's first two lines. Without either, the log's lines show whether
- * events are above or below their clocks. Throws `UnknownPattern` if they do not.
+ * Uses the given patterns, or else those in the file's first two lines. Without either, infers whether event texts are
+ * above or below their clocks. Throws `UnknownPattern` if that is ambiguous.
  */
-export function headerOf(text: string, given: Partial<ShiVizPatterns>): ShiVizHeader {
+export function parseHeader(text: string, given: Partial<ShiVizPatterns>): ShiVizHeader {
   const [first = '', second = ''] = text.split('\n', 2);
   const hasParser = ['host', 'clock', 'event'].every((group) => first.includes(`(?<${group}>`));
   // For ShiViz an empty first line means its default pattern. But people also leave empty lines above a log.
-  const isEmpty = first.trim() === '' && (second.trim() === '' || LIKE_A_PATTERN.test(second.trim()));
+  const isEmpty = first.trim() === '' && (second.trim() === '' || LOOKS_LIKE_PATTERN.test(second.trim()));
   const bodyStart = hasParser || isEmpty ? Math.min(text.length, first.length + second.length + 2) : 0;
   const delimiter = bodyStart === 0 || second.trim() === '' ? null : second.trim();
   if (given.parser !== undefined || hasParser) {
     return { parser: given.parser ?? first.trim(), delimiter: given.delimiter ?? delimiter, bodyStart };
   }
-  const layout = layoutOf(text.slice(bodyStart));
+  const layout = detectLayout(text.slice(bodyStart));
   if (layout !== 'ambiguous') {
     return { parser: layout.parser, delimiter: given.delimiter ?? delimiter ?? layout.delimiter, bodyStart };
   }

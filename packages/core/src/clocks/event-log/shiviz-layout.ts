@@ -16,35 +16,37 @@ const TITLE = new RegExp(POLDER_DELIMITER);
 
 type Line = 'clock' | 'text' | 'blank' | 'none';
 
-/** Number of clocks without the lines that a pattern needs. */
-interface Misfits {
+/** Counts the clock lines that contradict each candidate layout. */
+interface Mismatches {
   clocks: number;
   /** Clocks without text in the line above, or below. */
   above: number;
   below: number;
-  /** The same if an event may have no text, so that its line is empty, or missing above the clock. */
+  /** Like `above` and `below`, but tolerating events without text. */
   aboveAtAll: number;
   belowAtAll: number;
 }
 
-/** 'ambiguous': events can be above or below their clocks, for example because other text is at one end of the log. */
-export function layoutOf(text: string): ShiVizPatterns | 'ambiguous' {
+/**
+ * Returns 'ambiguous' if event texts could be above or below their clocks, e.g. when the log has a stray first line.
+ */
+export function detectLayout(text: string): ShiVizPatterns | 'ambiguous' {
   const hasTitles = /^=== .* ===\s*$/m.test(text);
-  const found = misfits(text, false);
+  const found = countMismatches(text, false);
   if (found.clocks === 0) {
     if (POLDER_CLOCK.test(text)) return { parser: POLDER_PARSER, delimiter: POLDER_DELIMITER };
     if (TIMED_CLOCK.test(text)) return { parser: TIMED_PARSER, delimiter: hasTitles ? TIMED_DELIMITER : null };
   }
   if (hasTitles) {
-    // A line between two delimiter signs can also be the text of an event.
-    const parser = parserFor(misfits(text, true));
+    // A line that looks like a delimiter can also be the text of an event.
+    const parser = chooseParser(countMismatches(text, true));
     if (parser !== null) return { parser, delimiter: POLDER_DELIMITER };
   }
-  const parser = parserFor(found);
+  const parser = chooseParser(found);
   return parser === null ? 'ambiguous' : { parser, delimiter: null };
 }
 
-function parserFor({ clocks, above, below, aboveAtAll, belowAtAll }: Misfits): string | null {
+function chooseParser({ clocks, above, below, aboveAtAll, belowAtAll }: Mismatches): string | null {
   if (clocks === 0) return DEFAULT_PARSER;
   const [isAbove, isBelow] =
     above === 0 || below === 0 ? [above === 0, below === 0] : [aboveAtAll === 0, belowAtAll === 0];
@@ -52,13 +54,13 @@ function parserFor({ clocks, above, below, aboveAtAll, belowAtAll }: Misfits): s
   return isAbove ? DEFAULT_PARSER : HOST_FIRST_PARSER;
 }
 
-function misfits(text: string, titlesPart: boolean): Misfits {
-  const found: Misfits = { clocks: 0, above: 0, below: 0, aboveAtAll: 0, belowAtAll: 0 };
+function countMismatches(text: string, titlesAreDelimiters: boolean): Mismatches {
+  const found: Mismatches = { clocks: 0, above: 0, below: 0, aboveAtAll: 0, belowAtAll: 0 };
   let before: Line = 'none';
   for (let start = 0; start <= text.length; ) {
     const newline = text.indexOf('\n', start);
     const end = newline < 0 ? text.length : newline;
-    const line = kindOf(text.slice(start, end), titlesPart);
+    const line = classifyLine(text.slice(start, end), titlesAreDelimiters);
     if (before === 'clock') {
       if (line !== 'text') found.below++;
       if (line === 'clock' || line === 'none') found.belowAtAll++;
@@ -78,8 +80,8 @@ function misfits(text: string, titlesPart: boolean): Misfits {
   return found;
 }
 
-function kindOf(line: string, titlesPart: boolean): Line {
+function classifyLine(line: string, titlesAreDelimiters: boolean): Line {
   if (line.trim() === '') return 'blank';
   if (CLOCK.test(line)) return 'clock';
-  return titlesPart && TITLE.test(line.trimEnd()) ? 'none' : 'text';
+  return titlesAreDelimiters && TITLE.test(line.trimEnd()) ? 'none' : 'text';
 }

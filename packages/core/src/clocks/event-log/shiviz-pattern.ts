@@ -11,7 +11,7 @@ export const DEFAULT_PARSER = '(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})';
 export const HOST_FIRST_PARSER = '(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
 /** The format of GoVector with the option `UseTimestamps`: the time is before the process. */
 export const TIMED_PARSER = '(?<date>\\d+) (?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)';
-/** GoVector's title of a run then has a line above it with nothing but the time. */
+/** The trace delimiter of that format, which is preceded by a line with only the timestamp. */
 export const TIMED_DELIMITER = '^(?:\\d+ *\\n)?=== (?<trace>.*) ===$';
 /** Polder's format, which also has the kind of the event, and its percent-encoded key or `-`. */
 export const POLDER_PARSER = '(?<host>\\S*) (?<clock>{.*}) (?<kind>\\S*) (?<key>\\S*)\\n(?<event>.*)';
@@ -19,7 +19,7 @@ export const POLDER_DELIMITER = '^=== (?<trace>.*) ===$';
 
 export interface ShiVizPatterns {
   readonly parser: string;
-  /** null: the file has only one trace. */
+  /** Null if the file has only one trace. */
   readonly delimiter: string | null;
 }
 

@@ -3,9 +3,9 @@ import { decodeText } from '../../base/decode-text.ts';
 import { PolderError } from '../../base/error.ts';
 import { ClockScanner } from './clock-scanner.ts';
 import { type EventId, type EventKind } from './event.ts';
-import { type EventLogResult, logOf } from './event-log.ts';
+import { type EventLogResult, logFromTable } from './event-log.ts';
 import { EventTable, MAX_COUNT } from './event-table.ts';
-import { headerOf } from './shiviz-header.ts';
+import { parseHeader } from './shiviz-header.ts';
 import { compile, DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns } from './shiviz-pattern.ts';
 import { unescapeText } from './shiviz-text.ts';
 
@@ -21,7 +21,7 @@ export interface Trace {
   readonly skipped: { readonly count: number; readonly firstLine: number };
 }
 
-const BLANKS_AT_END = /^(=== .* ===|\S+ \{.*\}(?: (?:local|send|receive|-) \S+)?)[ \t]+$/gm;
+const TRAILING_BLANKS = /^(=== .* ===|\S+ \{.*\}(?: (?:local|send|receive|-) \S+)?)[ \t]+$/gm;
 const KNOWN_PARSERS = [DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER];
 
 /**
@@ -34,16 +34,16 @@ export function readShiViz(source: string | Uint8Array, given: Partial<ShiVizPat
   checkArgument(SOURCE, source, 'source', usage);
   checkArgument(PATTERNS, given, 'patterns', usage);
   const decoded = decodeText(source);
-  const { parser, delimiter, bodyStart } = headerOf(decoded, given);
+  const { parser, delimiter, bodyStart } = parseHeader(decoded, given);
   // These patterns require that a line ends after its clock or title.
-  const unified = KNOWN_PARSERS.includes(parser) ? decoded.replace(BLANKS_AT_END, '$1') : decoded;
+  const normalized = KNOWN_PARSERS.includes(parser) ? decoded.replace(TRAILING_BLANKS, '$1') : decoded;
   const traces: Trace[] = [];
-  let line = 1 + newlines(unified, 0, bodyStart);
+  let line = 1 + countNewlines(normalized, 0, bodyStart);
   let end = bodyStart;
-  for (const section of sections(unified, bodyStart, delimiter)) {
-    line += newlines(unified, end, section.start);
+  for (const section of splitSections(normalized, bodyStart, delimiter)) {
+    line += countNewlines(normalized, end, section.start);
     end = section.start;
-    const body = unified.slice(section.start, section.end);
+    const body = normalized.slice(section.start, section.end);
     if (body.trim() !== '') traces.push(new TraceReader(parser, delimiter, line).read(body, section.label));
   }
   if (traces.length === 0) throw noEvents(parser, '');
@@ -56,7 +56,7 @@ interface Section {
   readonly end: number;
 }
 
-function sections(text: string, bodyStart: number, delimiter: string | null): Section[] {
+function splitSections(text: string, bodyStart: number, delimiter: string | null): Section[] {
   if (delimiter === null) return [{ label: '', start: bodyStart, end: text.length }];
   const found: Section[] = [];
   const pattern = compile(delimiter, []);
@@ -79,7 +79,7 @@ class TraceReader {
   readonly #parser: string;
   readonly #delimiter: string | null;
   readonly #pattern: RegExp;
-  /** Position of the first character that has not been read. */
+  /** Line number and offset of the first unread character. */
   #line: number;
   #position = 0;
   #skippedCount = 0;
@@ -90,7 +90,7 @@ class TraceReader {
     this.#delimiter = delimiter;
     this.#line = line;
     const known = KNOWN_PARSERS.includes(parser);
-    // Asking for the positions of groups is slow. For the known patterns they are known.
+    // The `d` flag (group indices) is slow, and the built-in patterns do not need it.
     this.#pattern = compile(parser, ['host', 'clock', 'event'], known ? '' : 'd');
   }
 
@@ -103,12 +103,12 @@ class TraceReader {
     this.#skip(body, body.length);
     if (this.#table.size === 0) throw noEvents(this.#parser, label);
     const skipped = { count: this.#skippedCount, firstLine: this.#skippedLine };
-    return { label, result: logOf(this.#table), skipped };
+    return { label, result: logFromTable(this.#table), skipped };
   }
 
   #add(body: string, match: RegExpExecArray): void {
     const groups = match.groups as Record<string, string | undefined>;
-    const own = this.#parser === POLDER_PARSER;
+    const isPolderFormat = this.#parser === POLDER_PARSER;
     const clock = groups['clock'] ?? '';
     const end = match.index + match[0].length;
     const clockAt =
@@ -118,9 +118,9 @@ class TraceReader {
     const text = groups['event'] ?? '';
     const event = this.#table.append(
       this.#table.slotOf(groups['host'] ?? ''),
-      kindOf(groups['kind']),
-      own ? decodeKey(key) : key,
-      own ? unescapeText(text) : text,
+      parseKind(groups['kind']),
+      isPolderFormat ? decodeKey(key) : key,
+      isPolderFormat ? unescapeText(text) : text,
       this.#line,
     );
     this.#readClock(event, clock);
@@ -129,7 +129,7 @@ class TraceReader {
 
   #readClock(event: EventId, json: string): void {
     if (this.#scanner.scan(event, json)) return;
-    const counts = countsOf(json);
+    const counts = parseCounts(json);
     if (counts === undefined) {
       this.#table.defects.set(event, 'its clock is not JSON');
       return;
@@ -162,13 +162,13 @@ class TraceReader {
   }
 
   #advance(body: string, to: number): void {
-    this.#line += newlines(body, this.#position, to);
+    this.#line += countNewlines(body, this.#position, to);
     this.#position = to;
   }
 }
 
 /** Returns undefined if the text is not JSON. TLA+ prints a clock as a string with escaped quotes. */
-function countsOf(json: string): unknown {
+function parseCounts(json: string): unknown {
   try {
     return JSON.parse(json.startsWith('{\\"') ? JSON.parse(`"${json}"`) : json);
   } catch {
@@ -176,7 +176,7 @@ function countsOf(json: string): unknown {
   }
 }
 
-function kindOf(text: string | undefined): EventKind | null {
+function parseKind(text: string | undefined): EventKind | null {
   return text === 'local' || text === 'send' || text === 'receive' ? text : null;
 }
 
@@ -189,7 +189,7 @@ function decodeKey(text: string | null): string | null {
   }
 }
 
-function newlines(text: string, from: number, to: number): number {
+function countNewlines(text: string, from: number, to: number): number {
   let count = 0;
   for (let at = text.indexOf('\n', from); at >= 0 && at < to; at = text.indexOf('\n', at + 1)) count++;
   return count;

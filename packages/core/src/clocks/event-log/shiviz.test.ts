@@ -10,14 +10,14 @@ import { DEFAULT_PARSER, HOST_FIRST_PARSER, POLDER_PARSER, type ShiVizPatterns }
 import { readShiViz } from './shiviz-reader.ts';
 import { formatShiViz, writeShiViz } from './shiviz-writer.ts';
 
-function logsOf(text: string, given?: Partial<ShiVizPatterns>): { label: string; log: EventLog }[] {
+function readLogs(text: string, given?: Partial<ShiVizPatterns>): { label: string; log: EventLog }[] {
   return readShiViz(text, given).map(({ label, result }) => {
     if (result.type === 'malformed') throw new Error(`line ${result.problem.line}: ${result.problem.reason}`);
     return { label, log: result.log };
   });
 }
 
-function eventsOf(log: EventLog): LoggedEvent[] {
+function listEvents(log: EventLog): LoggedEvent[] {
   return Array.from({ length: log.size }, (_, id) => {
     const { process, clock, kind, key, text } = log.event(id);
     return { process, clock, kind, key, text };
@@ -27,7 +27,7 @@ function eventsOf(log: EventLog): LoggedEvent[] {
 const comparable = (events: readonly LoggedEvent[]): unknown =>
   events.map((event) => ({ ...event, clock: event.clock.toString() }));
 
-function codeOf(action: () => unknown): string {
+function catchCode(action: () => unknown): string {
   try {
     action();
     return 'nothing thrown';
@@ -37,7 +37,7 @@ function codeOf(action: () => unknown): string {
   }
 }
 
-describe('what Polder writes', () => {
+describe('Polder’s output', () => {
   test('can be read again with kinds, keys and any text, in several traces (SV1)', () => {
     const nasty = fc.constantFrom(
       '',
@@ -67,9 +67,9 @@ describe('what Polder writes', () => {
           label: name,
           events: run.events.map((event, i) => ({ ...event, text: texts[i] ?? event.text, key: keys[i] ?? event.key })),
         }));
-        const read = logsOf(writeShiViz(written));
+        const read = readLogs(writeShiViz(written));
         expect(read.map((each) => each.label)).toEqual(written.map((each) => each.label.replace(/^=/, ' =')));
-        read.forEach(({ log }, i) => expect(comparable(eventsOf(log))).toEqual(comparable(written[i]?.events ?? [])));
+        read.forEach(({ log }, i) => expect(comparable(listEvents(log))).toEqual(comparable(written[i]?.events ?? [])));
       }),
       { numRuns: 60 },
     );
@@ -79,14 +79,14 @@ describe('what Polder writes', () => {
     fc.assert(
       fc.property(randomRun, ({ events }) => {
         const written = events.map((event, i) => ({ ...event, text: i % 3 === 0 ? 'two\nlines' : event.text }));
-        const [read] = logsOf(writeShiViz([{ label: '', events: written }], 'default'));
+        const [read] = readLogs(writeShiViz([{ label: '', events: written }], 'default'));
         const expected = written.map((event) => ({
           ...event,
           kind: null,
           key: null,
           text: event.text.replace('\n', ' '),
         }));
-        expect(comparable(eventsOf(read?.log as EventLog))).toEqual(comparable(expected));
+        expect(comparable(listEvents(read?.log as EventLog))).toEqual(comparable(expected));
       }),
       { numRuns: 60 },
     );
@@ -98,14 +98,14 @@ describe('what Polder writes', () => {
     expect(formatShiViz({ ...event, clock }, 'polder')).toBe('a {"a":1} send k%201\nasks\\nb\n');
     expect(formatShiViz({ ...event, clock }, 'default')).toBe('asks b\na {"a":1}\n');
     expect(writeShiViz([]).split('\n')).toEqual([POLDER_PARSER, '^=== (?<trace>.*) ===$', '']);
-    expect(codeOf(() => formatShiViz({ ...event, clock, process: 'a b' }, 'polder'))).toBe('InvalidProcessName');
+    expect(catchCode(() => formatShiViz({ ...event, clock, process: 'a b' }, 'polder'))).toBe('InvalidProcessName');
   });
 });
 
 const DEFAULT_BODY = 'asks\na {"a":1}\nhears\nb {"b":1, "a":1}\n';
 const HOST_FIRST_BODY = 'a {"a":1}\nasks\nb {"b":1, "a":1}\nhears\n';
 
-describe('what others write', () => {
+describe('logs of other tools', () => {
   test.each([
     ['the default pattern, named in the file', `${DEFAULT_PARSER}\n\n${DEFAULT_BODY}`],
     ['the default pattern, as an empty first line', `\n\n${DEFAULT_BODY}`],
@@ -116,8 +116,8 @@ describe('what others write', () => {
     ['blank lines between events', DEFAULT_BODY.replace('hears', '\n\nhears')],
     ['zero counts for those that are not known yet', DEFAULT_BODY.replace('"a":1}', '"a":1, "b":0}')],
   ])('%s (SV4)', (_, text) => {
-    const [read] = logsOf(text);
-    expect(comparable(eventsOf(read?.log as EventLog))).toEqual([
+    const [read] = readLogs(text);
+    expect(comparable(listEvents(read?.log as EventLog))).toEqual([
       { process: 'a', clock: '{"a":1}', kind: null, key: null, text: 'asks' },
       { process: 'b', clock: '{"a":1,"b":1}', kind: null, key: null, text: 'hears' },
     ]);
@@ -138,45 +138,45 @@ describe('what others write', () => {
   ])('events keep their texts with %s (SV14)', (_, source) => {
     const [trace] = readShiViz(source);
     const log = trace?.result.type === 'valid' ? trace.result.log : null;
-    expect(log && eventsOf(log).map(({ process, text }) => `${process} ${text}`)).toEqual(['a asks', 'b hears']);
+    expect(log && listEvents(log).map(({ process, text }) => `${process} ${text}`)).toEqual(['a asks', 'b hears']);
   });
 
   test('a log is rejected, with the patterns, if its events could be above or below their clocks (SV14)', () => {
     for (const text of [`Run 7\n${HOST_FIRST_BODY}`, `${DEFAULT_BODY}end\n`]) {
-      expect(codeOf(() => readShiViz(text))).toBe('UnknownPattern');
+      expect(catchCode(() => readShiViz(text))).toBe('UnknownPattern');
       expect(() => readShiViz(text)).toThrow(HOST_FIRST_PARSER);
     }
   });
 
   test('titles between traces are recognized without a header (SV6)', () => {
-    const traces = logsOf(`=== one ===\n${HOST_FIRST_BODY}=== two ===\n${HOST_FIRST_BODY}`);
+    const traces = readLogs(`=== one ===\n${HOST_FIRST_BODY}=== two ===\n${HOST_FIRST_BODY}`);
     expect(traces.map(({ label, log }) => [label, log.size])).toEqual([
       ['one', 2],
       ['two', 2],
     ]);
     const timed = HOST_FIRST_BODY.replace(/^(?=[ab] )/gm, '17 ');
-    expect(logsOf(`17  \n=== one ===\n${timed}17  \n=== two ===\n${timed}`)).toHaveLength(2);
+    expect(readLogs(`17  \n=== one ===\n${timed}17  \n=== two ===\n${timed}`)).toHaveLength(2);
     // A delimiter in the text of an event does not separate traces.
-    expect(logsOf(DEFAULT_BODY.replace('hears', '=== x ==='))).toHaveLength(1);
+    expect(readLogs(DEFAULT_BODY.replace('hears', '=== x ==='))).toHaveLength(1);
   });
 
   test('a pattern may have other named groups, and may be in the file or given separately, on one line or more (SV5)', () => {
     const parser = '\\[(?<date>[^\\]]*)\\] \\[(?<host>\\S*)\\] (?<clock>{.*}) (?<key>\\w+): (?<event>.*)';
     const body = '[10:00] [a] {"a" : 1} x: asks\n[10:01] [b] {"a" : 1, "b" : 1} x: hears\n';
-    for (const traces of [logsOf(`${parser}\n\n${body}`), logsOf(body, { parser })]) {
+    for (const traces of [readLogs(`${parser}\n\n${body}`), readLogs(body, { parser })]) {
       const log = traces[0]?.log as EventLog;
-      expect(eventsOf(log).map(({ key, text }) => `${key} ${text}`)).toEqual(['x asks', 'x hears']);
+      expect(listEvents(log).map(({ key, text }) => `${key} ${text}`)).toEqual(['x asks', 'x hears']);
     }
   });
 
   test('traces are separated by the delimiter and named by its group, and each has its own clocks (SV6)', () => {
     const delimiter = '^## (?<trace>\\w+)$';
     const text = `${DEFAULT_PARSER}\n${delimiter}\n## one\n${DEFAULT_BODY}## two\n${DEFAULT_BODY}\n## three\n`;
-    expect(logsOf(text).map(({ label, log }) => [label, log.size])).toEqual([
+    expect(readLogs(text).map(({ label, log }) => [label, log.size])).toEqual([
       ['one', 2],
       ['two', 2],
     ]);
-    const unnamed = logsOf(`${DEFAULT_BODY}\n=====\n${DEFAULT_BODY}`, { delimiter: '^=+$' });
+    const unnamed = readLogs(`${DEFAULT_BODY}\n=====\n${DEFAULT_BODY}`, { delimiter: '^=+$' });
     expect(unnamed.map(({ label, log }) => [label, log.size])).toEqual([
       ['', 2],
       ['', 2],
@@ -199,8 +199,8 @@ test('the joined files of several processes are one log, and their headers are i
   );
 });
 
-describe('what is wrong with a log', () => {
-  const problemIn = (text: string, given?: Partial<ShiVizPatterns>): [number, string, string] => {
+describe('malformed logs', () => {
+  const findProblem = (text: string, given?: Partial<ShiVizPatterns>): [number, string, string] => {
     for (const { result } of readShiViz(text, given)) {
       if (result.type === 'malformed')
         return [result.problem.line, result.problem.reason, result.problem.expected.toString()];
@@ -212,12 +212,12 @@ describe('what is wrong with a log', () => {
     const wrong = DEFAULT_BODY.replace('"b":1, ', '');
     const expected = '{"a":1,"b":1}';
     const reason = 'its clock does not count the event itself: "b" is missing or 0';
-    expect(problemIn(wrong)).toEqual([4, reason, expected]);
-    expect(problemIn(`\n\n${wrong}`)).toEqual([6, reason, expected]);
-    expect(problemIn(`\n^--$\n${DEFAULT_BODY}--\nnoise\n\n${wrong}`)).toEqual([13, reason, expected]);
-    expect(problemIn(HOST_FIRST_BODY.replace('"b":1, ', ''))).toEqual([3, reason, expected]);
+    expect(findProblem(wrong)).toEqual([4, reason, expected]);
+    expect(findProblem(`\n\n${wrong}`)).toEqual([6, reason, expected]);
+    expect(findProblem(`\n^--$\n${DEFAULT_BODY}--\nnoise\n\n${wrong}`)).toEqual([13, reason, expected]);
+    expect(findProblem(HOST_FIRST_BODY.replace('"b":1, ', ''))).toEqual([3, reason, expected]);
     const parser = '(?<event>.*)\\n+(?<host>\\S+)\\n(?<clock>{.*})';
-    expect(problemIn('asks\na\n{"a":1}\nhears\n\nb\n{"a":1}\n', { parser })).toEqual([7, reason, expected]);
+    expect(findProblem('asks\na\n{"a":1}\nhears\n\nb\n{"a":1}\n', { parser })).toEqual([7, reason, expected]);
   });
 
   test.each([
@@ -228,7 +228,7 @@ describe('what is wrong with a log', () => {
     ['{"b":1, "a":1e99}', 'it counts 1e+99 events of "a"'],
     ['{"b":1, "a":{}}', 'it counts {} events of "a"'],
   ])('an error names the line of a clock %s (SV8, C4)', (clock, says) => {
-    const [line, reason] = problemIn(`asks\na {"a":1}\nhears\nb ${clock}\n`);
+    const [line, reason] = findProblem(`asks\na {"a":1}\nhears\nb ${clock}\n`);
     expect(line).toBe(4);
     expect(reason).toContain(says);
   });
@@ -240,22 +240,22 @@ describe('what is wrong with a log', () => {
   });
 
   test('a file without events, and an invalid pattern, are rejected with a code (SV10)', () => {
-    expect(codeOf(() => readShiViz(''))).toBe('NoEvents');
-    expect(codeOf(() => readShiViz('just\nsome\ntext\n'))).toBe('NoEvents');
-    expect(codeOf(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>.*) (?<clock>.*)' }))).toBe('MalformedPattern');
-    expect(codeOf(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>(?<clock>(?<event>' }))).toBe('MalformedPattern');
-    expect(codeOf(() => readShiViz(DEFAULT_BODY, { delimiter: 'x*' }))).toBe('MalformedPattern');
-    expect(codeOf(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>)(?<clock>)(?<event>)' }))).toBe('NoEvents');
-    expect(codeOf(() => readShiViz(`x\n${'h'.repeat(300)} {"a":1}`))).toBe('InvalidMemberId');
+    expect(catchCode(() => readShiViz(''))).toBe('NoEvents');
+    expect(catchCode(() => readShiViz('just\nsome\ntext\n'))).toBe('NoEvents');
+    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>.*) (?<clock>.*)' }))).toBe('MalformedPattern');
+    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>(?<clock>(?<event>' }))).toBe('MalformedPattern');
+    expect(catchCode(() => readShiViz(DEFAULT_BODY, { delimiter: 'x*' }))).toBe('MalformedPattern');
+    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>)(?<clock>)(?<event>)' }))).toBe('NoEvents');
+    expect(catchCode(() => readShiViz(`x\n${'h'.repeat(300)} {"a":1}`))).toBe('InvalidMemberId');
   });
 
   test('too many processes are rejected with a code (SV11)', () => {
     const lines = Array.from({ length: 1025 }, (_, i) => `x\np${i} {"p${i}":1}\n`);
-    expect(codeOf(() => readShiViz(lines.join('')))).toBe('EventLogLimit');
-    expect(logsOf(lines.slice(1).join(''))[0]?.log.processes.length).toBe(1024);
+    expect(catchCode(() => readShiViz(lines.join('')))).toBe('EventLogLimit');
+    expect(readLogs(lines.slice(1).join(''))[0]?.log.processes.length).toBe(1024);
   });
 
-  test('a changed file gives traces or an error code, and an error about a clock names a line of the file (SV13)', () => {
+  test('a mutated file yields traces or an error code, and clock errors point to a real line (SV13)', () => {
     const edit = fc.record({
       at: fc.nat(),
       gone: fc.nat(6),
@@ -269,7 +269,7 @@ describe('what is wrong with a log', () => {
           const where = at % (text.length + 1);
           text = text.slice(0, where) + put + text.slice(where + gone);
         }
-        const code = codeOf(() => {
+        const code = catchCode(() => {
           for (const { result } of readShiViz(text)) {
             if (result.type !== 'malformed') continue;
             expect(text.split('\n')[result.problem.line - 1]).toContain(result.problem.process);

@@ -2,8 +2,8 @@
 import { checkArgument, NON_NEGATIVE, objectWith } from '../../base/argument-checks.ts';
 import { withoutColours } from '../../base/decode-text.ts';
 import { type Chart, ChartBuilder } from '../chart.ts';
-import { chartSvg, chartText, shortened } from '../chart-drawing.ts';
-import { directCauses, stepsInto } from './causal-chain.ts';
+import { chartSvg, chartText, truncate } from '../chart-drawing.ts';
+import { directCauses, directPredecessors } from './causal-chain.ts';
 import { type EventId, type StoredEvent } from './event.ts';
 import { type EventLog, LOG } from './event-log.ts';
 
@@ -17,7 +17,7 @@ export interface SpaceTimeRow {
   readonly event: StoredEvent;
   /** The column of its process, from 0. */
   readonly column: number;
-  /** The rows from which messages arrived: events of other processes of which this event learned directly. */
+  /** Rows of the events on other processes that are direct causes of this one. */
   readonly from: readonly number[];
 }
 
@@ -48,18 +48,18 @@ export function layOut(log: EventLog, limit: number = Number.POSITIVE_INFINITY):
 
 function causalOrder(log: EventLog, limit: number): EventId[] {
   const order: EventId[] = [];
-  const placed = new Set<EventId>();
+  const emitted = new Set<EventId>();
   // Searches depth first without recursion, because a chain can be as long as the log.
   for (let next = 0; next < log.size && order.length < limit; next++) {
-    const open = [next];
-    while (open.length > 0 && order.length < limit) {
-      const event = open.at(-1) as EventId;
-      const missing = placed.has(event) ? undefined : stepsInto(log, event).find((cause) => !placed.has(cause));
-      if (missing !== undefined) open.push(missing);
+    const stack = [next];
+    while (stack.length > 0 && order.length < limit) {
+      const event = stack.at(-1) as EventId;
+      const missing = emitted.has(event) ? undefined : directPredecessors(log, event).find((cause) => !emitted.has(cause));
+      if (missing !== undefined) stack.push(missing);
       else {
-        open.pop();
-        if (placed.has(event)) continue;
-        placed.add(event);
+        stack.pop();
+        if (emitted.has(event)) continue;
+        emitted.add(event);
         order.push(event);
       }
     }
@@ -67,7 +67,7 @@ function causalOrder(log: EventLog, limit: number): EventId[] {
   return order;
 }
 
-function chartOf({ processes, rows }: SpaceTime): Chart {
+function toChart({ processes, rows }: SpaceTime): Chart {
   const builder = new ChartBuilder();
   for (const process of processes) builder.lanes.push({ name: printableText(process), type: 'process' });
   for (const [x, { id, event, column, from }] of rows.entries()) {
@@ -84,22 +84,22 @@ function chartOf({ processes, rows }: SpaceTime): Chart {
 /** Returns a space-time diagram with at most `limit` events as plain text. */
 export function spaceTimeText(log: EventLog, limit: number = Number.POSITIVE_INFINITY): string {
   const spaceTime = layOut(log, limit);
-  const chart = chartOf(spaceTime);
-  const columns = chart.lanes.map(({ name }) => Array.from(shortened(name, MAX_NAME_LENGTH)).length + 2);
-  // An event can learn of several others at once, so its label names them, and no arrow is drawn.
+  const chart = toChart(spaceTime);
+  const columns = chart.lanes.map(({ name }) => Array.from(truncate(name, MAX_NAME_LENGTH)).length + 2);
+  // An event can have several direct causes, so its label lists them instead of drawing arrows.
   const { header, rows } = chartText(chart, columns, { lane: '│', spans: {}, mark: '●', arrows: null });
   const lines = [header, ...rows.map(({ mark, lanes }) => `${lanes}${mark.label}`.trimEnd())];
-  return [...lines, ...notesOf(spaceTime)].join('\n');
+  return [...lines, ...truncationNotes(spaceTime)].join('\n');
 }
 
 /** Returns a space-time diagram with at most `limit` events as an SVG file. Tooltips show the clocks. */
 export function spaceTimeSvg(log: EventLog, limit: number = Number.POSITIVE_INFINITY): string {
   const spaceTime = layOut(log, limit);
   const title = `Space-time diagram: ${spaceTime.rows.length} events of ${spaceTime.processes.length} processes`;
-  return chartSvg(chartOf(spaceTime), { title, notes: notesOf(spaceTime) });
+  return chartSvg(toChart(spaceTime), { title, notes: truncationNotes(spaceTime) });
 }
 
-function notesOf({ leftOut }: SpaceTime): string[] {
+function truncationNotes({ leftOut }: SpaceTime): string[] {
   return leftOut === 0 ? [] : [`… and ${leftOut} more events`];
 }
 

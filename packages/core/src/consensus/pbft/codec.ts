@@ -1,6 +1,6 @@
 /** The encoding of messages. Each has only one, so that members sign exactly what they send. Messages that are too long are rejected. */
 
-import { type ByteReader, type ByteWriter, encoded, encodedBriefly } from '../../base/bytes.ts';
+import { type ByteReader, type ByteWriter, encoded, encodeShortLived } from '../../base/bytes.ts';
 import {
   bool,
   bounded,
@@ -100,7 +100,7 @@ export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage
 
 /** Returns the bytes to sign: everything but the signature. They begin with the type, so that no statement can pass for another one. */
 export function contentOf(signed: Unsigned<Signed>): Uint8Array {
-  return encodedBriefly((writer) => unsignedCodec.encode(writer, signed));
+  return encodeShortLived((writer) => unsignedCodec.encode(writer, signed));
 }
 
 export function encodeBatch(requests: readonly Request[]): Uint8Array {

@@ -1,6 +1,6 @@
 /** The records of a member's log, which contain everything that it must remember after a restart. */
 
-import { ByteReader, encodedBriefly } from '../../base/bytes.ts';
+import { ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { bytes, list, messages, orNull, pair, record, varint } from '../codecs.ts';
 import { batchCodec, certificateCodec, only, proofCodec } from './codec.ts';
 import type { Certificate, Checkpoint, NewView, Request, Vote } from './message.ts';
@@ -60,7 +60,7 @@ export const recordCodec = messages<PbftRecord>(TYPES, {
 });
 
 export function encodePbftRecord(saved: PbftRecord): Uint8Array {
-  return encodedBriefly((writer) => recordCodec.encode(writer, saved));
+  return encodeShortLived((writer) => recordCodec.encode(writer, saved));
 }
 
 /** Throws `MalformedBytes`. */

@@ -2,7 +2,7 @@
  * Runs a PBFT member on a World. The member itself executes requests, so this host applies nothing (`consensus/pbft/SPEC.md`).
  */
 import { assert } from '../../base/assert.ts';
-import { type ByteReader, encodedBriefly } from '../../base/bytes.ts';
+import { type ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { type Archive, archivePart, bool, list, varint } from '../../consensus/codecs.ts';
 import type { PbftEffect } from '../../consensus/pbft/contract.ts';
@@ -151,7 +151,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
 
   #frameOf(message: PbftMessage | Reply): Uint8Array {
     if (this.#newest?.message !== message) {
-      this.#newest = { message, frame: encodedBriefly((writer) => writePbftMessage(writer, message)) };
+      this.#newest = { message, frame: encodeShortLived((writer) => writePbftMessage(writer, message)) };
     }
     return this.#newest.frame;
   }
