@@ -9,9 +9,9 @@ export type SenderStatus =
   | 'heard'
   /** A committed configuration has removed it. */
   | 'removed'
-  /** Its member number is bound to another data directory. */
+  /** Its member ID is bound to another data directory. */
   | 'replaced'
-  /** Its member number is reserved, and no process has claimed it yet. */
+  /** Its member ID is reserved, and no process has claimed it yet. */
   | 'unclaimed';
 
 /** The replies to a sender that is not admitted. */
@@ -26,15 +26,15 @@ export interface AdmissionOptions<Message extends { readonly type: string }> {
   /** The message types that only leaders send. */
   readonly leaderTypes: readonly Message['type'][];
   /**
-   * The message types that only voters send. If such a sender's number still looks unclaimed here, the entry that
-   * claims it is on its way, perhaps in this very message.
+   * The message types that only voters send. If such a sender's ID still looks unclaimed here, the entry that claims it
+   * is in flight, perhaps in this very message.
    */
   readonly voterTypes: readonly Message['type'][];
   /** The message type with which a leader transfers leadership. */
   readonly handOver: Message['type'];
 }
 
-type Received<Message> = Extract<ReplicaEvent<Message>, { type: 'receive' }>;
+type ReceiveEvent<Message> = Extract<ReplicaEvent<Message>, { type: 'receive' }>;
 
 /** Admits only messages from members of this cluster, and tells other senders why they are rejected. */
 export class Admission<Message extends { readonly type: string }> {
@@ -45,7 +45,7 @@ export class Admission<Message extends { readonly type: string }> {
   }
 
   /** Returns the message if the replica must handle it, otherwise null. */
-  admit({ from, directory, cluster, message }: Received<Message | RejectionMessage>): Message | null {
+  admit({ from, directory, cluster, message }: ReceiveEvent<Message | RejectionMessage>): Message | null {
     const { context, clusterIdentity, registration, judge, leader, leaderTypes, voterTypes, handOver } = this.#options;
     if (isNotAMember(message)) {
       clusterIdentity.onNotAMember(from, message, cluster);

@@ -1,4 +1,4 @@
-/** One replica on a test bench: the test passes events in by hand and looks at the effects. */
+/** A test harness for one replica: the test feeds in events and inspects the effects. */
 import { ByteReader, ByteWriter, utf8 } from '../base/bytes.ts';
 import type { Effect, Entry, LogRecord, Outbox, Recovered, Replica, ReplicaEvent, ReplicaStatus } from './replica.ts';
 
@@ -8,8 +8,8 @@ export const HEARTBEAT_US = 100_000;
 export const PROPOSAL_US = 5_000_000;
 
 type Typed = { readonly type: string };
-type Of<Union extends Typed, T extends Union['type']> = Extract<Union, { type: T }>;
-type Send<Message, T extends string> = Of<Effect<Message>, 'send'> & {
+type OfType<Union extends Typed, T extends Union['type']> = Extract<Union, { type: T }>;
+type Send<Message, T extends string> = OfType<Effect<Message>, 'send'> & {
   readonly message: Extract<Message, { type: T }>;
 };
 
@@ -23,7 +23,7 @@ export function directoryOf(member: number): number {
   return 100 + member;
 }
 
-/** An entry that member 2 proposed, or without a command a leader's no-op. */
+/** Creates an entry proposed by member 2, or a leader's no-op if there is no command. */
 export function entry(index: number, term: number, command = ''): Entry {
   const origin = command === '' ? null : { member: 2, boot: 1, sequence: index, acknowledgedThrough: 0 };
   return { index, term, origin, command: utf8(command) };
@@ -47,10 +47,10 @@ export abstract class Bench<Message extends Typed> {
     this.members = Array.from({ length: members }, (_, i) => i + 1);
     this.others = this.members.filter((other) => other !== member);
     this.#create = (outbox) => create(member, this.members, outbox);
-    this.#replica = this.#make();
+    this.#replica = this.#createReplica();
   }
 
-  #make(): Replica<Message> {
+  #createReplica(): Replica<Message> {
     return this.#create({
       put: (effect) => {
         this.effects.push(effect);
@@ -74,12 +74,12 @@ export abstract class Bench<Message extends Typed> {
     return this.effects.slice(before);
   }
 
-  /** `cluster` is the one that the sender names. Earlier releases name none. */
+  /** `cluster` is the sender's cluster id. Earlier releases send none. */
   receive(from: number, message: Message, cluster?: number): Effect<Message>[] {
     return this.step({ type: 'receive', from, directory: directoryOf(from), cluster, message });
   }
 
-  /** Lets time pass and then sends a tick. */
+  /** Advances the clock and then sends a tick. */
   pass(us: number): Effect<Message>[] {
     this.nowUs += us;
     return this.step({ type: 'tick' });
@@ -132,10 +132,10 @@ export abstract class Bench<Message extends Typed> {
     return writer.finish();
   }
 
-  /** Continues with a new replica that knows only the saved bytes. */
+  /** Replaces the replica by a new one that is loaded from its saved state. */
   reload(): void {
     const reader = new ByteReader(this.saved());
-    this.#replica = this.#make();
+    this.#replica = this.#createReplica();
     this.#replica.load(reader);
     reader.end();
   }
@@ -144,8 +144,8 @@ export abstract class Bench<Message extends Typed> {
 export function of<Message, T extends Effect<Message>['type']>(
   effects: readonly Effect<Message>[],
   type: T,
-): Of<Effect<Message>, T>[] {
-  return effects.filter((effect): effect is Of<Effect<Message>, T> => effect.type === type);
+): OfType<Effect<Message>, T>[] {
+  return effects.filter((effect): effect is OfType<Effect<Message>, T> => effect.type === type);
 }
 
 export function sends<Message extends Typed, T extends Message['type']>(
@@ -161,8 +161,8 @@ export function sends<Message extends Typed, T extends Message['type']>(
 export function persists<T extends LogRecord['type']>(
   effects: readonly Effect<unknown>[],
   type: T,
-): { readonly mark: number; readonly record: Of<LogRecord, T> }[] {
+): { readonly mark: number; readonly record: OfType<LogRecord, T> }[] {
   return of(effects, 'persist').filter(
-    (persist): persist is typeof persist & { readonly record: Of<LogRecord, T> } => persist.record.type === type,
+    (persist): persist is typeof persist & { readonly record: OfType<LogRecord, T> } => persist.record.type === type,
   );
 }

@@ -13,7 +13,7 @@ type Effects = readonly Effect<RaftMessage | PaxosMessage>[];
 interface Start {
   /** Index of the last entry in the member's state. */
   readonly snapshotIndex?: number;
-  /** The log binds the member's cluster to number 0. */
+  /** Directory bindings. The one for member 0 holds the cluster id. */
   readonly directories: ReadonlyMap<number, number>;
   readonly entries?: readonly Entry[];
   readonly registered?: boolean;
@@ -23,7 +23,7 @@ interface Start {
 interface Subject {
   readonly bench: { pass(us: number): unknown; persisted(): unknown; status(): ReplicaStatus };
   readonly effects: Effects;
-  /** Another member leads, and sends entries that follow nothing. */
+  /** Delivers a leader's message with entries from the start of the log. */
   claim(from: number, term: number, entries: readonly Entry[], cluster?: number): Effects;
   hear(from: number, message: SharedMessage, cluster?: number): Effects;
 }
@@ -52,16 +52,16 @@ function paxos({ directories, entries = [], registered = true, snapshotIndex = 0
   };
 }
 
-/** The entry with which a first leader founds a cluster. */
-function opening(members: readonly number[], term: number): Entry {
+/** The initial configuration entry, with which the first leader bootstraps a cluster. */
+function bootstrapEntry(members: readonly number[], term: number): Entry {
   return { index: 1, term, origin: null, command: encodeConfiguration(initialConfiguration(members)) };
 }
 
-const BOUND = [1, 2, 3].map((id): [number, number] => [id, directoryOf(id)]);
-const bound = (cluster: number): ReadonlyMap<number, number> => new Map([...BOUND, [0, cluster]]);
-const stranger = { type: 'stranger', directory: directoryOf(1), number: 4 } as const;
-/** Ids of clusters that were founded with this list, as long as nothing is known to be committed. */
-const founded = (members: readonly number[]): { readonly ours: number; readonly another: number } => {
+const BINDINGS = [1, 2, 3].map((id): [number, number] => [id, directoryOf(id)]);
+const bindingsWith = (cluster: number): ReadonlyMap<number, number> => new Map([...BINDINGS, [0, cluster]]);
+const notAMember = { type: 'stranger', directory: directoryOf(1), number: 4 } as const;
+/** Returns two tentative ids of clusters that were bootstrapped with this member list. */
+const tentativeIds = (members: readonly number[]): { readonly ours: number; readonly another: number } => {
   const leader = new RaftBench({ members: members.length }).lead();
   const ours = leader.status().cluster ?? 0;
   return { ours, another: ours + 1 };
@@ -71,17 +71,17 @@ describe.each([
   ['Raft', raft],
   ['Multi-Paxos', paxos],
 ])('a member of %s', (_, start) => {
-  const member = (cluster: number): Subject => start({ directories: bound(cluster), entries: [opening([1, 2, 3], 2)] });
+  const member = (cluster: number): Subject => start({ directories: bindingsWith(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
   const blank = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
     start({ directories, registered: false });
-  const registered = (): Subject => start({ directories: new Map(BOUND) });
+  const registered = (): Subject => start({ directories: new Map(BINDINGS) });
 
-  it('follows no leader of another cluster, even if that has the same members, and says so (RI36, PI22)', () => {
-    const { ours, another } = founded([1, 2, 3]);
+  it('rejects and warns about a leader of another cluster, even one with the same members (RI36, PI22)', () => {
+    const { ours, another } = tentativeIds([1, 2, 3]);
     const [own, foreign] = [ours, another].map((tentative) => tentative % 2 ** 48) as [number, number];
     for (const cluster of [foreign, 7]) {
       const subject = member(own);
-      const effects = subject.claim(2, 9, [opening([1, 2, 3], 9)], cluster);
+      const effects = subject.claim(2, 9, [bootstrapEntry([1, 2, 3], 9)], cluster);
       expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0, cluster: own });
       expect(of(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
       expect(sends(effects, 'stranger', 2)).toMatchObject([{ message: { directory: directoryOf(2), number: 4 } }]);
@@ -92,7 +92,7 @@ describe.each([
     expect(subject.bench.status().leader).toBe(2);
   });
 
-  it('follows a leader that names no cluster only if that is one of its own members (RI36, PI22)', () => {
+  it('follows a leader without a cluster id only if it is in the configuration (RI36, PI22)', () => {
     const subject = member(7);
     expect(subject.claim(4, 9, [])).toEqual([]);
     expect(subject.bench.status()).toMatchObject({ term: 2, leader: 0 });
@@ -100,38 +100,38 @@ describe.each([
     expect(subject.bench.status()).toMatchObject({ term: 9, leader: 2 });
   });
 
-  it('gives a cluster of an earlier release an id if it is the only member, and then follows nobody (RI36, PI22)', () => {
-    const nameless = 2 ** 48 - 1;
+  it('assigns an id to a legacy single-member cluster, and then rejects legacy leaders (RI36, PI22)', () => {
+    const legacyId = 2 ** 48 - 1;
     const [alone, together] = [[1], [1, 2, 3]].map((members) =>
-      start({ directories: new Map(BOUND), entries: [opening(members, 2)] }),
+      start({ directories: new Map(BINDINGS), entries: [bootstrapEntry(members, 2)] }),
     ) as [Subject, Subject];
-    for (const subject of [alone, together]) subject.claim(2, 9, [], nameless);
+    for (const subject of [alone, together]) subject.claim(2, 9, [], legacyId);
     expect([alone.bench.status().leader, together.bench.status().leader]).toEqual([0, 2]);
   });
 
-  it('takes the id of a cluster that others found with the same list, and records it before the first entry (RI36, PI22)', () => {
-    const { ours, another } = founded([1, 2, 3]);
+  it('adopts the id of a cluster bootstrapped with the same list, and persists it first (RI36, PI22)', () => {
+    const { ours, another } = tentativeIds([1, 2, 3]);
     const subject = registered();
-    subject.claim(2, 1, [opening([1, 2, 3], 1)], ours);
+    subject.claim(2, 1, [bootstrapEntry([1, 2, 3], 1)], ours);
     const records = of(subject.effects, 'persist').map(({ record }) => record);
     const named = records.findIndex(({ type }) => type === 'directory');
     expect(records[named]).toEqual({ type: 'directory', member: 0, directory: ours });
     expect(records.findIndex(({ type }) => type === 'entry' || type === 'accepted')).toBeGreaterThan(named);
     // Another first leader may still prevail.
-    subject.claim(3, 8, [opening([1, 2, 3], 8)], another);
+    subject.claim(3, 8, [bootstrapEntry([1, 2, 3], 8)], another);
     expect(subject.bench.status()).toMatchObject({ leader: 3, cluster: another });
   });
 
-  it('hears nobody who founds a cluster with another list once it has an entry of its own one (RI36, PI22)', () => {
+  it('ignores a bootstrap with a different member list once it has an entry (RI36, PI22)', () => {
     const subject = registered();
-    subject.claim(2, 1, [opening([1, 2, 3], 1)], founded([1, 2, 3]).ours);
-    subject.claim(3, 8, [opening([1, 2, 3, 4, 5], 8)], founded([1, 2, 3, 4, 5]).ours);
+    subject.claim(2, 1, [bootstrapEntry([1, 2, 3], 1)], tentativeIds([1, 2, 3]).ours);
+    subject.claim(3, 8, [bootstrapEntry([1, 2, 3, 4, 5], 8)], tentativeIds([1, 2, 3, 4, 5]).ours);
     expect(subject.bench.status()).toMatchObject({ term: 1, leader: 2 });
   });
 
-  it('founds no cluster if a listed member has one already, but waits to be added, also after a restart (RI37, PI23)', () => {
+  it('waits to be added if a listed peer already has a cluster, even after a restart (RI37, PI23)', () => {
     const subject = blank();
-    const effects = subject.hear(2, stranger, 7);
+    const effects = subject.hear(2, notAMember, 7);
     expect(of(effects, 'waits')).toEqual([{ type: 'waits', told: 2, number: 4 }]);
     const records = persists(effects, 'directory').map(({ record }): [number, number] => [0, record.directory]);
     for (const waiting of [subject, blank(new Map(records))]) {
@@ -148,27 +148,27 @@ describe.each([
     }
   });
 
-  it('does not wait for another cluster if it has data, or if the answer was for an earlier directory (RI37, PI23)', () => {
+  it('does not wait for another cluster if it has data, or if the reply was for an earlier directory (RI37, PI23)', () => {
     const late = blank();
-    expect(late.hear(2, { ...stranger, directory: 999 }, 7)).toEqual([]);
+    expect(late.hear(2, { ...notAMember, directory: 999 }, 7)).toEqual([]);
     const subject = member(8);
-    expect(of(subject.hear(2, stranger, 7), 'waits')).toEqual([]);
+    expect(of(subject.hear(2, notAMember, 7), 'waits')).toEqual([]);
     subject.bench.pass(ELECTION_US);
     expect(subject.bench.status().role).not.toBe('follower');
   });
 
-  it('warns if it was restored from a backup to found a cluster, and a listed member has one (RI37, PI23)', () => {
+  it('warns if it was restored from a backup to bootstrap a cluster, and a listed peer has one (RI37, PI23)', () => {
     const restored = start({ directories: new Map(), registered: false, snapshotIndex: 9 });
-    const effects = restored.hear(2, stranger, 7);
+    const effects = restored.hear(2, notAMember, 7);
     expect(of(effects, 'warning')).toMatchObject([{ code: 'OtherCluster', member: 2 }]);
     expect(of(effects, 'waits')).toEqual([]);
   });
 
-  it('tells a blank process that is no member how to be added, but only for certain (RI37, PI23)', () => {
+  it('tells a blank non-member how to be added, but only once the cluster id is final (RI37, PI23)', () => {
     const answers = (subject: Subject): Effects => subject.claim(5, 1, [], 0);
     expect(sends(answers(member(7)), 'stranger', 5)).toMatchObject([
       { message: { directory: directoryOf(5), number: 4 } },
     ]);
-    expect(answers(member(founded([1, 2, 3]).ours)), 'another cluster may still prevail').toEqual([]);
+    expect(answers(member(tentativeIds([1, 2, 3]).ours)), 'another cluster may still prevail').toEqual([]);
   });
 });

@@ -11,11 +11,11 @@ export interface NotAMemberMessage {
   readonly type: 'stranger';
   /** The receiver's directory id, so that a late reply to an earlier directory is ignored. */
   readonly directory: number;
-  /** The member number under which the receiver can be added. */
+  /** The member ID under which the receiver can be added. */
   readonly number: number;
 }
 
-/** Cluster ids are below this number. Multiples of it serve as flags. */
+/** Cluster ids are below this value. Its multiples serve as flags. */
 const ID_RANGE = 2 ** 48;
 /**
  * The upper 16 bits of a cluster id are a checksum of the initial member list. The lower 32 come from the founder's
@@ -67,9 +67,9 @@ export class ClusterIdentity extends Archived {
   /** The cluster id, or 0 if there is none yet or a leader of an earlier release did not send it. */
   #cluster = 0;
   /** The cluster id in the log, with its flags. */
-  #recorded = 0;
-  /** Members of other clusters about which a warning was emitted. */
-  #reported = new Set<number>();
+  #persistedId = 0;
+  /** Members of other clusters that have already been warned about. */
+  #warnedPeers = new Set<number>();
 
   constructor(context: ReplicaContext<NotAMemberMessage>, options: ClusterIdentityOptions) {
     super();
@@ -79,19 +79,19 @@ export class ClusterIdentity extends Archived {
 
   /** Must be called once the log and the members are known. */
   recover(directories: ReadonlyMap<number, number>): void {
-    this.#recorded = directories.get(CLUSTER_RECORD) ?? 0;
+    this.#persistedId = directories.get(CLUSTER_RECORD) ?? 0;
     // A bootstrap attempt is void if its first entry was lost.
-    const isVoid = this.#recorded >= TENTATIVE && !this.waits && !this.#isBootstrapped;
-    this.#cluster = isVoid ? 0 : this.#recorded % ID_RANGE;
+    const isVoid = this.#persistedId >= TENTATIVE && !this.waits && !this.#isBootstrapped;
+    this.#cluster = isVoid ? 0 : this.#persistedId % ID_RANGE;
     // A single-member cluster from an earlier release can still get an id, because no peer has its entries.
     if (this.#cluster === 0 && this.#isBootstrapped && this.#options.configuration().members.length === 1)
       this.generate();
-    if (this.waits) this.#wait(0, 0);
+    if (this.waits) this.#startWaiting(0, 0);
   }
 
   /** Whether this member was started to bootstrap a cluster that already exists, and waits to be added to it. */
   get waits(): boolean {
-    return this.#recorded >= AWAITED && !this.#isBootstrapped;
+    return this.#persistedId >= AWAITED && !this.#isBootstrapped;
   }
 
   get #isBootstrapped(): boolean {
@@ -109,13 +109,13 @@ export class ClusterIdentity extends Archived {
   }
 
   get #isFinal(): boolean {
-    return this.#cluster !== 0 && (this.#recorded === this.#cluster || this.#options.bootstrapState() === 'committed');
+    return this.#cluster !== 0 && (this.#persistedId === this.#cluster || this.#options.bootstrapState() === 'committed');
   }
 
   /** Generates the cluster id. The first leader must call this before it appends the initial configuration. */
   generate(): void {
     if (this.#isFinal) return;
-    const checksum = checksumOf(this.#options.configuration().members.map(({ id }) => id));
+    const checksum = memberListChecksum(this.#options.configuration().members.map(({ id }) => id));
     this.#cluster =
       (checksum % (ID_RANGE / DIRECTORY_RANGE)) * DIRECTORY_RANGE + (this.#options.directory % DIRECTORY_RANGE);
   }
@@ -127,7 +127,7 @@ export class ClusterIdentity extends Archived {
     this.#write(cluster);
   }
 
-  /** Must be called when this member has committed something as a leader. */
+  /** Must be called after this member has committed an entry as leader. */
   onLed(): void {
     if (this.#cluster === 0) this.#cluster = LEGACY_ID;
   }
@@ -136,13 +136,13 @@ export class ClusterIdentity extends Archived {
    * Adopts the leader's cluster id. Must be called when this member's log starts with that leader's entries, or is
    * about to.
    */
-  follow(theirs: number | undefined): void {
-    if (theirs !== undefined && !this.#isFinal) this.#cluster = theirs % ID_RANGE;
+  follow(senderCluster: number | undefined): void {
+    if (senderCluster !== undefined && !this.#isFinal) this.#cluster = senderCluster % ID_RANGE;
   }
 
   /** Must be called when a leader sends its snapshot. */
-  followSnapshot(theirs: number | undefined): void {
-    this.follow(theirs);
+  followSnapshot(senderCluster: number | undefined): void {
+    this.follow(senderCluster);
     // A waiting member must still wait after a restart if the snapshot transfer never completes.
     if (!this.waits) this.record();
   }
@@ -152,72 +152,73 @@ export class ClusterIdentity extends Archived {
    * cluster id.
    */
   record(): void {
-    if (this.#cluster !== 0 && this.#flaggedId !== this.#recorded) this.#write(this.#flaggedId);
+    if (this.#cluster !== 0 && this.#flaggedId !== this.#persistedId) this.#write(this.#flaggedId);
   }
 
   #write(name: number): void {
-    this.#recorded = name;
+    this.#persistedId = name;
     this.#context.persist({ type: 'directory', member: CLUSTER_RECORD, directory: name });
   }
 
   /**
-   * Whether to accept a message. `isFromLeader` means that only a leader sends it, so it could truncate this member's
-   * log. `theirs` is undefined if the sender runs an earlier release; then only members of this configuration may lead.
+   * Whether to accept a message. `isFromLeader` marks leader-only messages, which could truncate this member's log.
+   * `senderCluster` is undefined if the sender runs an earlier release; then only members of this configuration may
+   * lead.
    */
-  accepts(from: number, theirs: number | undefined, isFromLeader: boolean): boolean {
-    if (theirs !== undefined && theirs % ID_RANGE === (this.#cluster || LEGACY_ID)) return true;
-    if (!this.#isBootstrapped) return theirs === undefined || this.#cluster === 0 || !isFromLeader;
+  accepts(from: number, senderCluster: number | undefined, isFromLeader: boolean): boolean {
+    if (senderCluster !== undefined && senderCluster % ID_RANGE === (this.#cluster || LEGACY_ID)) return true;
+    if (!this.#isBootstrapped) return senderCluster === undefined || this.#cluster === 0 || !isFromLeader;
     const isMember = memberOf(this.#options.configuration(), from) !== undefined;
-    if (theirs === undefined) return isMember || !isFromLeader;
+    if (senderCluster === undefined) return isMember || !isFromLeader;
     if (!isMember) return false;
-    if (theirs === 0) return !isFromLeader;
+    if (senderCluster === 0) return !isFromLeader;
     if (this.#cluster === 0) return true;
     // Members that bootstrap from the same list must accept each other's messages, so that one of them can win.
-    const haveSameList = memberListChecksumOf(theirs) === memberListChecksumOf(this.#cluster);
-    return haveSameList && (!this.#isFinal || (!isFromLeader && theirs >= TENTATIVE));
+    const haveSameList = checksumBits(senderCluster) === checksumBits(this.#cluster);
+    return haveSameList && (!this.#isFinal || (!isFromLeader && senderCluster >= TENTATIVE));
   }
 
   /** Replies to a process of another cluster, or one that has not been added to this one. */
-  reject(from: number, directory: number, theirs: number | undefined): void {
+  reject(from: number, directory: number, senderCluster: number | undefined): void {
     // During bootstrap the membership is not final. Earlier releases would not understand the reply.
-    if (!this.#isFinal || theirs === undefined) return;
-    if (areDifferentClusters(theirs, this.#cluster)) this.#report(from);
+    if (!this.#isFinal || senderCluster === undefined) return;
+    if (areDifferentClusters(senderCluster, this.#cluster)) this.#warnOnce(from);
     const configuration = this.#options.configuration();
     const reserved = memberOf(configuration, from);
     const number = reserved !== undefined && isUnclaimed(reserved) ? from : configuration.nextMember;
     this.#context.send(from, { type: 'stranger', directory, number });
   }
 
-  onNotAMember(from: number, { directory, number }: NotAMemberMessage, theirs: number | undefined): void {
-    if (directory !== this.#options.directory || theirs === undefined) return;
+  onNotAMember(from: number, { directory, number }: NotAMemberMessage, senderCluster: number | undefined): void {
+    if (directory !== this.#options.directory || senderCluster === undefined) return;
     const isBootstrapping = !this.#isBootstrapped && this.#options.isInitialPeer(from);
     if (isBootstrapping && this.#options.isBlank()) {
-      this.#cluster = theirs % ID_RANGE;
+      this.#cluster = senderCluster % ID_RANGE;
       this.#write(this.#cluster + AWAITED);
-      this.#wait(from, number);
-    } else if (isBootstrapping || areDifferentClusters(theirs, this.name)) this.#report(from);
+      this.#startWaiting(from, number);
+    } else if (isBootstrapping || areDifferentClusters(senderCluster, this.name)) this.#warnOnce(from);
   }
 
-  #wait(told: number, number: number): void {
+  #startWaiting(told: number, number: number): void {
     this.#options.onWaits();
     this.#context.put({ type: 'waits', told, number });
   }
 
   /** Warns about a member of another cluster, once. */
-  #report(from: number): void {
-    if (this.#reported.has(from)) return;
-    this.#reported.add(from);
+  #warnOnce(from: number): void {
+    if (this.#warnedPeers.has(from)) return;
+    this.#warnedPeers.add(from);
     this.#context.put({ type: 'warning', code: 'OtherCluster', member: from, message: describeOtherCluster(from) });
   }
 
   archive(field: Archive): void {
     this.#cluster = field(varint, this.#cluster);
-    this.#recorded = field(varint, this.#recorded);
-    this.#reported = field(sortedSet, this.#reported);
+    this.#persistedId = field(varint, this.#persistedId);
+    this.#warnedPeers = field(sortedSet, this.#warnedPeers);
   }
 }
 
-function checksumOf(members: readonly number[]): number {
+function memberListChecksum(members: readonly number[]): number {
   return crc32c(
     encoded((writer) =>
       list(varint).encode(
@@ -233,10 +234,10 @@ function checksumOf(members: readonly number[]): number {
  * same numbers.
  */
 export function fixedClusterId(members: readonly number[]): number {
-  return 1 + checksumOf(members);
+  return 1 + memberListChecksum(members);
 }
 
-function memberListChecksumOf(name: number): number {
+function checksumBits(name: number): number {
   return Math.floor((name % ID_RANGE) / DIRECTORY_RANGE);
 }
 

@@ -1,7 +1,7 @@
 /**
- * Codecs made of smaller ones. A list of fields serves both to write and to read a value, so the two cannot disagree:
+ * Codec combinators. One field list drives both encoding and decoding, so the two cannot disagree:
  *
- *   const point = record({ x: varint, y: varint });
+ * `const point = record({ x: varint, y: varint });`
  */
 import { assert } from '../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -32,7 +32,7 @@ export const string: Codec<string> = {
   decode: (reader) => reader.string(),
 };
 
-/** Anything that JSON can write. Its fields keep their order. */
+/** Encodes any JSON value, preserving the order of its fields. */
 export function json<T>(): Codec<T> {
   return {
     encode: (writer, value) => writer.string(JSON.stringify(value)),
@@ -49,20 +49,20 @@ export const signed: Codec<number> = {
   decode: (reader) => (reader.bool() ? -1 : 1) * reader.varint(),
 };
 
-/** Text or bytes. Reading rejects more than `lengthMax` characters or bytes. */
-export function bounded<T extends string | Uint8Array>(codec: Codec<T>, lengthMax: number): Codec<T> {
+/** Limits a string or byte array: decoding rejects more than `maxLength` characters or bytes. */
+export function bounded<T extends string | Uint8Array>(codec: Codec<T>, maxLength: number): Codec<T> {
   return {
     encode: (writer, value) => codec.encode(writer, value),
     decode: (reader) => {
       const value = codec.decode(reader);
-      if (value.length > lengthMax)
-        throw malformed(`something has a length of ${value.length}, where ${lengthMax} is the most`);
+      if (value.length > maxLength)
+        throw malformed(`something has a length of ${value.length}, where ${maxLength} is the most`);
       return value;
     },
   };
 }
 
-/** One of these names, or null, written as its place in the list. Places with undefined are rejected. */
+/** Encodes an enum value as its index in `names`. Decoding rejects indexes that hold undefined. */
 export function oneOf<const T extends string | null>(names: readonly (T | undefined)[]): Codec<T> {
   return {
     encode: (writer, name) => writer.u8(names.indexOf(name)),
@@ -75,7 +75,7 @@ export function oneOf<const T extends string | null>(names: readonly (T | undefi
   };
 }
 
-/** A number, or this one other value, such as null or infinity. */
+/** Encodes a number or one sentinel value, such as null or Infinity. */
 export function varintOr<const T>(other: T): Codec<number | T> {
   return {
     encode: (writer, value) => writer.varint(value === other ? 0 : (value as number) + 1),
@@ -105,7 +105,7 @@ export function record<T extends object>(fields: Fields<T>): Codec<T> {
   };
 }
 
-/** Without iterators, which would take longer than short fields. */
+/** Uses an index loop, because an iterator would cost more than encoding a short field. */
 function encodeFields<T>(
   writer: ByteWriter,
   value: T,
@@ -125,8 +125,8 @@ function decodeFields<T>(
   return value;
 }
 
-/** A list. Reading rejects more than `lengthMax` items, which matters for bytes from other members. */
-export function list<T>(item: Codec<T>, lengthMax: number = Number.POSITIVE_INFINITY): Codec<T[]> {
+/** Encodes a list. Decoding rejects more than `maxLength` items, to bound input from other members. */
+export function list<T>(item: Codec<T>, maxLength: number = Number.POSITIVE_INFINITY): Codec<T[]> {
   return {
     encode: (writer, items) => {
       writer.varint(items.length);
@@ -134,7 +134,7 @@ export function list<T>(item: Codec<T>, lengthMax: number = Number.POSITIVE_INFI
     },
     decode: (reader) => {
       const length = reader.varint();
-      if (length > lengthMax) throw malformed(`a list has ${length} items, where ${lengthMax} are the most`);
+      if (length > maxLength) throw malformed(`a list has ${length} items, where ${maxLength} are the most`);
       const items: T[] = [];
       for (let i = 0; i < length; i++) items.push(item.decode(reader));
       return items;
@@ -142,11 +142,11 @@ export function list<T>(item: Codec<T>, lengthMax: number = Number.POSITIVE_INFI
   };
 }
 
-/** A value that is written as another one. */
-export function converted<Value, Written>(
-  written: Codec<Written>,
-  write: (value: Value) => Written,
-  read: (written: Written) => Value,
+/** Encodes a value by converting it to and from another type. */
+export function converted<Value, Encoded>(
+  written: Codec<Encoded>,
+  write: (value: Value) => Encoded,
+  read: (written: Encoded) => Value,
 ): Codec<Value> {
   return {
     encode: (writer, value) => written.encode(writer, write(value)),
@@ -164,7 +164,7 @@ export function pair<First, Second>(first: Codec<First>, second: Codec<Second>):
   };
 }
 
-/** A map, which keeps its order. */
+/** Encodes a map in insertion order. */
 export function map<Key, Value>(key: Codec<Key>, value: Codec<Value>): Codec<Map<Key, Value>> {
   const entries = list(pair(key, value));
   return {
@@ -173,7 +173,7 @@ export function map<Key, Value>(key: Codec<Key>, value: Codec<Value>): Codec<Map
   };
 }
 
-/** A set, which keeps its order. */
+/** Encodes a set in insertion order. */
 export function set<T>(item: Codec<T>): Codec<Set<T>> {
   const items = list(item);
   return {
@@ -182,7 +182,7 @@ export function set<T>(item: Codec<T>): Codec<Set<T>> {
   };
 }
 
-/** A map whose keys follow from its values. Only these are written. */
+/** Encodes only a map's values. Decoding derives each key from its value. */
 export function mapBy<Key, Value>(keyOf: (value: Value) => Key, value: Codec<Value>): Codec<Map<Key, Value>> {
   const values = list(value);
   return {
@@ -191,7 +191,7 @@ export function mapBy<Key, Value>(keyOf: (value: Value) => Key, value: Codec<Val
   };
 }
 
-/** A map by number. It is written in ascending order, so that equal maps give equal bytes. */
+/** Encodes a map with numeric keys in ascending order, so that equal maps give equal bytes. */
 export function sortedMap<Value>(value: Codec<Value>): Codec<Map<number, Value>> {
   const entries = list(pair(varint, value));
   return {
@@ -203,7 +203,7 @@ export function sortedMap<Value>(value: Codec<Value>): Codec<Map<number, Value>>
   };
 }
 
-/** A set of numbers, written in the same way. */
+/** Encodes a set of numbers in ascending order, so that equal sets give equal bytes. */
 export const sortedSet: Codec<Set<number>> = {
   encode: (writer, values) => {
     const ascending = [...values].sort((a, b) => a - b);
@@ -224,20 +224,20 @@ export type MessageFields<Message extends { readonly type: string }> = {
 };
 
 export interface MessageCodec<Message extends { readonly type: string }> extends Codec<Message> {
-  /** Reads messages that must have this type, and rejects others before it reads their fields. */
+  /** Returns a codec for one message type. It rejects other types before reading their fields. */
   only<Type extends Message['type']>(type: Type): Codec<OfType<Message, Type>>;
-  /** Reads the rest of a message that begins with this number. */
+  /** Decodes the rest of a message whose type tag has already been read. */
   decodeRest(number: number, reader: ByteReader): Message;
 }
 
-/** Messages of several types. Each begins with a number: `first` plus the place of its type in `types`. */
+/** Encodes a tagged union. A message's tag is `firstTag` plus the index of its type in `types`. */
 export function messages<Message extends { readonly type: string }>(
   types: readonly string[],
   fields: MessageFields<Message>,
   first = 0,
 ): MessageCodec<Message> {
   const indexes = new Map(types.map((type, index) => [type, index]));
-  const listed = types.map((type) => {
+  const tables = types.map((type) => {
     const table = fields[type as keyof typeof fields] as Record<string, Codec<unknown>> | undefined;
     if (table === undefined) return null;
     return {
@@ -250,11 +250,11 @@ export function messages<Message extends { readonly type: string }>(
     const index = indexes.get(message.type);
     assert(index !== undefined, 'every type of message has a number');
     writer.u8(first + index);
-    const table = listed[index];
+    const table = tables[index];
     if (table) encodeFields(writer, message, table.names, table.codecs);
   };
   const decode = (number: number, reader: ByteReader, only: string | null): Message => {
-    const table = listed[number - first] ?? null;
+    const table = tables[number - first] ?? null;
     if (table === null) throw malformed('this version does not know its type');
     const { type } = table;
     if (only !== null && type !== only) throw malformed(`a ${type} stands where a ${only} belongs`);
@@ -277,12 +277,12 @@ function malformed(what: string): PolderError {
 }
 
 /**
- * Writes the value of a field and returns it, or returns the value that was written in its place. With it, a class lists its fields once,
- * for saving and for loading: `this.#term = field(varint, this.#term)`.
+ * Two-way serialization of one field. When saving, it writes `value` and returns it; when loading, it returns the
+ * decoded value. A class therefore lists its fields only once: `this.#term = field(varint, this.#term)`.
  */
 export type Archive = <T>(codec: Codec<T>, value: NoInfer<T>) => T;
 
-/** Something that can be saved and loaded. Equal states give equal bytes. */
+/** Base class for serializable state. Equal states give equal bytes. */
 export abstract class Archived {
   /** Saves or loads every field. */
   abstract archive(field: Archive): void;
@@ -307,7 +307,7 @@ export function loadingFrom(reader: ByteReader): Archive {
   return (codec) => codec.decode(reader);
 }
 
-/** A part that saves itself. `create` returns the part to load. */
+/** The codec of an object with its own `save` and `load`. `create` returns the instance to load into. */
 export function part<Part extends Pick<Archived, 'save' | 'load'>>(create: () => Part): Codec<Part> {
   return {
     encode: (writer, saved) => saved.save(writer),
@@ -319,8 +319,8 @@ export function part<Part extends Pick<Archived, 'save' | 'load'>>(create: () =>
   };
 }
 
-/** Saves a part, or loads it into the same object. */
-export function archivePart(field: Archive, same: Pick<Archived, 'save' | 'load'>): void {
-  const codec = part(() => same);
-  field(codec, same);
+/** Saves a nested object, or loads it in place. */
+export function archivePart(field: Archive, target: Pick<Archived, 'save' | 'load'>): void {
+  const codec = part(() => target);
+  field(codec, target);
 }

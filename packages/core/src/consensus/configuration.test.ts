@@ -19,7 +19,7 @@ const demote = (id: number): MembershipChange => ({ type: 'demote', id });
 const remove = (id: number): MembershipChange => ({ type: 'remove', id });
 const readdress = (id: number, context: Uint8Array): MembershipChange => ({ type: 'readdress', id, context });
 
-const whole = (configuration: Configuration): Configuration =>
+const withoutJoint = (configuration: Configuration): Configuration =>
   configuration.joint ? leaveJoint(configuration) : configuration;
 const voters = (configuration: Configuration): readonly number[] => votingSets(configuration)[0] ?? [];
 
@@ -49,7 +49,7 @@ describe('a change of membership', () => {
     expect(memberOf(leaveJoint(joint), 3)).toMatchObject({ votes: false, voted: false });
   });
 
-  it('never uses a number twice, even if its member was removed (R26)', () => {
+  it('never reuses a member ID, even if its member was removed (R26)', () => {
     const grown = applyChanges(initialConfiguration([1, 2, 3]), [add(7)]);
     const gone = applyChanges(grown, [remove(7)]);
     expect(wasRemoved(gone, 7)).toBe(true);
@@ -77,7 +77,7 @@ describe('a change of membership', () => {
     ['too long an address', [readdress(1, new Uint8Array(5000))], '4096'],
     ['a newcomer with an old number', [add(2)], 'at least 4'],
     ['a newcomer after whom there is no number', [{ ...add(5), id: Number.MAX_SAFE_INTEGER }], 'at least 4'],
-  ])('rejects %s, and says why', (_, changes, why) => {
+  ])('rejects %s, with the reason', (_, changes, why) => {
     const configuration = initialConfiguration([1, 2, 3]);
     expect(() => applyChanges(configuration, changes)).toThrow(why);
     expect(configuration).toEqual(initialConfiguration([1, 2, 3]));
@@ -100,7 +100,7 @@ describe('a change of membership', () => {
           expect(decodeConfiguration(encodeConfiguration(next))).toEqual(next);
           if (next.joint) expect(votingSets(next)[1]).toEqual(voters(before));
           else expect(voters(next)).toEqual(voters(before));
-          configuration = whole(next);
+          configuration = withoutJoint(next);
           expect(voters(configuration).length).toBeGreaterThan(0);
           expect(configuration.members.every(({ voted, leaves }) => !voted && !leaves)).toBe(true);
         }
@@ -118,7 +118,7 @@ describe('a change of membership', () => {
       }),
     ],
     ['with an id that is yet to come', encodeConfiguration({ ...initialConfiguration([1, 2]), nextMember: 2 })],
-  ])('is not read from bytes that are %s', (_, bytes) => {
+  ])('rejects an encoding %s', (_, bytes) => {
     expect(() => decodeConfiguration(bytes)).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
   });
 });

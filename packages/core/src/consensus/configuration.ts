@@ -1,7 +1,7 @@
 /**
- * Who the members are, and which of them vote (Raft §6; dissertation §4). A configuration is a log entry that a leader creates. A change
- * of voters passes through a joint configuration, in which a majority of the old voters and one of the new voters must agree. The leader
- * ends it by itself.
+ * Cluster membership: the members, and which of them vote (Raft §6; dissertation §4). A configuration is a log entry
+ * that a leader creates. A change of voters goes through a joint configuration, which needs separate majorities of the
+ * old and the new voters. The leader leaves it automatically.
  */
 
 import { assert, unreachable } from '../base/assert.ts';
@@ -18,8 +18,8 @@ const CHANGES_MAX = CONFIGURED_MEMBERS_MAX;
 const NO_CONTEXT = new Uint8Array(0);
 /**
  * The placeholder directory id of a member that was added before its process started. The first directory that claims
- * the member number keeps it forever. Until then the others ignore messages from that number. Real directory ids are
- * lower. The first release treats this value as a directory that never sends anything.
+ * the member ID keeps it permanently; until then, messages from that ID are ignored. Real directory ids are lower. The
+ * first release treats this value as a directory that never sends anything.
  */
 export const RESERVED_FOR_VOTER = 2 ** 48;
 /** The same placeholder, for a member that is to remain a learner. */
@@ -42,17 +42,17 @@ export function memberOf(configuration: Configuration, id: number): ConfiguredMe
 
 /** Returns the other initial members, if this member is one of them. */
 export function initialPeers(configuration: Configuration, id: number): readonly number[] {
-  const isFirst = memberOf(configuration, id)?.directory === 0;
-  const first = configuration.members.filter((member) => isFirst && member.directory === 0 && member.id !== id);
+  const isInitial = memberOf(configuration, id)?.directory === 0;
+  const first = configuration.members.filter((member) => isInitial && member.directory === 0 && member.id !== id);
   return first.map((member) => member.id);
 }
 
-/** Whether the member's number is reserved and no process has claimed it yet (see `RESERVED_FOR_VOTER`). */
+/** Whether the member ID is reserved and no process has claimed it yet (see `RESERVED_FOR_VOTER`). */
 export function isUnclaimed({ directory }: Pick<ConfiguredMember, 'directory'>): boolean {
   return directory >= RESERVED_FOR_VOTER;
 }
 
-/** Whether this number belonged to a member that was removed. Numbers are never used again. */
+/** Whether this ID belonged to a member that was removed. IDs are never reused. */
 export function wasRemoved(configuration: Configuration, id: number): boolean {
   return id < configuration.nextMember && memberOf(configuration, id) === undefined;
 }
@@ -64,12 +64,12 @@ export function wasRemoved(configuration: Configuration, id: number): boolean {
 export function applyChanges(configuration: Configuration, changes: readonly MembershipChange[]): Configuration {
   assert(!configuration.joint, 'a joint configuration is left before the next change');
   if (changes.length === 0 || changes.length > CHANGES_MAX)
-    throw invalid(`1 to ${CHANGES_MAX} changes are made at once`);
+    throw invalidChangeError(`1 to ${CHANGES_MAX} changes are made at once`);
   const touched = new Set(changes.map(({ id }) => id));
-  if (touched.size !== changes.length) throw invalid('one member is changed twice');
+  if (touched.size !== changes.length) throw invalidChangeError('one member is changed twice');
   let next = configuration;
   for (const change of changes) next = applyChange(next, change);
-  if (!next.members.some(({ votes, leaves }) => votes && !leaves)) throw invalid('no voter would be left');
+  if (!next.members.some(({ votes, leaves }) => votes && !leaves)) throw invalidChangeError('no voter would be left');
   const joint = next.members.some(({ id, votes }) => votes !== (memberOf(configuration, id)?.votes ?? false));
   if (!joint) return { ...next, members: next.members.filter(({ leaves }) => !leaves) };
   const members = next.members.map((member) => ({
@@ -90,18 +90,18 @@ function applyChange(configuration: Configuration, change: MembershipChange): Co
   const { id } = change;
   const member = memberOf(configuration, id);
   if (change.type === 'addLearner') return addLearner(configuration, change);
-  if (member === undefined) throw invalid(`member ${id} is not in this cluster`);
+  if (member === undefined) throw invalidChangeError(`member ${id} is not in this cluster`);
   switch (change.type) {
     case 'claim':
-      if (!isUnclaimed(member)) throw invalid(`the place of member ${id} is taken`);
+      if (!isUnclaimed(member)) throw invalidChangeError(`the place of member ${id} is taken`);
       checkContext(change.context);
-      return withMember(configuration, { ...member, directory: checkedDirectory(change), context: change.context });
+      return withMember(configuration, { ...member, directory: checkDirectory(change), context: change.context });
     case 'promote':
-      if (isUnclaimed(member)) throw invalid(`member ${id} has not been started yet: start it first`);
-      if (member.votes) throw invalid(`member ${id} votes already`);
+      if (isUnclaimed(member)) throw invalidChangeError(`member ${id} has not been started yet: start it first`);
+      if (member.votes) throw invalidChangeError(`member ${id} votes already`);
       return withMember(configuration, { ...member, votes: true });
     case 'demote':
-      if (!member.votes) throw invalid(`member ${id} is a learner already`);
+      if (!member.votes) throw invalidChangeError(`member ${id} is a learner already`);
       return withMember(configuration, { ...member, votes: false });
     case 'remove':
       return withMember(configuration, { ...member, votes: false, leaves: true });
@@ -117,27 +117,27 @@ function addLearner(
   configuration: Configuration,
   { id, directory, context }: Extract<MembershipChange, { type: 'addLearner' }>,
 ): Configuration {
-  // The next member's number must be a safe integer too.
+  // The next member's ID must be a safe integer too.
   if (!Number.isSafeInteger(id + 1) || id < configuration.nextMember) {
-    throw invalid(`a new member's number is at least ${configuration.nextMember}: none is used twice`);
+    throw invalidChangeError(`a new member's number is at least ${configuration.nextMember}: none is used twice`);
   }
-  if (!Number.isSafeInteger(directory) || directory < 1) throw invalid('a new member names its data directory');
+  if (!Number.isSafeInteger(directory) || directory < 1) throw invalidChangeError('a new member names its data directory');
   checkContext(context);
   if (configuration.members.length >= CONFIGURED_MEMBERS_MAX) {
-    throw invalid(`a cluster has at most ${CONFIGURED_MEMBERS_MAX} members`);
+    throw invalidChangeError(`a cluster has at most ${CONFIGURED_MEMBERS_MAX} members`);
   }
   const member = { id, directory, context, votes: false, voted: false, leaves: false };
   return { ...configuration, members: [...configuration.members, member], nextMember: id + 1 };
 }
 
-function checkedDirectory({ directory }: { readonly directory: number }): number {
+function checkDirectory({ directory }: { readonly directory: number }): number {
   const isValid = Number.isSafeInteger(directory) && directory > 0 && !isUnclaimed({ directory });
-  if (!isValid) throw invalid('a member names its data directory');
+  if (!isValid) throw invalidChangeError('a member names its data directory');
   return directory;
 }
 
 function checkContext(context: Uint8Array): void {
-  if (context.length > CONTEXT_BYTES_MAX) throw invalid(`a member's context has at most ${CONTEXT_BYTES_MAX} bytes`);
+  if (context.length > CONTEXT_BYTES_MAX) throw invalidChangeError(`a member's context has at most ${CONTEXT_BYTES_MAX} bytes`);
 }
 
 function withMember(configuration: Configuration, member: ConfiguredMember): Configuration {
@@ -145,7 +145,7 @@ function withMember(configuration: Configuration, member: ConfiguredMember): Con
   return { ...configuration, members };
 }
 
-function invalid(why: string): PolderError {
+function invalidChangeError(why: string): PolderError {
   return new PolderError('InvalidChange', `the membership was not changed: ${why}`);
 }
 

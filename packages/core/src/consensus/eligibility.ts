@@ -2,9 +2,12 @@ import { type Archive, Archived, bool, oneOf, varint } from './codecs.ts';
 import type { Fitness } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
-/** Election timeouts without a leader after which an impaired member campaigns. Sound members have had several attempts by then. */
+/**
+ * Number of election timeouts without a leader before an impaired member campaigns. Healthy members have had several
+ * attempts by then.
+ */
 const LAST_RESORT_TIMEOUTS = 5;
-/** Maximum delay between two attempts to hand over, in election timeouts. */
+/** Maximum backoff between two attempts to transfer leadership, in election timeouts. */
 const MAX_BACKOFF_TIMEOUTS = 16;
 
 export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);
@@ -12,15 +15,19 @@ export const FITNESS = oneOf<Fitness>(['sound', 'impaired', 'unable']);
 /**
  * Keeps leadership away from a member that cannot serve. Safety depends only on `knowsMembers`.
  *
- * Such a leader hands over and never merely steps down. An impaired successor declines, so the leader stays if all members are impaired.
+ * An unhealthy leader transfers leadership and never merely steps down. An impaired successor declines, so the leader
+ * stays if all members are impaired.
  */
 export class Eligibility extends Archived {
   readonly #context: ReplicaContext<never>;
-  /** False after a start without the state, which holds the configuration. The member could count votes among the wrong members. */
+  /**
+   * False if the member started without its state, and so without the configuration. It could count votes among the
+   * wrong members.
+   */
   knowsMembers = true;
   #fitness: Fitness = 'sound';
-  /** When this member last led or heard a leader. */
-  #ledUs = 0;
+  /** When this member last led or heard from a leader. */
+  #leaderSeenUs = 0;
   #attempts = 0;
   #nextAttemptUs = 0;
 
@@ -39,7 +46,7 @@ export class Eligibility extends Archived {
   }
 
   onLeaderHeard(): void {
-    this.#ledUs = this.#context.nowUs;
+    this.#leaderSeenUs = this.#context.nowUs;
   }
 
   /** An impaired member campaigns as a last resort, because it may be the only one whose log can win. */
@@ -47,17 +54,18 @@ export class Eligibility extends Archived {
     if (!this.knowsMembers) return false;
     if (this.#fitness !== 'impaired') return this.#fitness === 'sound';
     const { nowUs, timing } = this.#context;
-    return nowUs - this.#ledUs >= LAST_RESORT_TIMEOUTS * timing.electionTimeoutUs;
+    return nowUs - this.#leaderSeenUs >= LAST_RESORT_TIMEOUTS * timing.electionTimeoutUs;
   }
 
   /**
-   * Called at each heartbeat of a leader. Returns the peer to hand over to now, or 0. `successors` returns the voting peers, best first.
-   * Each gets an attempt, then the delay doubles, because Raft appends nothing during an attempt.
+   * Called at each leader heartbeat. Returns the peer to transfer leadership to now, or 0. `successors` returns the
+   * voting peers, best first. The backoff doubles after each pass over them, because Raft appends nothing during an
+   * attempt.
    */
   nextSuccessor(successors: () => readonly number[]): number {
     if (this.#fitness === 'sound') return 0;
     const { nowUs, timing } = this.#context;
-    this.#ledUs = nowUs;
+    this.#leaderSeenUs = nowUs;
     const peers = nowUs < this.#nextAttemptUs ? [] : successors();
     const successor = peers[this.#attempts % peers.length];
     if (successor === undefined) return 0;
@@ -70,7 +78,7 @@ export class Eligibility extends Archived {
   archive(field: Archive): void {
     this.#fitness = field(FITNESS, this.#fitness);
     this.knowsMembers = field(bool, this.knowsMembers);
-    this.#ledUs = field(varint, this.#ledUs);
+    this.#leaderSeenUs = field(varint, this.#leaderSeenUs);
     this.#attempts = field(varint, this.#attempts);
     this.#nextAttemptUs = field(varint, this.#nextAttemptUs);
   }

@@ -4,10 +4,10 @@ import { PolderError } from '../base/error.ts';
 import { list, record, varint } from './codecs.ts';
 import type { Accepted, Codec, Entry, Origin } from './replica.ts';
 
-/** The length of the longest list that a member sends. */
+/** Maximum length of any list in a message. */
 export const LIST_MAX = 1 << 16;
 
-// Entries are the bulk of all bytes, so they are written and read without a table, which takes half the time.
+// Hand-written codec: entries make up most of the bytes, and a table-driven codec takes twice as long.
 
 export const originCodec: Codec<Origin> = {
   encode: (writer, origin) => {
@@ -43,7 +43,7 @@ export const entryCodec: Codec<Entry> = { encode: writeEntry, decode: readEntry 
 export const entriesCodec = list(entryCodec, LIST_MAX);
 export const acceptedCodec = record<Accepted>({ ballot: varint, entry: entryCodec });
 
-/** Throws `MalformedBytes` unless the entries have the indexes from `first` on. */
+/** Throws `MalformedBytes` unless the entries have consecutive indexes starting at `first`. */
 export function checkConsecutive(entries: readonly Entry[], first: number): void {
   entries.forEach(({ index }, i) => {
     if (index !== first + i) throw new PolderError('MalformedBytes', 'entries do not follow on');

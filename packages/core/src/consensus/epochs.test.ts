@@ -13,17 +13,17 @@ function configurationOf(voters: readonly number[], more: Partial<Record<number,
   return { ...all, members };
 }
 
-function after(present: Membership | null, configuration: Configuration, voting = [1, 2, 3], epoch = 0) {
-  return applyEpochChange(present, encodeEpochChange({ epoch, first, voting }), encodeConfiguration(configuration));
+function advance(current: Membership | null, configuration: Configuration, voting = [1, 2, 3], epoch = 0) {
+  return applyEpochChange(current, encodeEpochChange({ epoch, first, voting }), encodeConfiguration(configuration));
 }
 
 describe('a store that follows the cluster’s members', () => {
-  it('moves to those of the configuration, learners included, but not to reserved places (K23)', () => {
+  it('adopts the configuration’s members, including learners but not reserved IDs (K23)', () => {
     const configuration = configurationOf([2, 3], {
       4: { votes: false },
       5: { votes: false, directory: RESERVED_FOR_VOTER },
     });
-    expect(after(null, configuration)).toEqual({
+    expect(advance(null, configuration)).toEqual({
       epoch: 1,
       first,
       members: [2, 3, 4],
@@ -32,31 +32,31 @@ describe('a store that follows the cluster’s members', () => {
     });
   });
 
-  it('makes one member at a time a voter (K23)', () => {
+  it('promotes one voter per epoch (K23)', () => {
     const all = configurationOf([1, 2, 3, 4, 5]);
-    const next = after(null, all);
+    const next = advance(null, all);
     expect(next).toMatchObject({ epoch: 1, members: [1, 2, 3, 4, 5], voters: [1, 2, 3, 4] });
-    expect(after(next, all, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
+    expect(advance(next, all, [1, 2, 3], 1)).toMatchObject({ epoch: 2, voters: [1, 2, 3, 4, 5] });
   });
 
-  it('ignores a proposal that comes after another one (K23)', () => {
-    const present = { ...initialMembership(first), epoch: 1 };
-    expect(after(present, configurationOf([2, 3]))).toBe(present);
+  it('ignores a proposal from an earlier epoch (K23)', () => {
+    const current = { ...initialMembership(first), epoch: 1 };
+    expect(advance(current, configurationOf([2, 3]))).toBe(current);
   });
 
-  it('does not believe a proposer that names other first members (K23)', () => {
+  it('ignores a proposal with different initial members (K23)', () => {
     const command = encodeEpochChange({ epoch: 0, first: [1], voting: [1] });
     expect(applyEpochChange(null, command, encodeConfiguration(configurationOf([1, 2])))).toBeNull();
   });
 
   it('waits while the voters change, and while nothing has changed (K23)', () => {
-    expect(after(null, { ...configurationOf([2, 3]), joint: true })).toBeNull();
-    expect(after(null, configurationOf([1, 2, 3]))).toBeNull();
+    expect(advance(null, { ...configurationOf([2, 3]), joint: true })).toBeNull();
+    expect(advance(null, configurationOf([1, 2, 3]))).toBeNull();
   });
 
-  it('stays where it is if too few of the voters that take part would remain (K23)', () => {
-    expect(after(null, configurationOf([3, 4, 5]))).toBeNull();
-    expect(after(null, configurationOf([2, 3, 4]), [1, 2])).toBeNull();
-    expect(after(null, configurationOf([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });
+  it('keeps the epoch if too few caught-up voters would remain (K23)', () => {
+    expect(advance(null, configurationOf([3, 4, 5]))).toBeNull();
+    expect(advance(null, configurationOf([2, 3, 4]), [1, 2])).toBeNull();
+    expect(advance(null, configurationOf([2, 3, 4]), [2, 3])).toMatchObject({ voters: [2, 3, 4] });
   });
 });

@@ -19,7 +19,7 @@ export interface Membership {
   readonly members: readonly number[];
   /** The members that count in majorities. */
   readonly voters: readonly number[];
-  /** The voters of the previous epoch. What they have acknowledged must reach the new voters. */
+  /** The voters of the previous epoch. Writes that they acknowledged must be transferred to the new voters. */
   readonly before: readonly number[];
 }
 
@@ -50,7 +50,7 @@ export function initialMembership(members: readonly number[]): Membership {
   return { epoch: 0, first, members: first, voters: first, before: [] };
 }
 
-/** Returns the minimum number of voters that intersects every majority. */
+/** Returns the smallest count of voters that is guaranteed to intersect every majority. */
 export function blockingCount({ length }: readonly number[]): number {
   return length - Math.floor(length / 2);
 }
@@ -64,14 +64,14 @@ export function mayAdvanceEpoch(
   voting: readonly number[],
   next: Pick<Membership, 'members' | 'voters'>,
 ): boolean {
-  const stayIn = (ids: readonly number[]): number => voting.filter((id) => ids.includes(id)).length;
-  return stayIn(next.members) >= blockingCount(voters) && stayIn(next.voters) >= blockingCount(next.voters);
+  const countRemaining = (ids: readonly number[]): number => voting.filter((id) => ids.includes(id)).length;
+  return countRemaining(next.members) >= blockingCount(voters) && countRemaining(next.voters) >= blockingCount(next.voters);
 }
 
-export function encodeEpochChange(move: EpochChange): Uint8Array {
+export function encodeEpochChange(change: EpochChange): Uint8Array {
   return encoded((writer) => {
     writer.u8(EPOCH_CHANGE);
-    epochChangeCodec.encode(writer, move);
+    epochChangeCodec.encode(writer, change);
   });
 }
 
@@ -81,7 +81,7 @@ export function isEpochChange(command: Uint8Array): boolean {
 
 /** Applies an `EpochChange` command and returns the resulting membership. Throws `MalformedBytes`. */
 export function applyEpochChange(
-  present: Membership | null,
+  current: Membership | null,
   command: Uint8Array,
   configuration: Uint8Array,
 ): Membership | null {
@@ -89,14 +89,14 @@ export function applyEpochChange(
   reader.u8();
   const { epoch, first, voting } = epochChangeCodec.decode(reader);
   reader.end();
-  const before = present ?? initialMembership(first);
-  if (epoch !== before.epoch || configuration.length === 0) return present;
+  const before = current ?? initialMembership(first);
+  if (epoch !== before.epoch || configuration.length === 0) return current;
   const decoded = decodeConfiguration(configuration);
-  // The proposer may have been started with a wrong member list. Exactly the initial members have directory 0 here.
-  const isFirst = decoded.members.every(({ id, directory }) => (directory === 0) === before.first.includes(id));
-  if (!isFirst) return present;
+  // The proposer may have been started with a wrong member list. Only the initial members have directory 0.
+  const hasSameInitialMembers = decoded.members.every(({ id, directory }) => (directory === 0) === before.first.includes(id));
+  if (!hasSameInitialMembers) return current;
   const next = nextMembership(before, decoded);
-  return next !== null && mayAdvanceEpoch(before, voting, next) ? next : present;
+  return next !== null && mayAdvanceEpoch(before, voting, next) ? next : current;
 }
 
 /**
@@ -108,9 +108,9 @@ export function nextMembership(
   configuration: Pick<ReturnType<typeof decodeConfiguration>, 'joint' | 'members'>,
 ): Membership | null {
   if (configuration.joint) return null;
-  const present = configuration.members.filter((member) => !isUnclaimed(member));
-  const next = present.map(({ id }) => id);
-  const wanted = present.filter(({ votes }) => votes).map(({ id }) => id);
+  const current = configuration.members.filter((member) => !isUnclaimed(member));
+  const next = current.map(({ id }) => id);
+  const wanted = current.filter(({ votes }) => votes).map(({ id }) => id);
   const added = wanted.find((id) => !voters.includes(id));
   const nextVoters = wanted.filter((id) => voters.includes(id) || id === added);
   if (String(next) === String(members) && String(nextVoters) === String(voters)) return null;

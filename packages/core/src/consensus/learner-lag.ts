@@ -1,6 +1,9 @@
 import type { Entry } from './replica.ts';
 
-/** Maximum lag of a learner that is promoted. One message carries this much, so commits wait for the new voter for one round trip at most. */
+/**
+ * Maximum lag at which a learner may be promoted. One message carries this much, so commits wait at most one round trip
+ * for the new voter.
+ */
 const LAG_ENTRIES_MAX = 1024;
 const LAG_BYTES_MAX = 1024 * 1024;
 

@@ -1,26 +1,32 @@
-/** What a protocol gives to the members that replicate their log by it, and what it gets from them. */
+/** The interface between a log replication protocol (Raft or Paxos) and the member that runs it. */
 import type { Random } from '../base/random.ts';
 import type { Codec, Outbox, Replica } from './replica.ts';
 import type { SnapshotTransferOptions } from './snapshot-transfer.ts';
 import type { Timing } from './timing.ts';
 
 export interface ReplicaOptions<Rules> {
-  /** 1 or above; 0 means "nobody" in every field that names a member. */
+  /** This member's ID, from 1. In every member field, 0 means "none". */
   readonly member: number;
   /**
-   * The first members of the cluster, the same list at each of them. It is empty for a member that joins a running cluster.
-   * Once the cluster has had a leader, the log says who the members are.
+   * The initial members, identical on each of them. Empty for a member that joins a running cluster. Once the cluster
+   * has had a leader, the log determines the membership.
    */
   readonly members: readonly number[];
-  /** What the first configuration stores about each member, such as its addresses. It must be the same at every member. */
+  /**
+   * Returns the data that the initial configuration stores about a member, such as its addresses. It must be the same
+   * on every member.
+   */
   readonly contextOf?: (member: number) => Uint8Array;
   readonly directory: number;
   /**
-   * The majority is lost for good, and this member goes on alone with everything that it has, as a new cluster with this id. It does nothing
-   * if the cluster has no other member. Only Raft can do this. Default: no.
+   * Forces a new single-member cluster with this id from this member's data, after a permanent loss of quorum. It does
+   * nothing if the cluster has no other member. Only Raft supports it. Default: no.
    */
   readonly goesOnAs?: number;
-  /** Whether this member is connected to another one. A member that founds a cluster waits for the answers of those. Default: no. */
+  /**
+   * Whether this member is connected to the given one. A bootstrapping member waits for all connected peers to reply.
+   * Default: no.
+   */
   readonly reaches?: (member: number) => boolean;
   readonly random: Random;
   readonly timing?: Partial<Timing>;
@@ -41,12 +47,12 @@ export interface ReplicaOptions<Rules> {
 
 export interface LogProtocol<Message, Rules> {
   readonly codec: Codec<Message>;
-  /** The kinds of messages, in the order of their numbers in frames. The first one has the number `firstType`. */
+  /** The message types, ordered by their wire tags, which start at `firstType`. */
   readonly messageTypes: readonly string[];
   readonly firstType: number;
-  /** What its papers demand. Only tests replace a rule. */
+  /** The rules from the protocol's papers. Only tests replace them. */
   readonly rules: Rules;
   readonly newReplica: (options: ReplicaOptions<Rules>, outbox: Outbox<Message>) => Replica<Message>;
-  /** Says in a few words what a message is, for event logs. */
+  /** Describes a message briefly, for event logs. */
   readonly wordsOf: (message: Message) => string;
 }

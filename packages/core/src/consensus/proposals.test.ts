@@ -6,7 +6,7 @@ import { ReplicaContext } from './replica-context.ts';
 import type { SharedMessage } from './shared-message.ts';
 import { DEFAULT_TIMING } from './timing.ts';
 
-function proposed(...commands: string[]) {
+function setUpProposals(...commands: string[]) {
   const effects: Effect<SharedMessage>[] = [];
   const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put: (effect) => effects.push(effect) });
   context.boot = 2;
@@ -21,16 +21,16 @@ function proposed(...commands: string[]) {
 }
 
 it('a committed proposal answers the client that made it', () => {
-  expect(proposed('a', 'b')(2, 'b')).toEqual([]);
+  expect(setUpProposals('a', 'b')(2, 'b')).toEqual([]);
 });
 
-it('entries of earlier boots answer nobody', () => {
-  expect(proposed('a')(1, 'of before', 1)).toEqual([]);
+it('entries from earlier boots resolve no proposal', () => {
+  expect(setUpProposals('a')(1, 'of before', 1)).toEqual([]);
 });
 
-it('a member stops if another entry has the number of its proposal, because it then reuses a boot number', () => {
-  expect(proposed('a')(1, 'of before')).toEqual(['ReusedBoot']);
-  expect(proposed('a')(9, 'of before')).toEqual(['ReusedBoot']);
+it('a member stops if a different entry has its proposal’s sequence, which reveals a reused boot number', () => {
+  expect(setUpProposals('a')(1, 'of before')).toEqual(['ReusedBoot']);
+  expect(setUpProposals('a')(9, 'of before')).toEqual(['ReusedBoot']);
 });
 
 it('giving up rejects what was never sent as not applied, and what was sent as unknown', () => {
@@ -47,7 +47,7 @@ it('giving up rejects what was never sent as not applied, and what was sent as u
   ]);
 });
 
-it('commands wait up to a size, and a single one may be larger', () => {
+it('pending commands have a total size limit, which a single command may exceed', () => {
   const rejected: number[] = [];
   const put = (effect: Effect<SharedMessage>): void => void (effect.type === 'rejected' && rejected.push(effect.id));
   const proposals = new Proposals(new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, { put }));
@@ -56,7 +56,7 @@ it('commands wait up to a size, and a single one may be larger', () => {
   expect(rejected).toEqual([2]);
 });
 
-it('a follower forwards more as soon as earlier commands have come back, and never more than fits into its connection', () => {
+it('a follower forwards more as earlier commands commit, and never exceeds its in-flight limit', () => {
   const forwarded: number[] = [];
   const context = new ReplicaContext<SharedMessage>(1, DEFAULT_TIMING, {
     put: (effect) => {
@@ -69,7 +69,7 @@ it('a follower forwards more as soon as earlier commands have come back, and nev
   for (let sequence = 1; sequence <= 20; sequence++) proposals.add(sequence, command);
   proposals.send(2, null);
   expect(forwarded).toHaveLength(8);
-  // It need not look again before something has happened.
+  // It needs no immediate wake-up.
   expect(proposals.deadlineUs(true)).toBeGreaterThan(context.nowUs);
   const origin = { member: 1, boot: 0, sequence: 1, acknowledgedThrough: 0 };
   proposals.onCommitted({ term: 1, index: 1, origin, command });

@@ -28,7 +28,7 @@ interface Pending {
   readonly sequence: number;
   readonly command: Uint8Array;
   readonly deadlineUs: number;
-  /** It was forwarded or appended, so a timeout leaves its outcome unknown. */
+  /** Whether it was forwarded or appended, in which case a timeout leaves its outcome unknown. */
   sent: boolean;
   /** When to send or retransmit it. */
   sendUs: number;
@@ -53,9 +53,9 @@ export class Proposals extends Archived {
   #pending = new Map<number, Pending>();
   /** Size of the pending commands. */
   #pendingBytes = 0;
-  /** By index, ascending. */
+  /** Sorted by index. */
   #committed: Committed[] = [];
-  #highest = 0;
+  #highestSequence = 0;
 
   constructor(context: ReplicaContext<SharedMessage>) {
     super();
@@ -64,8 +64,8 @@ export class Proposals extends Archived {
 
   add(sequence: number, command: Uint8Array): void {
     const { nowUs, timing } = this.#context;
-    assert(sequence > this.#highest, 'sequences count up');
-    this.#highest = sequence;
+    assert(sequence > this.#highestSequence, 'sequences count up');
+    this.#highestSequence = sequence;
     const isFull = this.#pendingBytes > 0 && this.#pendingBytes + command.length > PENDING_BYTES_MAX;
     if (isFull || this.#pending.size >= PENDING_MAX) return this.#context.reject(sequence, 'Overloaded');
     this.#pendingBytes += command.length;
@@ -84,23 +84,23 @@ export class Proposals extends Archived {
     for (const pending of this.#pending.values()) if (pending.sendUs <= nowUs) due.push(pending);
     if (due.length === 0) return;
     const acknowledgedThrough = this.#acknowledgedThrough;
-    const proposalOf = ({ sequence, command }: Pending): Proposal => {
+    const toProposal = ({ sequence, command }: Pending): Proposal => {
       const origin: Origin = { member, boot, sequence, acknowledgedThrough };
       return { origin, command };
     };
     if (append === null) {
       let room = FORWARDED_BYTES_MAX - this.#inFlightBytes;
-      const left = due.findIndex(({ command }) => (room -= command.length) < 0);
+      const firstExcess = due.findIndex(({ command }) => (room -= command.length) < 0);
       // A command above the limit is sent alone.
-      const isAlone = left === 0 && this.#inFlightBytes === 0;
-      if (left !== -1) due.length = isAlone ? 1 : left;
-      for (const proposals of splitIntoMessages(due.map(proposalOf)))
+      const isAlone = firstExcess === 0 && this.#inFlightBytes === 0;
+      if (firstExcess !== -1) due.length = isAlone ? 1 : firstExcess;
+      for (const proposals of splitIntoMessages(due.map(toProposal)))
         this.#context.send(leader, { type: 'forward', proposals });
       for (const pending of due) onSent(pending, nowUs + timing.electionTimeoutUs);
       return;
     }
     for (const pending of due) {
-      if (!append(proposalOf(pending))) return;
+      if (!append(toProposal(pending))) return;
       // It is in this member's log, so only a change of leader can lose it.
       onSent(pending, Number.MAX_SAFE_INTEGER);
     }
@@ -122,7 +122,7 @@ export class Proposals extends Archived {
   /** All sequences up to this one have their final outcome. */
   get #acknowledgedThrough(): number {
     for (const sequence of this.#pending.keys()) return sequence - 1;
-    return this.#highest;
+    return this.#highestSequence;
   }
 
   /** Schedules all proposals for retransmission, because the leader has changed. */
@@ -137,7 +137,7 @@ export class Proposals extends Archived {
     const pending = this.#pending.get(sequence);
     // If the disk lost the tail of the log, this boot may reuse an earlier boot number. That boot's entries must not
     // resolve current proposals.
-    const isOwn = pending === undefined ? sequence <= this.#highest : equalBytes(pending.command, command);
+    const isOwn = pending === undefined ? sequence <= this.#highestSequence : equalBytes(pending.command, command);
     if (!isOwn) return this.#context.put(REUSED_BOOT);
     if (pending === undefined) return;
     this.#remove(pending);
@@ -187,9 +187,9 @@ export class Proposals extends Archived {
   deadlineUs(canSend: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
     // Proposals held back by the in-flight limit are sent when an earlier one commits, not by a timer.
-    const waitsForRoom = canSend && this.#pendingBytes > FORWARDED_BYTES_MAX && this.#inFlightBytes > 0;
+    const isThrottled = canSend && this.#pendingBytes > FORWARDED_BYTES_MAX && this.#inFlightBytes > 0;
     for (const pending of this.#pending.values()) {
-      const isDue = canSend && !(waitsForRoom && pending.sendUs <= this.#context.nowUs);
+      const isDue = canSend && !(isThrottled && pending.sendUs <= this.#context.nowUs);
       deadline = Math.min(deadline, pending.deadlineUs, isDue ? pending.sendUs : deadline);
     }
     for (const { deadlineUs } of this.#committed) deadline = Math.min(deadline, deadlineUs);
@@ -197,16 +197,16 @@ export class Proposals extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#highest = field(varint, this.#highest);
+    this.#highestSequence = field(varint, this.#highestSequence);
     this.#pending = field(map(varint, PENDING), this.#pending);
     this.#pendingBytes = [...this.#pending.values()].reduce((sum, { command }) => sum + command.length, 0);
     this.#committed = field(list(COMMITTED), this.#committed);
   }
 }
 
-function onSent(pending: Pending, againUs: number): void {
+function onSent(pending: Pending, retransmitUs: number): void {
   pending.sent = true;
-  pending.sendUs = againUs;
+  pending.sendUs = retransmitUs;
 }
 
 /** Splits proposals into messages, each bounded in number and size. */

@@ -7,7 +7,7 @@ type MessageOf<T extends SharedMessage['type']> = Extract<SharedMessage, { type:
 interface LocalRead {
   readonly id: number;
   readonly deadlineUs: number;
-  /** When to ask the leader (again). */
+  /** When to send or retransmit the ReadIndex request. */
   askUs: number;
   /** The newest request to the leader that covers this read, or 0. */
   batch: number;
@@ -17,18 +17,18 @@ interface LocalRead {
  * A read at the leader, or a follower's batch of reads, that waits until a majority confirms that this member still
  * leads (§8).
  */
-interface Confirming {
+interface UnconfirmedRead {
   readonly from: number;
   readonly boot: number;
   /** The id of this member's own read, or the number of the peer's batch. */
   readonly id: number;
   index: number;
-  /** The round that confirms it, or 0 if it has not begun. */
+  /** The heartbeat round that confirms it, or 0 if that has not begun. */
   round: number;
 }
 
 const LOCAL = record<LocalRead>({ id: varint, deadlineUs: varint, askUs: varint, batch: varint });
-const CONFIRMING = record<Confirming>({ from: varint, boot: varint, id: varint, index: varint, round: varint });
+const UNCONFIRMED_READ = record<UnconfirmedRead>({ from: varint, boot: varint, id: varint, index: varint, round: varint });
 
 /**
  * What ReadIndex needs from a Raft or Paxos leader. A round is a broadcast of heartbeats: replies from a majority
@@ -40,7 +40,7 @@ export interface ReadLeader {
   /** Whether no other member can have been elected yet, so that a read needs no round of its own. */
   readonly hasLease: boolean;
   readonly round: number;
-  /** The newest round that a majority has answered. */
+  /** The newest round that a majority has acknowledged. */
   readonly confirmedRound: number;
   startRound(): void;
 }
@@ -48,8 +48,8 @@ export interface ReadLeader {
 /** Linearizable reads by ReadIndex, in batches (Raft dissertation §6.4): one round confirms every read that came before it. */
 export class Reads extends Archived {
   readonly #context: ReplicaContext<SharedMessage>;
-  #local = new Map<number, LocalRead>();
-  #confirming: Confirming[] = [];
+  #localReads = new Map<number, LocalRead>();
+  #unconfirmed: UnconfirmedRead[] = [];
   #batch = 0;
 
   constructor(context: ReplicaContext<SharedMessage>) {
@@ -59,32 +59,32 @@ export class Reads extends Archived {
 
   add(id: number): void {
     const { nowUs, timing } = this.#context;
-    this.#local.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, askUs: nowUs, batch: 0 });
+    this.#localReads.set(id, { id, deadlineUs: nowUs + timing.proposalTimeoutUs, askUs: nowUs, batch: 0 });
   }
 
   /** Rejects reads with a deadline up to `untilUs`. */
   expire(untilUs = this.#context.nowUs): void {
-    if (this.#local.size === 0) return;
-    const expired = [...this.#local.values()].filter((read) => read.deadlineUs <= untilUs);
+    if (this.#localReads.size === 0) return;
+    const expired = [...this.#localReads.values()].filter((read) => read.deadlineUs <= untilUs);
     for (const { id } of expired) {
-      this.#local.delete(id);
+      this.#localReads.delete(id);
       this.#context.reject(id, 'NoLeader');
     }
   }
 
   /** Restarts all reads after a leader change. Peers re-send theirs to the new leader by themselves. */
   askAgain(): void {
-    this.#confirming = [];
-    for (const read of this.#local.values()) read.askUs = 0;
+    this.#unconfirmed = [];
+    for (const read of this.#localReads.values()) read.askUs = 0;
   }
 
   // ── at a follower ─────────────────────────────────────────────────────────────────────────────────────────
 
   /** Sends the leader one request for all reads that are due. */
   ask(leader: number): void {
-    if (this.#local.size === 0) return;
+    if (this.#localReads.size === 0) return;
     const { nowUs, timing, boot } = this.#context;
-    const due = leader === 0 ? [] : [...this.#local.values()].filter((read) => read.askUs <= nowUs);
+    const due = leader === 0 ? [] : [...this.#localReads.values()].filter((read) => read.askUs <= nowUs);
     if (due.length === 0) return;
     this.#batch++;
     for (const read of due) {
@@ -96,9 +96,9 @@ export class Reads extends Archived {
 
   onReply({ boot, batch, index }: MessageOf<'readIndexReply'>): void {
     if (boot !== this.#context.boot) return;
-    const ready = [...this.#local.values()].filter((read) => read.batch === batch);
+    const ready = [...this.#localReads.values()].filter((read) => read.batch === batch);
     for (const { id } of ready) {
-      this.#local.delete(id);
+      this.#localReads.delete(id);
       this.#context.put({ type: 'readReady', id, index });
     }
   }
@@ -106,18 +106,18 @@ export class Reads extends Archived {
   // ── at the leader ─────────────────────────────────────────────────────────────────────────────────────────
 
   onRequest(from: number, { boot, batch }: MessageOf<'readIndex'>): void {
-    if (this.#confirming.some((read) => read.from === from && read.boot === boot && read.id === batch)) return;
-    this.#confirming.push({ from, boot, id: batch, index: 0, round: 0 });
+    if (this.#unconfirmed.some((read) => read.from === from && read.boot === boot && read.id === batch)) return;
+    this.#unconfirmed.push({ from, boot, id: batch, index: 0, round: 0 });
   }
 
   /** Answers the reads that a majority has confirmed, and begins a round for new ones. */
   confirm(leader: ReadLeader): void {
     this.#addLocal();
-    if (this.#confirming.length === 0) return;
+    if (this.#unconfirmed.length === 0) return;
     if (leader.mayServeReads) {
-      const hasNew = this.#confirming.some((read) => read.round === 0);
+      const hasNew = this.#unconfirmed.some((read) => read.round === 0);
       if (leader.hasLease) {
-        // Nobody else can lead yet, so the last answered round confirms new reads too.
+        // The lease holds, so the last acknowledged round confirms new reads too.
         this.#assignRound(leader.confirmedRound);
       } else if (hasNew && leader.confirmedRound === leader.round) {
         leader.startRound();
@@ -125,26 +125,26 @@ export class Reads extends Archived {
       }
     }
     const { confirmedRound } = leader;
-    const confirmed = this.#confirming.filter((read) => read.round !== 0 && read.round <= confirmedRound);
+    const confirmed = this.#unconfirmed.filter((read) => read.round !== 0 && read.round <= confirmedRound);
     if (confirmed.length === 0) return;
-    this.#confirming = this.#confirming.filter((read) => !confirmed.includes(read));
+    this.#unconfirmed = this.#unconfirmed.filter((read) => !confirmed.includes(read));
     for (const { from, boot, id, index } of confirmed) {
       if (from !== this.#context.member) this.#context.send(from, { type: 'readIndexReply', boot, batch: id, index });
-      else if (this.#local.delete(id)) this.#context.put({ type: 'readReady', id, index });
+      else if (this.#localReads.delete(id)) this.#context.put({ type: 'readReady', id, index });
     }
   }
 
   /** The leader's own reads need the same confirmation as those of its peers. */
   #addLocal(): void {
-    for (const read of this.#local.values()) {
+    for (const read of this.#localReads.values()) {
       if (read.askUs > this.#context.nowUs) continue;
       read.askUs = Number.MAX_SAFE_INTEGER;
-      this.#confirming.push({ from: this.#context.member, boot: 0, id: read.id, index: 0, round: 0 });
+      this.#unconfirmed.push({ from: this.#context.member, boot: 0, id: read.id, index: 0, round: 0 });
     }
   }
 
   #assignRound(round: number): void {
-    for (const read of this.#confirming) {
+    for (const read of this.#unconfirmed) {
       if (read.round !== 0) continue;
       read.round = round;
       read.index = this.#context.commitIndex;
@@ -153,7 +153,7 @@ export class Reads extends Archived {
 
   deadlineUs(canAsk: boolean): number {
     let deadline = Number.POSITIVE_INFINITY;
-    for (const read of this.#local.values()) {
+    for (const read of this.#localReads.values()) {
       deadline = Math.min(deadline, read.deadlineUs, canAsk ? read.askUs : deadline);
     }
     return deadline;
@@ -161,7 +161,7 @@ export class Reads extends Archived {
 
   archive(field: Archive): void {
     this.#batch = field(varint, this.#batch);
-    this.#local = field(map(varint, LOCAL), this.#local);
-    this.#confirming = field(list(CONFIRMING), this.#confirming);
+    this.#localReads = field(map(varint, LOCAL), this.#localReads);
+    this.#unconfirmed = field(list(UNCONFIRMED_READ), this.#unconfirmed);
   }
 }

@@ -4,7 +4,7 @@ import type { Mark } from './replica.ts';
 import type { ReplicaContext } from './replica-context.ts';
 
 export type RegistrationMessage =
-  /** Asks the receiver to bind the sender's directory to its number. */
+  /** Asks the receiver to bind the sender's directory to the sender's member ID. */
   | { readonly type: 'register' }
   /** Both replies carry the requester's directory id, so that a late reply to an earlier directory is ignored. */
   | { readonly type: 'registered'; readonly directory: number }
@@ -27,25 +27,26 @@ export interface RegistrationOptions {
 const GRACE_TIMEOUTS = 3;
 
 /**
- * Binds each of the cluster's initial members to its data directory. A directory may vote only once enough *other* members have
- * durably bound it. So of two directories with the same number at most one ever votes: to register both, too many of the others would
- * have to bind both, and only members that were wiped as well do that (zoo rule R26).
+ * Binds each of the cluster's initial members to its data directory. A directory may vote only once enough *other*
+ * members have durably bound it. So of two directories with the same member ID, at most one ever votes: to register
+ * both, too many peers would have to bind both, and only wiped peers do that (zoo rule R26).
  *
- * A member also waits for the answers of the others, because one of them may belong to a cluster already (`cluster-identity.ts`).
+ * A member also waits for the remaining peers to reply, because one of them may already belong to a cluster
+ * (`cluster-identity.ts`).
  */
 export class Registration<Message extends { readonly type: string }> extends Archived {
   readonly #context: ReplicaContext<RegistrationMessage>;
   readonly #options: RegistrationOptions;
   registered = false;
-  /** The directory that this member has bound to each peer's number. */
-  #bound = new Map<number, number>();
+  /** The directory that this member has bound to each peer's ID. */
+  #bindings = new Map<number, number>();
   /** The peers that have bound this member's directory. */
   #acknowledged = new Set<number>();
-  /** When `needed` peers had done so, or 0. */
-  #enoughUs = 0;
-  /** Mark of the record that this member is registered. 0 before it is written. */
+  /** When `needed` peers had acknowledged, or 0. */
+  #quorumReachedUs = 0;
+  /** Write sequence number of the `registered` record. 0 before it is written. */
   #recordMark: Mark = 0;
-  /** Mark of the last binding, for which replies wait. */
+  /** Write sequence number of the last binding. Replies wait until it is durable. */
   #bindMark: Mark = 0;
 
   constructor(context: ReplicaContext<RegistrationMessage>, options: RegistrationOptions) {
@@ -55,7 +56,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   recover(bound: ReadonlyMap<number, number>, registered: boolean): void {
-    this.#bound = new Map(bound);
+    this.#bindings = new Map(bound);
     this.registered = registered;
   }
 
@@ -73,40 +74,40 @@ export class Registration<Message extends { readonly type: string }> extends Arc
    * it may have been wiped.
    */
   knows(peer: number, directory: number): boolean {
-    return !this.#options.peers().includes(peer) || this.#bound.get(peer) === directory;
+    return !this.#options.peers().includes(peer) || this.#bindings.get(peer) === directory;
   }
 
-  /** Asks the peers that have not answered yet. Until enough have, a member sends nothing else. */
+  /** Sends `register` to the peers that have not replied yet. Until enough have, a member sends nothing else. */
   announce(): void {
-    for (const peer of this.#silent) this.#context.send(peer, { type: 'register' });
-    this.#recordOnceBound();
+    for (const peer of this.#unansweredPeers) this.#context.send(peer, { type: 'register' });
+    this.#maybePersistRegistered();
   }
 
   /** The peers that have not answered yet. */
-  get #silent(): readonly number[] {
+  get #unansweredPeers(): readonly number[] {
     return this.#options.peers().filter((peer) => !this.#acknowledged.has(peer));
   }
 
-  #recordOnceBound(): void {
+  #maybePersistRegistered(): void {
     if (this.registered || this.#recordMark !== 0 || this.#acknowledged.size < this.needed) return;
     const { nowUs, timing } = this.#context;
-    if (this.#enoughUs === 0) this.#enoughUs = nowUs;
-    const isInGracePeriod = nowUs < this.#enoughUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
-    if (this.#silent.some((peer) => isInGracePeriod || this.#options.reaches(peer))) return;
+    if (this.#quorumReachedUs === 0) this.#quorumReachedUs = nowUs;
+    const isInGracePeriod = nowUs < this.#quorumReachedUs + GRACE_TIMEOUTS * timing.electionTimeoutUs;
+    if (this.#unansweredPeers.some((peer) => isInGracePeriod || this.#options.reaches(peer))) return;
     this.#recordMark = this.#context.persist({ type: 'registered' });
   }
 
   /** Whether some peer has not answered yet, or this member has not recorded its own registration. */
   get isAsking(): boolean {
-    return !this.registered || this.#silent.length > 0;
+    return !this.registered || this.#unansweredPeers.length > 0;
   }
 
   /** Handles registration messages. Returns any other message if its sender may take part, and otherwise null. */
   admit(from: number, directory: number, message: Message | RegistrationMessage): Message | null {
     const isPeer = this.#options.peers().includes(from);
-    const bound = isPeer ? this.#bound.get(from) : undefined;
+    const bound = isPeer ? this.#bindings.get(from) : undefined;
     if (bound !== undefined && bound !== directory) {
-      // An initial member that lost its disk may rejoin under its old number without registering.
+      // An initial member that lost its disk may rejoin under its old ID without registering.
       if (message.type !== 'refused') this.#context.send(from, { type: 'refused', directory });
       return null;
     }
@@ -125,7 +126,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
       case 'registered':
         if (message.directory !== this.#options.directory) return null;
         this.#acknowledged.add(from);
-        this.#recordOnceBound();
+        this.#maybePersistRegistered();
         return null;
       case 'refused':
         if (message.directory === this.#options.directory) this.#options.onRefused();
@@ -136,7 +137,7 @@ export class Registration<Message extends { readonly type: string }> extends Arc
   }
 
   #bind(member: number, directory: number): void {
-    this.#bound.set(member, directory);
+    this.#bindings.set(member, directory);
     this.#bindMark = this.#context.persist({ type: 'directory', member, directory });
   }
 
@@ -150,8 +151,8 @@ export class Registration<Message extends { readonly type: string }> extends Arc
     this.registered = field(bool, this.registered);
     this.#recordMark = field(varint, this.#recordMark);
     this.#bindMark = field(varint, this.#bindMark);
-    this.#enoughUs = field(varint, this.#enoughUs);
-    this.#bound = field(sortedMap(varint), this.#bound);
+    this.#quorumReachedUs = field(varint, this.#quorumReachedUs);
+    this.#bindings = field(sortedMap(varint), this.#bindings);
     this.#acknowledged = field(sortedSet, this.#acknowledged);
   }
 }

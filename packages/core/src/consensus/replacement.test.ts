@@ -18,7 +18,7 @@ const CLUSTER = 77;
 const CONTEXT = utf8('addresses');
 const FIVE = initialConfiguration([1, 2, 3, 4, 5]);
 
-function leading(configuration: Configuration, more: Partial<ReplacementStatus> = {}): ReplacementStatus {
+function leaderStatus(configuration: Configuration, more: Partial<ReplacementStatus> = {}): ReplacementStatus {
   return { role: 'leader', configuration, configurationIndex: 5, commitIndex: 9, cluster: CLUSTER, ...more };
 }
 
@@ -26,18 +26,18 @@ function applicant(former: number) {
   return { former, directory: 1_000 + former, context: CONTEXT, isSameVersion: true };
 }
 
-function after(configuration: Configuration, changes: MembershipChange[] | string): Configuration {
+function applyFully(configuration: Configuration, changes: MembershipChange[] | string): Configuration {
   if (typeof changes === 'string') throw new Error(changes);
   const next = applyChanges(configuration, changes);
   return next.joint ? leaveJoint(next) : next;
 }
 
 const votersOf = ({ members }: Configuration): number[] => members.filter(({ votes }) => votes).map(({ id }) => id);
-const ADMITTED = after(FIVE, new Replacements().admit(0, leading(FIVE), applicant(3)));
-const PROMOTED = after(ADMITTED, [{ type: 'promote', id: 6 }]);
+const ADMITTED = applyFully(FIVE, new Replacements().admit(0, leaderStatus(FIVE), applicant(3)));
+const PROMOTED = applyFully(ADMITTED, [{ type: 'promote', id: 6 }]);
 
 describe('the leader', () => {
-  it('admits a learner with an unused number in the change that removes the former member (RI38)', () => {
+  it('admits a learner with an unused ID in the change that removes the former member (RI38)', () => {
     expect(votersOf(ADMITTED)).toEqual([1, 2, 4, 5]);
     expect(wasRemoved(ADMITTED, 3)).toBe(true);
     expect(memberOf(ADMITTED, 6)).toMatchObject({ directory: 1_003, votes: false });
@@ -45,7 +45,7 @@ describe('the leader', () => {
 
   it('decides nothing as a follower, or on a configuration that may be undone (RI39)', () => {
     const joint = applyChanges(FIVE, [{ type: 'remove', id: 5 }]);
-    const unsure = [leading(ADMITTED, { role: 'follower' }), leading(ADMITTED, { commitIndex: 4 }), leading(joint)];
+    const unsure = [leaderStatus(ADMITTED, { role: 'follower' }), leaderStatus(ADMITTED, { commitIndex: 4 }), leaderStatus(joint)];
     const replacements = new Replacements();
     expect(unsure.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
       'NotLeader',
@@ -56,68 +56,68 @@ describe('the leader', () => {
     expect(unsure.flatMap((status) => replacements.nextSteps(0, status))).toEqual([]);
   });
 
-  it('admits nobody among mixed versions (RI39)', () => {
-    expect(new Replacements().admit(0, leading(FIVE), { ...applicant(3), isSameVersion: false })).toBe('MixedVersions');
+  it('admits nobody while members run mixed versions (RI39)', () => {
+    expect(new Replacements().admit(0, leaderStatus(FIVE), { ...applicant(3), isSameVersion: false })).toBe('MixedVersions');
   });
 
   it('starts no other replacement until the newcomer votes (RI40)', () => {
     const next = new Replacements();
-    next.observe(0, leading(ADMITTED));
-    expect(next.admit(2 * HOUR_US, leading(ADMITTED), applicant(4))).toBe('OtherReplacement');
-    expect(next.nextSteps(0, leading(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
-    expect(votersOf(after(PROMOTED, next.admit(0, leading(PROMOTED), applicant(4))))).toEqual([1, 2, 5, 6]);
+    next.observe(0, leaderStatus(ADMITTED));
+    expect(next.admit(2 * HOUR_US, leaderStatus(ADMITTED), applicant(4))).toBe('OtherReplacement');
+    expect(next.nextSteps(0, leaderStatus(ADMITTED))).toEqual([{ type: 'promote', id: 6 }]);
+    expect(votersOf(applyFully(PROMOTED, next.admit(0, leaderStatus(PROMOTED), applicant(4))))).toEqual([1, 2, 5, 6]);
   });
 
   it('passes the pending promotion on when a newcomer is lost again (RI40)', () => {
     const replacements = new Replacements();
-    replacements.observe(0, leading(ADMITTED));
-    const again = after(ADMITTED, replacements.admit(HOUR_US, leading(ADMITTED), applicant(6)));
-    expect(replacements.nextSteps(HOUR_US, leading(again))).toEqual([{ type: 'promote', id: 7 }]);
+    replacements.observe(0, leaderStatus(ADMITTED));
+    const again = applyFully(ADMITTED, replacements.admit(HOUR_US, leaderStatus(ADMITTED), applicant(6)));
+    expect(replacements.nextSteps(HOUR_US, leaderStatus(again))).toEqual([{ type: 'promote', id: 7 }]);
   });
 
   it('promotes neither the successor of a learner nor a newcomer that an operator has demoted', () => {
     const replacements = new Replacements();
-    const withLearner = after(FIVE, [{ type: 'demote', id: 3 }]);
-    const replaced = after(withLearner, replacements.admit(0, leading(withLearner), applicant(3)));
-    const recent = after(PROMOTED, replacements.nextSteps(0, leading(PROMOTED)));
-    const demoted = after(recent, [{ type: 'demote', id: 6 }]);
-    expect([replaced, demoted].flatMap((each) => replacements.nextSteps(0, leading(each)))).toEqual([]);
+    const withLearner = applyFully(FIVE, [{ type: 'demote', id: 3 }]);
+    const replaced = applyFully(withLearner, replacements.admit(0, leaderStatus(withLearner), applicant(3)));
+    const recent = applyFully(PROMOTED, replacements.nextSteps(0, leaderStatus(PROMOTED)));
+    const demoted = applyFully(recent, [{ type: 'demote', id: 6 }]);
+    expect([replaced, demoted].flatMap((each) => replacements.nextSteps(0, leaderStatus(each)))).toEqual([]);
   });
 
   it('counts the hour from when it first saw the newcomer, also as a follower (RI41)', () => {
     const [follower, restarted] = [new Replacements(), new Replacements()];
-    follower.observe(10, leading(ADMITTED, { role: 'follower' }));
-    follower.observe(HOUR_US, leading(PROMOTED));
+    follower.observe(10, leaderStatus(ADMITTED, { role: 'follower' }));
+    follower.observe(HOUR_US, leaderStatus(PROMOTED));
     restarted.load(new ByteReader(encoded((writer) => follower.save(writer))));
     for (const each of [follower, restarted]) {
-      expect(each.admit(HOUR_US + 9, leading(PROMOTED), applicant(6))).toBe('TooSoon');
-      expect(each.admit(HOUR_US + 10, leading(PROMOTED), applicant(6))).toHaveLength(2);
+      expect(each.admit(HOUR_US + 9, leaderStatus(PROMOTED), applicant(6))).toBe('TooSoon');
+      expect(each.admit(HOUR_US + 10, leaderStatus(PROMOTED), applicant(6))).toHaveLength(2);
     }
-    expect(new Replacements().admit(9 * HOUR_US, leading(PROMOTED), applicant(6))).toBe('TooSoon');
+    expect(new Replacements().admit(9 * HOUR_US, leaderStatus(PROMOTED), applicant(6))).toBe('TooSoon');
   });
 
-  it('leaves the host’s own context behind after the hour (RI41)', () => {
+  it('removes the stage from the context after the hour (RI41)', () => {
     const replacements = new Replacements();
-    replacements.observe(0, leading(PROMOTED));
-    const expired = after(PROMOTED, replacements.nextSteps(HOUR_US, leading(PROMOTED)));
+    replacements.observe(0, leaderStatus(PROMOTED));
+    const expired = applyFully(PROMOTED, replacements.nextSteps(HOUR_US, leaderStatus(PROMOTED)));
     expect(memberOf(expired, 6)?.context).toEqual(CONTEXT);
-    expect(new Replacements().admit(0, leading(expired), applicant(6))).toHaveLength(2);
+    expect(new Replacements().admit(0, leaderStatus(expired), applicant(6))).toHaveLength(2);
   });
 });
 
 describe('a notice (RI42)', () => {
-  const old = new Replacements().noticeFor(leading(FIVE), 3);
-  const current = new Replacements().noticeFor(leading(ADMITTED), 6);
+  const old = new Replacements().noticeFor(leaderStatus(FIVE), 3);
+  const current = new Replacements().noticeFor(leaderStatus(ADMITTED), 6);
   if (old === null || current === null) throw new Error('a leader gives notices');
   const own = { member: 6, directory: 1_003, cluster: CLUSTER, isFounding: false };
 
-  it('gives its number only to the directory that it names', () => {
+  it('assigns its member ID only to the directory that it names', () => {
     expect(interpretNotice(current, { ...own, member: null })).toBe('admitted');
     expect(interpretNotice(current, { ...own, member: null, directory: 5 })).toBeNull();
     expect(interpretNotice(old, { ...own, member: null })).toBeNull();
   });
 
-  it('means nothing to the current member, even if it is late', () => {
+  it('is ignored by the current member, even if it is late', () => {
     expect([old, current].map((notice) => interpretNotice(notice, own))).toEqual([null, null]);
     expect(interpretNotice(old, { ...own, member: 3, directory: 5, isFounding: true })).toBeNull();
   });
@@ -128,13 +128,13 @@ describe('a notice (RI42)', () => {
     expect(interpretNotice(current, { ...own, member: 3, directory: 5, cluster: CLUSTER + 1 })).toBeNull();
   });
 
-  it('supersedes an empty first member whose listed peers have other numbers by now', () => {
+  it('supersedes an empty initial member whose listed peers have new IDs', () => {
     const notice = { ...old, isOriginal: false };
     expect(interpretNotice(notice, { member: 3, directory: 5, cluster: 0, isFounding: true })).toBe('superseded');
   });
 });
 
-it('a mark never hides a context that begins with the length of a name', () => {
+it('a context that begins with a length-prefixed name is never mistaken for a stage', () => {
   for (let length = 0; length <= 255; length++) {
     const context = encoded((writer) => writer.string('\0'.repeat(length)));
     expect(replacementStageOf(context)).toBeNull();
@@ -142,7 +142,7 @@ it('a mark never hides a context that begins with the length of a name', () => {
   }
 });
 
-it('an empty member that may replace itself never registers without an unreachable one (RI43)', () => {
+it('an empty member that may replace itself waits for unreachable peers before registering (RI43)', () => {
   const reaches = (): boolean => REPLACEMENT_RULES.awaits(false);
   const fresh = new RaftBench({ members: 5, registered: false, directories: new Map(), reaches });
   for (const peer of [2, 3, 4]) fresh.receive(peer, { type: 'registered', directory: directoryOf(1) });

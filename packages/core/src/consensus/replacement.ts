@@ -43,7 +43,7 @@ export function withReplacementStage(context: Uint8Array, stage: ReplacementStag
 
 /** The decisions that tests can replace. */
 export interface ReplacementRules {
-  /** The newcomer's member number. It cannot reuse the former one, whose votes it has forgotten (RI38). */
+  /** Returns the newcomer's member ID. It cannot reuse the former one, whose votes it has forgotten (RI38). */
   readonly numberOf: (configuration: Configuration, former: number) => number;
   /** Whether the configuration can no longer be undone, so that a newcomer may act on it (RI39). */
   readonly isFinal: (status: ReplacementStatus) => boolean;
@@ -128,13 +128,16 @@ export class Replacements extends Archived {
   }
 
   observe(nowUs: number, status: ReplacementStatus): void {
-    // A number from an uncommitted entry may still go to a later newcomer.
+    // A member ID in an uncommitted entry may still go to a later newcomer.
     if (!this.#rules.isFinal(status)) return;
     const replacing = status.configuration.members.filter(({ context }) => replacementStageOf(context) !== null);
     this.#observedUs = new Map(replacing.map(({ id }) => [id, this.#observedUs.get(id) ?? nowUs]));
   }
 
-  /** Returns what to tell the process at a member's address, or null if this member cannot say. It need not lead. */
+  /**
+   * Returns the notice for the process at a member's address, or null if this member cannot know it. Followers send
+   * notices too.
+   */
   noticeFor(status: ReplacementStatus, id: number): ReplacementNotice | null {
     const { configuration, cluster = 0 } = status;
     const member = memberOf(configuration, id);
@@ -199,7 +202,7 @@ export function isCatchingUp({ context, votes }: ConfiguredMember): boolean {
 
 /** A process that receives a notice. */
 export interface NoticeReceiver {
-  /** Its member number, or null while it applies for one. */
+  /** Its member ID, or null while it applies for one. */
   readonly member: number | null;
   readonly directory: number;
   /** Its cluster id, or 0 if it has none yet. */
@@ -209,13 +212,13 @@ export interface NoticeReceiver {
 }
 
 /**
- * The newcomer's side (RI42). `admitted`: the notice has the applicant's number. `superseded`: this directory can never take part, so its
- * member must be replaced.
+ * The newcomer's side (RI42). `admitted`: the notice carries the applicant's new ID. `superseded`: this directory can
+ * never take part, so its member must be replaced.
  */
 export function interpretNotice(notice: ReplacementNotice, own: NoticeReceiver): 'admitted' | 'superseded' | null {
   if (notice.directory === own.directory) return own.member === null ? 'admitted' : null;
   if (own.member === null || areDifferentClusters(notice.cluster, own.cluster)) return null;
-  // A lower number may come from a peer that has missed this member's admission.
+  // A lower ID may come from a peer that has missed this member's admission.
   if (notice.member < own.member) return null;
   if (notice.member > own.member || notice.directory !== 0) return 'superseded';
   return own.isFounding && !notice.isOriginal ? 'superseded' : null;

@@ -3,13 +3,13 @@ import { type Archive, Archived, varint } from './codecs.ts';
 import type { Effect, LogRecord, Mark, Outbox, Rejection } from './replica.ts';
 import type { Timing } from './timing.ts';
 
-/** The state that all parts of one replica share: its member number, the time, the commit index, and the outbox. */
+/** The state that all parts of one replica share: its member ID, the time, the commit index, and the outbox. */
 export class ReplicaContext<Message> extends Archived {
   readonly member: number;
   readonly timing: Timing;
   readonly #outbox: Outbox<Message>;
   #nowUs = 0;
-  /** How often this member has started. */
+  /** The incarnation number: how often this member has started. */
   boot = 0;
   /** The highest index that this member knows to be committed. */
   commitIndex = 0;
@@ -35,7 +35,10 @@ export class ReplicaContext<Message> extends Archived {
     this.#outbox.put(effect);
   }
 
-  /** Appends a record to the write-ahead log. Returns its mark, which a message can name as its durability barrier. */
+  /**
+   * Appends a record to the write-ahead log. Returns its write sequence number, which a message can use as its
+   * durability barrier.
+   */
   persist(record: LogRecord): Mark {
     this.#lastMark++;
     this.put({ type: 'persist', mark: this.#lastMark, record });

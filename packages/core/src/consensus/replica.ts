@@ -25,7 +25,7 @@ export interface Origin {
 export interface Entry {
   readonly term: number;
   readonly index: number;
-  /** null for entries that the leader creates itself: a no-op at the start of its term, or a configuration. */
+  /** Null for entries that the leader creates itself: a no-op at the start of its term, or a configuration. */
   readonly origin: Origin | null;
   readonly command: Uint8Array;
 }
@@ -40,13 +40,16 @@ export interface Accepted {
 export interface ConfiguredMember {
   readonly id: number;
   /**
-   * The id of the data directory that may use this number (zoo rule R26). 0 for the initial members, which register
+   * The id of the data directory bound to this member ID (zoo rule R26). 0 for the initial members, which register
    * theirs.
    */
   readonly directory: number;
   /** Opaque data that the host keeps about this member, such as its addresses. At most 4 KiB. */
   readonly context: Uint8Array;
-  /** Whether the member votes, in a joint configuration among the new voters. A member that votes in neither set is a learner. */
+  /**
+   * Whether the member is a voter (in a joint configuration, a new voter). A member that votes in neither set is a
+   * learner.
+   */
   readonly votes: boolean;
   /** Whether the member votes among the old voters of a joint configuration. */
   readonly voted: boolean;
@@ -59,7 +62,7 @@ export interface Configuration {
   readonly members: readonly ConfiguredMember[];
   /** Whether both the old and the new voters must agree. */
   readonly joint: boolean;
-  /** The lowest id that was never used. Ids are not used again, so a member's number never gets another directory. */
+  /** The lowest id that was never used. Ids are not reused, so an id is never bound to a second directory. */
   readonly nextMember: number;
 }
 
@@ -69,7 +72,7 @@ export type MembershipChange =
    * `RESERVED_FOR_VOTER` or `RESERVED_FOR_LEARNER`.
    */
   | { readonly type: 'addLearner'; readonly id: number; readonly directory: number; readonly context: Uint8Array }
-  /** A process claims the member number that `addLearner` reserved for it. */
+  /** A process claims the member ID that `addLearner` reserved for it. */
   | { readonly type: 'claim'; readonly id: number; readonly directory: number; readonly context: Uint8Array }
   /** A learner becomes a voter. */
   | { readonly type: 'promote'; readonly id: number }
@@ -108,7 +111,7 @@ export interface Recovered {
   readonly entries: readonly Entry[];
   /** Paxos's accepted proposals, by index. */
   readonly accepted?: readonly Accepted[];
-  /** The last index recorded as committed, or 0. More may be. */
+  /** The last index recorded as committed, or 0. The true commit index may be higher. */
   readonly chosenIndex?: number;
   readonly directories: ReadonlyMap<number, number>;
   readonly registered: boolean;
@@ -122,8 +125,8 @@ export type ReplicaCommand =
   | { readonly type: 'abandonProposals' };
 
 /**
- * Whether a member can serve as the leader. Unless it is `sound`, it hands leadership over. An `impaired` one campaigns only if nobody
- * else is elected, an `unable` one never. All of them vote and append.
+ * A member's eligibility to lead. A leader that is not `sound` (healthy) transfers leadership. An `impaired` member
+ * campaigns only if nobody else is elected, and an `unable` one never does. All of them vote and append.
  */
 export type Fitness = 'sound' | 'impaired' | 'unable';
 
@@ -133,7 +136,7 @@ export type ReplicaEvent<Message> =
       readonly type: 'start';
       readonly recovered: Recovered;
       readonly configuration: Uint8Array;
-      /** The state before the log is lost, and with it `configuration`. Default: false. */
+      /** Whether the state machine's state is lost, and with it `configuration`. Default: false. */
       readonly isStateLost?: boolean;
     }
   /** The state is lost. The replica asks leaders for a snapshot at `minIndex` or later, which may be behind its commit index. */
@@ -157,7 +160,7 @@ export type ReplicaEvent<Message> =
   | { readonly type: 'fitness'; readonly fitness: Fitness }
   /** A peer's connection broke, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
-  /** Ends a batch. Only now the replica sends the batch's proposals, so that one message carries many of them. */
+  /** Ends a batch of events. The replica sends proposals only now, so that one message carries many of them. */
   | { readonly type: 'flush' }
   | { readonly type: 'persisted'; readonly mark: Mark }
   /** The state machine has applied everything up to `index`. */
@@ -175,8 +178,8 @@ export type ReplicaEvent<Message> =
       readonly sizeBytes: number;
     }
   /**
-   * The leader's snapshot is stored up to `nextOffset`, but not durable yet. At 0, nothing is stored, or it was damaged. `whole` says that
-   * it is complete and waits for `installSnapshot`.
+   * The leader's snapshot is stored up to `nextOffset`, but not durable yet. 0 means that nothing is stored, or that it
+   * was damaged. `whole` means that it is complete and ready for `installSnapshot`.
    */
   | {
       readonly type: 'snapshotStored';
@@ -240,7 +243,7 @@ export type Effect<Message> =
   | { readonly type: 'warning'; readonly code: string; readonly member: number; readonly message: string }
   /**
    * This member was started to bootstrap a cluster that already exists, so it waits to be added. `told` is the peer
-   * that reported this, and `number` the lowest member number that can be added. Both are 0 after a restart.
+   * that reported this, and `number` the lowest member ID that can be added. Both are 0 after a restart.
    */
   | { readonly type: 'waits'; readonly told: number; readonly number: number }
   /** This member must stop. */
@@ -273,7 +276,7 @@ export type Role = 'follower' | 'precandidate' | 'candidate' | 'leader';
 export interface ReplicaStatus {
   readonly role: Role;
   readonly term: number;
-  /** 0 if unknown. */
+  /** The leader's ID, or 0 if unknown. */
   readonly leader: number;
   readonly commitIndex: number;
   readonly lastIndex: number;

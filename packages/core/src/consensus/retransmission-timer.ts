@@ -6,9 +6,9 @@ export const CHEAP_RETRANSMISSION_BYTES = 16 * 1024;
 /**
  * Decides when a leader retransmits what one peer has not acknowledged.
  *
- * On a slow link the data may still be in flight, and each copy would delay the next acknowledgement further. Heartbeats queue behind
- * that data, so the peer is silent meanwhile. For large data, therefore, only the time counts in which the peer responds without
- * acknowledging.
+ * On a slow link the data may still be in flight, and each copy would delay the next acknowledgement further.
+ * Heartbeats queue behind that data, so the peer is silent meanwhile. For large data the timer therefore runs only
+ * while the peer responds without acknowledging.
  */
 export class RetransmissionTimer extends Archived {
   #startedUs: number;

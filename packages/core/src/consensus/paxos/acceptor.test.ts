@@ -24,11 +24,11 @@ describe('a promise', () => {
     // Ballot 5 is above the accepted ballot and below the promised one.
     expect(persists(member.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toEqual([]);
     expect(member.ballot).toBe(9);
-    const conflated = new PaxosBench({ rules: { mayAccept: (ballot, _, last) => ballot >= last } });
-    conflated.accept(2, 2, [entry(1, 2, 'a')]);
-    conflated.pass(ELECTION_US);
-    conflated.prepare(3, 9);
-    expect(persists(conflated.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
+    const mutant = new PaxosBench({ rules: { mayAccept: (ballot, _, last) => ballot >= last } });
+    mutant.accept(2, 2, [entry(1, 2, 'a')]);
+    mutant.pass(ELECTION_US);
+    mutant.prepare(3, 9);
+    expect(persists(mutant.accept(2, 5, [entry(1, 5, 'b')]), 'accepted')).toHaveLength(1);
   });
 
   it('reports everything accepted from the requested index on, chosen or not, with its ballots (M1, PI3)', () => {
@@ -37,12 +37,12 @@ describe('a promise', () => {
     member.accept(2, 2, [entry(4, 2, 'd')], 2);
     expect(member.commitIndex).toBe(2);
     member.pass(ELECTION_US);
-    const told = sends(member.prepare(3, 6, 2), 'promise')[0]?.message;
-    expect(told).toMatchObject({ fromIndex: 2, nextIndex: 0 });
-    expect(told?.accepted).toEqual([accepted(2, 2, 'b'), accepted(4, 2, 'd')]);
+    const promise = sends(member.prepare(3, 6, 2), 'promise')[0]?.message;
+    expect(promise).toMatchObject({ fromIndex: 2, nextIndex: 0 });
+    expect(promise?.accepted).toEqual([accepted(2, 2, 'b'), accepted(4, 2, 'd')]);
   });
 
-  it('is refused if a requested entry is compacted (M1, PI3)', () => {
+  it('is withheld if a requested entry is compacted (M1, PI3)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, [entry(1, 2, 'a'), entry(2, 2, 'b')], 2);
     member.persisted();
@@ -53,7 +53,7 @@ describe('a promise', () => {
     expect(sends(member.prepare(3, 6, 2), 'promise', 3)).toHaveLength(1);
   });
 
-  it('comes in parts if it is large, and counts only once it is complete (M1, PI3)', () => {
+  it('is paginated if it is large, and counts only once it is complete (M1, PI3)', () => {
     const member = new PaxosBench();
     const large = 'x'.repeat(700 * 1024);
     for (const index of [1, 2, 3]) member.accept(2, 2, [entry(index, 2, large)]);
@@ -117,7 +117,7 @@ describe('accepting', () => {
     expect(leader.commitIndex).toBe(1);
   });
 
-  it('applies what it knows to be chosen after a restart up to the first gap, which a lost snapshot can leave (PI9)', () => {
+  it('after a restart applies chosen entries only up to a gap left by a lost snapshot (PI9)', () => {
     const log = [1, 2, 4].map((index) => accepted(index, 2, `${index}`));
     const again = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 4 } });
     expect(again.commitIndex).toBe(2);
@@ -136,9 +136,9 @@ describe('accepting', () => {
       [1, 'chosen'],
       [2, 'b'],
     ]);
-    const credulous = new PaxosBench({ rules: { learns: (chosenIndex) => chosenIndex } });
-    credulous.accept(2, 2, [entry(1, 2, 'mine')]);
-    expect(applied(credulous.accept(3, 3, [entry(2, 3, 'b')], 1))).toEqual([[1, 'mine']]);
+    const mutant = new PaxosBench({ rules: { learns: (chosenIndex) => chosenIndex } });
+    mutant.accept(2, 2, [entry(1, 2, 'mine')]);
+    expect(applied(mutant.accept(3, 3, [entry(2, 3, 'b')], 1))).toEqual([[1, 'mine']]);
   });
 
   it('applies after a restart exactly what the log records as chosen (PI9)', () => {
@@ -161,7 +161,7 @@ describe('a data directory', () => {
     expect(fresh.role).toBe('follower');
   });
 
-  it('is refused, whatever it sends, if another one is bound, and then stops its member (M6, R26, PI13)', () => {
+  it('is rejected if its member ID is bound to another directory, and then stops (M6, R26, PI13)', () => {
     const member = new PaxosBench();
     const message = { type: 'prepare', ballot: 5, fromIndex: 1, handover: 0 } as const;
     for (const each of [message, { type: 'register' } as const]) {
@@ -175,12 +175,12 @@ describe('a data directory', () => {
 });
 
 describe('the members', () => {
-  it('are the first ones, whatever list a member is started with (PI15)', () => {
+  it('come from the initial configuration, whatever list a member is restarted with (PI15)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 3, 4, 5]));
-    const opening = { ballot: 2, entry: { index: 1, term: 2, origin: null, command: configuration } };
+    const initialEntry = { ballot: 2, entry: { index: 1, term: 2, origin: null, command: configuration } };
     for (const edited of [
       new PaxosBench({ configuration }),
-      new PaxosBench({ recovered: { term: 2, accepted: [opening] } }),
+      new PaxosBench({ recovered: { term: 2, accepted: [initialEntry] } }),
     ]) {
       edited.pass(ELECTION_US);
       edited.promise(2);

@@ -16,18 +16,18 @@ export const MEMBER_MAX = PERIOD - 1;
 
 /** Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which share the lower ballots. */
 export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
-  if (ballot >= FIRST_STABLE_BALLOT) return FIRST_STABLE_BALLOT + above(ballot - FIRST_STABLE_BALLOT, member, PERIOD);
+  if (ballot >= FIRST_STABLE_BALLOT) return FIRST_STABLE_BALLOT + nextInSeries(ballot - FIRST_STABLE_BALLOT, member, PERIOD);
   const position = members.indexOf(member) + 1;
   assert(position > 0, 'only members have ballots');
-  return above(ballot, position, members.length);
+  return nextInSeries(ballot, position, members.length);
 }
 
-function above(ballot: number, position: number, period: number): number {
+function nextInSeries(ballot: number, position: number, period: number): number {
   const next = Math.floor(ballot / period) * period + position;
   return next > ballot ? next : next + period;
 }
 
-/** Returns 0 if that depends on members which this one does not know yet. */
+/** Returns the member that owns the ballot, or 0 if that depends on a membership that is not known yet. */
 export function ownerOf(ballot: number, members: readonly number[]): number {
   assert(ballot > 0, 'ballot 0 is nobody’s');
   if (ballot >= FIRST_STABLE_BALLOT) return (ballot - FIRST_STABLE_BALLOT) % PERIOD;

@@ -12,13 +12,13 @@ export class Candidacy extends Archived {
   fromIndex: number;
   /** As in `prepare`. */
   handover: number;
-  /** Mark of the candidate's own promise, which it makes last. 0 before that. */
+  /** Write sequence number of the candidate's own promise, which it makes last. 0 before that. */
   ownMark: Mark = 0;
-  /** For each peer that was asked, the index at which the next part of its promise begins. */
-  #awaited = new Map<number, number>();
-  /** For each index, the proposal that the new leader must repeat. */
+  /** For each peer that was sent a prepare, the index at which the next page of its promise begins. */
+  #nextPageIndex = new Map<number, number>();
+  /** For each index, the highest-ballot proposal reported so far, which the new leader must re-propose. */
   #reported: Map<number, Accepted>;
-  /** The cluster to which the first of these proposals belongs, or undefined if it is this member's own one. */
+  /** The cluster id of the member that reported the proposal at `fromIndex`; undefined if that is this member. */
   cluster: number | undefined;
 
   /** `own` is what the candidate itself has accepted from `fromIndex` on. */
@@ -30,9 +30,12 @@ export class Candidacy extends Archived {
     this.#reported = new Map(own.map((accepted) => [accepted.entry.index, accepted]));
   }
 
-  /** Returns the voters that must promise, a majority of each list: those in force, and those of each configuration that may be chosen. */
-  votingSets(inForce: readonly number[], rules: PaxosRules): readonly (readonly number[])[] {
-    return [inForce, ...(rules.asksToldVoters() ? this.configurations.map(votersOf) : [])];
+  /**
+   * Returns the voter sets that each need a majority of promises: the current voters, and those of each configuration
+   * that may be chosen.
+   */
+  votingSets(currentVoters: readonly number[], rules: PaxosRules): readonly (readonly number[])[] {
+    return [currentVoters, ...(rules.asksToldVoters() ? this.configurations.map(votersOf) : [])];
   }
 
   /** The configurations that may be chosen after `fromIndex`. */
@@ -41,35 +44,35 @@ export class Candidacy extends Archived {
   }
 
   hasPromised(peer: number): boolean {
-    return this.#awaited.get(peer) === DONE;
+    return this.#nextPageIndex.get(peer) === DONE;
   }
 
-  /** Adds a peer that must be asked. Returns false if it was added before. */
+  /** Starts waiting for a peer's promise. Returns false if the peer was added before. */
   await(peer: number): boolean {
-    if (this.#awaited.has(peer)) return false;
-    this.#awaited.set(peer, this.fromIndex);
+    if (this.#nextPageIndex.has(peer)) return false;
+    this.#nextPageIndex.set(peer, this.fromIndex);
     return true;
   }
 
-  /** The members whose promise is not complete, and where its next part begins. */
+  /** The members whose promise is incomplete, each with the start of its next page. */
   get awaited(): [peer: number, fromIndex: number][] {
-    return [...this.#awaited].filter(([, fromIndex]) => fromIndex !== DONE);
+    return [...this.#nextPageIndex].filter(([, fromIndex]) => fromIndex !== DONE);
   }
 
-  /** Returns false for a late or repeated part of a promise. `cluster` is that of the sender. */
+  /** Returns false for a stale or duplicate page of a promise. `cluster` is the sender's cluster id. */
   onPromise(
     from: number,
     cluster: number | undefined,
     promise: { readonly fromIndex: number; readonly nextIndex: number; readonly accepted: readonly Accepted[] },
-    binds: PaxosRules['binds'],
+    hasHigherBallot: PaxosRules['binds'],
   ): boolean {
-    if (this.#awaited.get(from) !== promise.fromIndex) return false;
-    this.#awaited.set(from, promise.nextIndex === 0 ? DONE : promise.nextIndex);
-    for (const told of promise.accepted) {
-      const known = this.#reported.get(told.entry.index);
-      if (known !== undefined && !binds(told, known)) continue;
-      this.#reported.set(told.entry.index, told);
-      if (told.entry.index === this.fromIndex) this.cluster = cluster;
+    if (this.#nextPageIndex.get(from) !== promise.fromIndex) return false;
+    this.#nextPageIndex.set(from, promise.nextIndex === 0 ? DONE : promise.nextIndex);
+    for (const reported of promise.accepted) {
+      const known = this.#reported.get(reported.entry.index);
+      if (known !== undefined && !hasHigherBallot(reported, known)) continue;
+      this.#reported.set(reported.entry.index, reported);
+      if (reported.entry.index === this.fromIndex) this.cluster = cluster;
     }
     return true;
   }
@@ -89,7 +92,7 @@ export class Candidacy extends Archived {
     this.fromIndex = field(varint, this.fromIndex);
     this.handover = field(varint, this.handover);
     this.ownMark = field(varint, this.ownMark);
-    this.#awaited = field(map(varint, varint), this.#awaited);
+    this.#nextPageIndex = field(map(varint, varint), this.#nextPageIndex);
     this.#reported = field(map(varint, acceptedCodec), this.#reported);
     this.cluster = field(varintOr(undefined), this.cluster);
   }

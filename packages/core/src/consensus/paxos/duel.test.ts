@@ -12,13 +12,13 @@ describe('of two candidates', () => {
     expect(candidate.role).toBe('follower');
     candidate.pass(1);
     expect(candidate.sent('prepare').at(-1)?.ballot).toBe(4);
-    const hasty = new PaxosBench({ rules: { backOffUs: () => 0 } });
-    hasty.pass(ELECTION_US);
-    hasty.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
-    expect(sends(hasty.pass(0), 'prepare')).toHaveLength(2);
+    const mutant = new PaxosBench({ rules: { backOffUs: () => 0 } });
+    mutant.pass(ELECTION_US);
+    mutant.receive(2, { type: 'preempted', ballot: 2, leader: 0 });
+    expect(sends(mutant.pass(0), 'prepare')).toHaveLength(2);
   });
 
-  it('the one with the higher ballot refuses the other, although it has not promised its own ballot yet (M7, PI12)', () => {
+  it('the one with the higher ballot rejects the other, although it has not promised its own ballot yet (M7, PI12)', () => {
     const candidate = new PaxosBench({ member: 2 });
     candidate.pass(ELECTION_US);
     expect(sends(candidate.prepare(1, 1), 'preempted')[0]?.message).toEqual({
@@ -32,7 +32,7 @@ describe('of two candidates', () => {
   });
 });
 
-describe('a member that hears a leader', () => {
+describe('a member with a live leader', () => {
   it('does not answer other candidates, unless the leader itself asked them to campaign (M7, R12, PI12)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
@@ -49,7 +49,7 @@ describe('a member that hears a leader', () => {
 });
 
 describe('a leader that is pre-empted', () => {
-  it('takes a higher ballot at once if nobody else leads, and otherwise backs off (M7, PI12)', () => {
+  it('campaigns immediately with a higher ballot if nobody else leads, and otherwise backs off (M7, PI12)', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.receive(3, { type: 'preempted', ballot: 3, leader: 0 });
     expect(sends(effects, 'prepare', 2)[0]?.message.ballot).toBe(4);
@@ -78,8 +78,8 @@ describe('a leader that is pre-empted', () => {
   });
 });
 
-describe('a hand-over', () => {
-  const asked = (): PaxosBench => {
+describe('a leadership transfer', () => {
+  const startTransfer = (): PaxosBench => {
     const target = new PaxosBench({ member: 2 });
     target.accept(1, 1, [entry(1, 1)]);
     target.receive(1, { type: 'takeOver', ballot: 1 });
@@ -87,7 +87,7 @@ describe('a hand-over', () => {
   };
 
   it('does not end when late messages of the old leader arrive (R22, PI12)', () => {
-    const target = asked();
+    const target = startTransfer();
     expect(target.accept(1, 1, [entry(2, 1)])).toEqual([]);
     target.promise(3);
     target.persisted();
@@ -95,13 +95,13 @@ describe('a hand-over', () => {
   });
 
   it('is given up after an election time-out, and the member follows the old leader again (R22)', () => {
-    const target = asked();
+    const target = startTransfer();
     target.pass(ELECTION_US);
     expect(target.role).toBe('follower');
     expect(sends(target.accept(1, 1, [entry(2, 1)]), 'accepted')).toHaveLength(1);
   });
 
-  it('is not undone by the old leader, if it hears of the higher ballot before it is asked for its promise (R22, PI12)', () => {
+  it('is not undone if the old leader learns of the higher ballot before the prepare (R22, PI12)', () => {
     const leader = new PaxosBench().leadChosen();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(sends(leader.receive(3, { type: 'preempted', ballot: 2, leader: 0 }), 'prepare')).toEqual([]);

@@ -48,14 +48,14 @@ export class Election extends Archived {
   #role: Role = 'follower';
   /** The highest ballot promised. This member accepts nothing below it, and reveals it only once it is durable. */
   #promised = 0;
-  /** The highest ballot heard of. This member's next ballot is above it. */
-  #highest = 0;
+  /** The highest ballot seen. This member's next ballot is above it. */
+  #highestSeenBallot = 0;
   #leader = 0;
   #heardLeaderUs = Number.NEGATIVE_INFINITY;
   #deadlineUs = 0;
   #candidacy: Candidacy | null = null;
-  /** The last ballot in which this member led and asked another one to take over, or 0. */
-  #handedOver = 0;
+  /** The last ballot in which this member, as leader, started a leadership transfer, or 0. */
+  #transferBallot = 0;
 
   constructor(
     context: ReplicaContext<PaxosMessage>,
@@ -93,8 +93,8 @@ export class Election extends Archived {
 
   recover(promised: number): void {
     this.#promised = promised;
-    this.#highest = promised;
-    // It may have answered a leader just before it stopped.
+    this.#highestSeenBallot = promised;
+    // The member may have granted a lease just before it stopped.
     if (this.#leaseReads && promised > 0 && this.#rules.waitsOutLeases()) this.#heardLeaderUs = this.#context.nowUs;
     this.#resetDeadline();
     // A member that is the only voter knows that there is no leader to wait for.
@@ -105,12 +105,14 @@ export class Election extends Archived {
 
   // ── the acceptor (PMS §2.2) ───────────────────────────────────────────────────────────────────────────────
 
-  /** Phase 1b. A member that hears a leader does not answer other candidates, which prevents duels (zoo rule M7). */
+  /**
+   * Phase 1b. A member with a live leader ignores other candidates, which prevents duelling proposers (zoo rule M7).
+   */
   onPrepare(from: number, { ballot, fromIndex, handover }: MessageOf<'prepare'>): void {
     const context = this.#context;
-    this.#highest = Math.max(this.#highest, ballot);
-    const asked = Math.max(this.#promised, this.#candidacy?.ballot ?? 0);
-    if (ballot < asked) return context.send(from, { type: 'preempted', ballot: asked, leader: this.#heardLeader });
+    this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
+    const minBallot = Math.max(this.#promised, this.#candidacy?.ballot ?? 0);
+    if (ballot < minBallot) return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
     const isNew = ballot > this.#promised;
     if (isNew && this.#ignores(from, handover)) return;
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });
@@ -119,26 +121,26 @@ export class Election extends Archived {
       this.#promise(ballot);
     }
     const { accepted, nextIndex } = this.#slots.page(fromIndex, PROMISE_ENTRIES_MAX, PROMISE_BYTES_MAX);
-    const told = accepted.filter(({ entry }) => this.#rules.tells(entry.index, context.commitIndex));
-    context.sendOnceDurable(from, { type: 'promise', ballot, fromIndex, accepted: told, nextIndex });
+    const reported = accepted.filter(({ entry }) => this.#rules.tells(entry.index, context.commitIndex));
+    context.sendOnceDurable(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }
 
-  /** Whether this member hears another leader than the candidate, and so does not answer. */
+  /** Whether to ignore the candidate because another leader is live. */
   #ignores(candidate: number, handover: number): boolean {
     if (!this.#rules.sticksToLeader()) return false;
-    // Only the leader that asked for the hand-over has given up its lease. A leader of a higher ballot has not.
+    // Only the leader that requested the transfer has given up its lease. A leader with a higher ballot has not.
     if (handover > 0 && (!this.#leaseReads || handover >= this.#promised)) return false;
-    const leader = this.#heardLeader;
-    // With leases, this member's answer to its last leader binds it even if it follows nobody since.
+    const leader = this.#liveLeader;
+    // A lease granted to the last leader still holds, even if this member no longer follows it.
     return leader === 0 ? this.#leaseReads && this.#hasHeardLeader : leader !== candidate;
   }
 
   /** Follows the leader of this ballot. Returns false if this member has promised a higher one. */
   follow(from: number, ballot: number): boolean {
-    // Late messages of the leader that asked for this campaign do not end it.
+    // Late messages from the leader that requested this campaign do not end it.
     if (this.#candidacy !== null && this.#candidacy.handover > 0 && ballot < this.#candidacy.ballot) return false;
     if (!this.#rules.mayAccept(ballot, this.#promised, this.#slots.highestBallot)) {
-      this.#context.send(from, { type: 'preempted', ballot: this.#promised, leader: this.#heardLeader });
+      this.#context.send(from, { type: 'preempted', ballot: this.#promised, leader: this.#liveLeader });
       return false;
     }
     assert(from !== this.#context.member, 'nobody else has this member’s ballots');
@@ -155,16 +157,16 @@ export class Election extends Archived {
   #promise(ballot: number): Mark {
     assert(ballot > this.#promised, 'promises only rise');
     this.#promised = ballot;
-    this.#highest = Math.max(this.#highest, ballot);
+    this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
     return this.#context.persist({ type: 'vote', term: ballot, votedFor: ownerOf(ballot, this.#membership.ids) });
   }
 
-  /** The leader that this member heard recently, or 0. */
-  get #heardLeader(): number {
+  /** The leader that this member heard from recently, or 0. */
+  get #liveLeader(): number {
     return this.#role === 'leader' || this.#hasHeardLeader ? this.#leader : 0;
   }
 
-  /** Whether this member heard any leader less than an election timeout ago. */
+  /** Whether this member heard from any leader less than an election timeout ago. */
   get #hasHeardLeader(): boolean {
     return this.#context.nowUs - this.#heardLeaderUs < this.#context.timing.electionTimeoutUs;
   }
@@ -182,7 +184,10 @@ export class Election extends Archived {
     if (this.#promised === 0) this.#campaignSoon();
   }
 
-  /** The leader's process seems to have died, so this member stops waiting for it. With leases it must wait, as leaders count on it. */
+  /**
+   * The leader's process seems to have died, so campaigns early. With leases the full timeout must pass, because
+   * leaders rely on it.
+   */
   onUnreachable(peer: number): void {
     if (this.#role !== 'follower' || this.#leader === 0 || this.#leader !== peer || this.#leaseReads) return;
     this.#heardLeaderUs = Number.NEGATIVE_INFINITY;
@@ -210,37 +215,37 @@ export class Election extends Archived {
     this.#becomeFollower(0);
     this.#role = 'candidate';
     // Unlike in §2.5, this ballot need not be recorded: nothing is proposed in it before this member has durably promised it.
-    this.#highest = ballotAbove(this.#highest, member, this.#membership.ids);
-    this.#candidacy = new Candidacy(this.#highest, commitIndex + 1, handover, own);
-    // The candidate repeats its request in the same ballot. It needs a higher one only if it is pre-empted. If the leader asked for this
-    // campaign, the candidate gives up after a timeout and follows that leader again.
+    this.#highestSeenBallot = ballotAbove(this.#highestSeenBallot, member, this.#membership.ids);
+    this.#candidacy = new Candidacy(this.#highestSeenBallot, commitIndex + 1, handover, own);
+    // The candidate retransmits its prepare in the same ballot, and needs a higher one only if it is pre-empted. In a
+    // leadership transfer it gives up after a timeout and follows the old leader again.
     if (handover === 0) this.#deadlineUs = NEVER;
     this.#callbacks.onCampaign();
-    this.#askOrPromise(this.#candidacy);
+    this.#prepareOrPromise(this.#candidacy);
   }
 
-  /** A learner that hears no leader may have been removed. Members that know it answer so. */
+  /** A learner without a leader may have been removed. Members that know this reply with `removed`. */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
   }
 
-  /** Membership changes need ballots that do not depend on who the members are. This leader takes one, and leads again. */
+  /** Campaigns again with a stable ballot, which membership changes require (see ballots.ts). */
   takeStableBallot(): void {
-    this.#highest = Math.max(this.#highest, FIRST_STABLE_BALLOT);
+    this.#highestSeenBallot = Math.max(this.#highestSeenBallot, FIRST_STABLE_BALLOT);
     this.#campaign(0);
   }
 
-  /** Configurations that this candidate was told of. They may be chosen. */
+  /** The configurations reported in promises to this candidate. They may be chosen. */
   get reportedConfigurations(): readonly Configuration[] {
     return this.#candidacy?.configurations ?? [];
   }
 
-  /** Phase 1a, for the members whose promise is not complete yet. */
+  /** Retransmits phase 1a to the members whose promise is incomplete. */
   askAgain(): void {
-    for (const [peer, fromIndex] of this.#candidacy?.awaited ?? []) this.#ask(peer, fromIndex);
+    for (const [peer, fromIndex] of this.#candidacy?.awaited ?? []) this.#sendPrepare(peer, fromIndex);
   }
 
-  #ask(peer: number, fromIndex: number): void {
+  #sendPrepare(peer: number, fromIndex: number): void {
     const { ballot, handover } = defined(this.#candidacy ?? undefined, 'a candidate asks');
     this.#context.send(peer, { type: 'prepare', ballot, fromIndex, handover });
   }
@@ -249,31 +254,34 @@ export class Election extends Archived {
     const candidacy = this.#candidacy;
     if (candidacy?.ballot !== promise.ballot || candidacy.ownMark !== 0) return;
     if (!candidacy.onPromise(from, cluster, promise, this.#rules.binds)) return;
-    if (this.#followsOtherList(candidacy)) return this.#backOff();
-    if (promise.nextIndex > 0) this.#ask(from, promise.nextIndex);
-    else this.#askOrPromise(candidacy);
+    if (this.#adoptOtherList(candidacy)) return this.#backOff();
+    if (promise.nextIndex > 0) this.#sendPrepare(from, promise.nextIndex);
+    else this.#prepareOrPromise(candidacy);
   }
 
-  /** Whether others, who were started with another list, found a cluster. If it includes this member, that takes part with their list. */
-  #followsOtherList(candidacy: Candidacy): boolean {
-    const opening = candidacy.reportedAt(candidacy.fromIndex)?.entry;
-    if (this.#membership.index > 0 || opening === undefined || !isConfiguration(opening)) return false;
-    const isOutside = memberOf(decodeConfiguration(opening.command), this.#context.member) === undefined;
-    return isOutside || this.#membership.adoptInitial(opening);
+  /**
+   * Whether others are bootstrapping a cluster with a different member list. If the list includes this member, adopts
+   * it.
+   */
+  #adoptOtherList(candidacy: Candidacy): boolean {
+    const firstEntry = candidacy.reportedAt(candidacy.fromIndex)?.entry;
+    if (this.#membership.index > 0 || firstEntry === undefined || !isConfiguration(firstEntry)) return false;
+    const isOutside = memberOf(decodeConfiguration(firstEntry.command), this.#context.member) === undefined;
+    return isOutside || this.#membership.adoptInitial(firstEntry);
   }
 
-  /** Asks voters of whom this candidate has just heard, or promises its own ballot if it has all other promises. */
-  #askOrPromise(candidacy: Candidacy): void {
+  /** Sends prepares to newly discovered voters, and promises its own ballot once that completes every quorum. */
+  #prepareOrPromise(candidacy: Candidacy): void {
     const { member } = this.#context;
-    const electorates = candidacy.votingSets(this.#membership.voters, this.#rules);
-    for (const peer of electorates.flat()) {
-      if (peer !== member && candidacy.await(peer)) this.#ask(peer, candidacy.fromIndex);
+    const voterSets = candidacy.votingSets(this.#membership.voters, this.#rules);
+    for (const peer of voterSets.flat()) {
+      if (peer !== member && candidacy.await(peer)) this.#sendPrepare(peer, candidacy.fromIndex);
     }
-    const isLast = electorates.every((voters) => {
+    const hasQuorums = voterSets.every((voters) => {
       const promised = voters.filter((voter) => voter === member || candidacy.hasPromised(voter));
       return promised.length >= this.#rules.majority(voters.length, 'promise');
     });
-    if (isLast && candidacy.ownMark === 0) candidacy.ownMark = this.#promise(candidacy.ballot);
+    if (hasQuorums && candidacy.ownMark === 0) candidacy.ownMark = this.#promise(candidacy.ballot);
   }
 
   onPersisted(mark: Mark): void {
@@ -287,25 +295,28 @@ export class Election extends Archived {
     this.#callbacks.onLeaderChanged();
   }
 
-  /** This leader asks another member to take over, and leads until that one pre-empts it. */
+  /** Records the start of a leadership transfer. This member leads until the target pre-empts it. */
   onHandOver(): void {
-    this.#handedOver = this.#promised;
+    this.#transferBallot = this.#promised;
   }
 
   /**
-   * A pre-empted leader takes a higher ballot at once if nobody else leads, unless it asked for that. Everybody else backs off
-   * (zoo rule M7).
+   * A pre-empted leader immediately campaigns with a higher ballot if nobody else leads, unless it requested the
+   * transfer. Everybody else backs off (zoo rule M7).
    */
   onPreempted({ ballot, leader }: MessageOf<'preempted'>): void {
-    this.#highest = Math.max(this.#highest, ballot);
+    this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
     const own = this.#role === 'leader' ? this.#promised : (this.#candidacy?.ballot ?? NEVER);
     if (ballot <= own) return;
-    const isAlone = [0, this.#context.member].includes(leader) && this.#handedOver !== own;
-    if (this.#role === 'leader' && isAlone) this.#campaign(0);
+    const isUncontested = [0, this.#context.member].includes(leader) && this.#transferBallot !== own;
+    if (this.#role === 'leader' && isUncontested) this.#campaign(0);
     else this.#backOff();
   }
 
-  /** The peer has compacted what this candidate needs. Others may still have it. If none does, a member that has more will lead. */
+  /**
+   * The peer has compacted entries that this candidate needs. Others may still have them; if not, a more up-to-date
+   * member will lead.
+   */
   onBehind({ ballot }: MessageOf<'behind'>): void {
     if (this.#candidacy?.ballot === ballot && this.#deadlineUs === NEVER) this.#resetDeadline();
   }
@@ -313,7 +324,7 @@ export class Election extends Archived {
   /** Lets another candidate win. */
   #backOff(): void {
     this.#becomeFollower(0);
-    this.#deadlineUs = this.#context.nowUs + this.#rules.backOffUs(this.#drawUs());
+    this.#deadlineUs = this.#context.nowUs + this.#rules.backOffUs(this.#randomTimeoutUs());
   }
 
   stepDown(): void {
@@ -322,20 +333,20 @@ export class Election extends Archived {
   }
 
   #becomeFollower(leader: number): void {
-    const led = this.#role === 'leader';
+    const wasLeader = this.#role === 'leader';
     this.#role = 'follower';
     this.#candidacy = null;
-    if (led) this.#callbacks.onDeposed();
+    if (wasLeader) this.#callbacks.onDeposed();
     if (this.#leader === leader) return;
     this.#leader = leader;
     this.#callbacks.onLeaderChanged();
   }
 
   #resetDeadline(): void {
-    this.#deadlineUs = this.#context.nowUs + this.#drawUs();
+    this.#deadlineUs = this.#context.nowUs + this.#randomTimeoutUs();
   }
 
-  #drawUs(): number {
+  #randomTimeoutUs(): number {
     const { random, reluctance } = this.#options;
     return drawElectionTimeoutUs(this.#context.timing, random, reluctance);
   }
@@ -343,10 +354,10 @@ export class Election extends Archived {
   archive(field: Archive): void {
     this.#role = field(oneOf(ROLES), this.#role);
     this.#promised = field(varint, this.#promised);
-    this.#highest = field(varint, this.#highest);
+    this.#highestSeenBallot = field(varint, this.#highestSeenBallot);
     this.#leader = field(varint, this.#leader);
     this.#deadlineUs = field(varint, this.#deadlineUs);
-    this.#handedOver = field(varint, this.#handedOver);
+    this.#transferBallot = field(varint, this.#transferBallot);
     this.#heardLeaderUs = field(varintOr(Number.NEGATIVE_INFINITY), this.#heardLeaderUs);
     this.#candidacy = field(orNull(part(() => new Candidacy(0, 0, 0, []))), this.#candidacy);
   }

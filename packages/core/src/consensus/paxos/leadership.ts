@@ -17,9 +17,9 @@ import type { Slots } from './slots.ts';
 
 const ACCEPT_ENTRIES_MAX = 1024;
 const ACCEPT_BYTES_MAX = 1024 * 1024;
-/** Limits for what is proposed and not chosen yet. */
-const OPEN_ENTRIES_MAX = 64 * 1024;
-const OPEN_BYTES_MAX = 64 * 1024 * 1024;
+/** Limits on proposals that are not chosen yet. */
+const MAX_PENDING_ENTRIES = 64 * 1024;
+const MAX_PENDING_BYTES = 64 * 1024 * 1024;
 /** The round number of a message that needs no reply: it only announces what is chosen. */
 export const NO_REPLY = 0;
 
@@ -47,24 +47,24 @@ export class Leadership extends Archived implements ReadLeader {
   readonly #sender: SnapshotSender<PaxosMessage>;
   readonly lease: Lease;
   #progress = new Map<number, Progress>();
-  /** For each index that is not chosen yet, the members that have accepted the proposal. Each member has a bit. */
+  /** For each index that is not chosen yet, a bitmask of the members that have accepted the proposal. */
   #acceptedBy = new Map<number, number>();
   #bits = new Map<number, number>();
   /** Up to this index, this member's own accepts are durable and counted. */
   #ownIndex: number;
-  #openBytes = 0;
+  #pendingBytes = 0;
   /** Index of this ballot's first own entry. Everything before it was proposed by earlier leaders. */
   openedAt = 0;
-  /** Number of the newest round. A majority that answers it confirms that this member led when the round began. */
+  /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
   round = NO_REPLY + 1;
   quorumDeadlineUs = 0;
   /** Index of the newest configuration that this leader has proposed, or 0. */
   #configurationIndex = 0;
-  /** A member that answers this round or a later one has been told that the configuration in force is chosen. */
+  /** A member that replies to this round or a later one has learned that the current configuration is chosen. */
   #configurationRound = NO_REPLY + 1;
   /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
   #changeId = 0;
-  #newest: { readonly message: MessageOf<'accept'>; readonly fromIndex: number; readonly lastIndex: number } | null =
+  #cachedAccept: { readonly message: MessageOf<'accept'>; readonly fromIndex: number; readonly lastIndex: number } | null =
     null;
 
   constructor(options: LeadershipOptions) {
@@ -89,7 +89,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   #forget(member: number): void {
-    this.#withdraw(member, 0);
+    this.#discountAccepts(member, 0);
     this.#bits.delete(member);
     this.#progress.delete(member);
     this.#sender.end(member);
@@ -103,20 +103,20 @@ export class Leadership extends Archived implements ReadLeader {
 
   // ── proposing ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Returns false if too much is not chosen yet. The member that received the proposal then sends it again later. */
+  /** Returns false if too many proposals are pending. The originating member then retransmits later. */
   hasRoomFor({ command }: Proposal): boolean {
-    return this.#acceptedBy.size < OPEN_ENTRIES_MAX && this.#openBytes + command.length <= OPEN_BYTES_MAX;
+    return this.#acceptedBy.size < MAX_PENDING_ENTRIES && this.#pendingBytes + command.length <= MAX_PENDING_BYTES;
   }
 
   onProposed(index: number): void {
     assert(!this.#acceptedBy.has(index), 'a ballot has one proposal for an index');
     this.#acceptedBy.set(index, 0);
-    this.#openBytes += this.#options.slots.entryAt(index).command.length;
+    this.#pendingBytes += this.#options.slots.entryAt(index).command.length;
   }
 
   // ── sending (phase 2a) ────────────────────────────────────────────────────────────────────────────────────
 
-  /** Sends to each peer what its window allows, and announces new rounds and chosen entries at once. */
+  /** Sends each peer what its window allows, and announces new rounds and chosen entries immediately. */
   replicate(): void {
     const { commitIndex } = this.#context;
     for (const progress of this.#progress.values()) {
@@ -135,7 +135,7 @@ export class Leadership extends Archived implements ReadLeader {
     for (const progress of this.#progress.values()) {
       this.#sender.resume(progress.peer);
       if (progress.resend(nowUs, 2 * timing.heartbeatUs)) {
-        this.#withdraw(progress.peer, progress.throughIndex);
+        this.#discountAccepts(progress.peer, progress.throughIndex);
         this.startRound();
         progress.trustedRound = this.round;
       }
@@ -162,7 +162,7 @@ export class Leadership extends Archived implements ReadLeader {
     const chosenIndex = this.#context.commitIndex;
     const { slots, ballot } = this.#options;
     const { lastIndex } = slots;
-    const newest = this.#newest;
+    const newest = this.#cachedAccept;
     const isSame =
       newest?.fromIndex === fromIndex &&
       newest.lastIndex === lastIndex &&
@@ -171,7 +171,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (isSame) return newest.message;
     const entries = slots.slice(fromIndex, ACCEPT_ENTRIES_MAX, ACCEPT_BYTES_MAX);
     const message = { type: 'accept', ballot, entries, chosenIndex, round: this.round } as const;
-    this.#newest = { message, fromIndex, lastIndex };
+    this.#cachedAccept = { message, fromIndex, lastIndex };
     return message;
   }
 
@@ -191,7 +191,7 @@ export class Leadership extends Archived implements ReadLeader {
   // ── counting (phase 2b) ───────────────────────────────────────────────────────────────────────────────────
 
   onAccepted(from: number, message: MessageOf<'accepted'>): void {
-    const progress = this.#heard(from, message.round);
+    const progress = this.#recordResponse(from, message.round);
     if (progress === undefined || message.round < progress.trustedRound) return;
     const { firstIndex, lastIndex, throughIndex } = message;
     for (let index = firstIndex; index <= lastIndex; index++) this.#count(from, index);
@@ -215,7 +215,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /** A member that may have lost its accepts counts only once it has accepted again (raft/SPEC.md, "Lost confirmations"). */
-  #withdraw(member: number, throughIndex: number): void {
+  #discountAccepts(member: number, throughIndex: number): void {
     const others = ~(this.#bits.get(member) ?? 0);
     for (const [index, accepted] of this.#acceptedBy) {
       if (index > throughIndex) this.#acceptedBy.set(index, accepted & others);
@@ -223,8 +223,8 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Returns the index up to which everything is chosen, that is, accepted by a majority of the voters. It stops at a configuration, which
-   * must be learned first, because it says who chooses the next entry.
+   * Returns the index up to which everything is chosen, that is, accepted by a majority of the voters. It stops at a
+   * configuration, which must be learned first, because it determines the next entry's voters.
    */
   chosenIndex(): number {
     const { slots, membership } = this.#options;
@@ -236,7 +236,7 @@ export class Leadership extends Archived implements ReadLeader {
       chosen++;
       this.#acceptedBy.delete(chosen);
       const entry = slots.entryAt(chosen);
-      this.#openBytes -= entry.command.length;
+      this.#pendingBytes -= entry.command.length;
       if (isConfiguration(entry)) break;
       accepted = this.#acceptedBy.get(chosen + 1);
     }
@@ -247,8 +247,8 @@ export class Leadership extends Archived implements ReadLeader {
     return this.#options.rules.majority(this.#options.membership.voters.length, purpose);
   }
 
-  /** Notes that the peer answered. Returns undefined if it is not a member any more. */
-  #heard(from: number, round: number): Progress | undefined {
+  /** Records a response from the peer. Returns undefined if it is no longer a member. */
+  #recordResponse(from: number, round: number): Progress | undefined {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.active = true;
@@ -271,22 +271,22 @@ export class Leadership extends Archived implements ReadLeader {
     this.lease.onRound(this.round);
   }
 
-  /** The newest round that a majority of the voters has answered. This leader answers its own rounds at once. */
+  /** The newest round that a majority of the voters has acknowledged, counting this leader. */
   get confirmedRound(): number {
     const { voters } = this.#options.membership;
-    const rounds = voters.map((voter) => (this.#isOwn(voter) ? this.round : (this.#progress.get(voter)?.round ?? 0)));
+    const rounds = voters.map((voter) => (this.#isSelf(voter) ? this.round : (this.#progress.get(voter)?.round ?? 0)));
     rounds.sort((a, b) => b - a);
     return defined(rounds[this.#majority('read') - 1], 'a majority is among the voters');
   }
 
-  #isOwn(member: number): boolean {
+  #isSelf(member: number): boolean {
     return member === this.#context.member;
   }
 
   /** Whether a majority of the voters has answered since the last call. */
   hearsMajority(): boolean {
     const { voters } = this.#options.membership;
-    const heard = voters.filter((voter) => this.#isOwn(voter) || this.#progress.get(voter)?.active === true);
+    const heard = voters.filter((voter) => this.#isSelf(voter) || this.#progress.get(voter)?.active === true);
     for (const progress of this.#progress.values()) progress.active = false;
     return heard.length >= this.#majority('lead');
   }
@@ -306,29 +306,29 @@ export class Leadership extends Archived implements ReadLeader {
     this.#configurationIndex = this.#options.propose(next);
   }
 
-  /** No configuration is on its way: neither of this leader nor, perhaps, of an earlier one. */
+  /** Whether no configuration is pending, from this leader or an earlier one. */
   get #isSettled(): boolean {
     const { mayChangeMembership } = this.#options.rules;
     return mayChangeMembership(this.#context.commitIndex, this.openedAt, this.#configurationIndex);
   }
 
-  /** Lets the old voters leave, also after a change that an earlier leader began. */
+  /** Leaves the joint configuration when that is safe, even if an earlier leader began the change. */
   completeChange(): void {
     const { membership, rules } = this.#options;
     if (!membership.configuration.joint || !this.#isSettled) return;
-    const knowing = membership.voters.filter((voter) => this.#isOwn(voter) || this.#knowsConfiguration(voter));
-    if (!rules.mayLeave(knowing.length >= this.#majority('lead'))) return;
+    const informedVoters = membership.voters.filter((voter) => this.#isSelf(voter) || this.#knowsConfiguration(voter));
+    if (!rules.mayLeave(informedVoters.length >= this.#majority('lead'))) return;
     this.#configurationIndex = this.#options.propose(membership.left());
   }
 
-  /** Whether the peer has durably recorded that the configuration in force is chosen. */
+  /** Whether the peer has durably recorded that the current configuration is chosen. */
   #knowsConfiguration(peer: number): boolean {
     const progress = this.#progress.get(peer);
     if (progress === undefined || progress.round < this.#configurationRound) return false;
     return progress.throughIndex >= this.#options.membership.index;
   }
 
-  /** A configuration is chosen. `before` is the one that it replaces. */
+  /** Called when a configuration is chosen. `before` is the one that it replaces. */
   onConfiguration(before: Configuration): void {
     const { membership } = this.#options;
     this.#trackPeers();
@@ -338,13 +338,13 @@ export class Leadership extends Archived implements ReadLeader {
     if (membership.configuration.joint) return;
     if (this.#changeId !== 0) this.#context.put({ type: 'changed', id: this.#changeId, index: membership.index });
     this.#changeId = 0;
-    // If this message is lost, the removed member asks the others once it misses its leader.
+    // If this message is lost, the removed member asks its peers after its election timeout.
     for (const { id } of before.members) {
-      if (!this.#isOwn(id) && !membership.has(id)) this.#context.send(id, { type: 'removed' });
+      if (!this.#isSelf(id) && !membership.has(id)) this.#context.send(id, { type: 'removed' });
     }
   }
 
-  /** Returns the voting peers, those that have accepted most first. */
+  /** Returns the voting peers, most up to date first. */
   successors(): readonly number[] {
     const voters = [...this.#progress.values()].filter(({ peer }) => this.#options.membership.votes(peer));
     return voters.sort((a, b) => b.throughIndex - a.throughIndex).map(({ peer }) => peer);
@@ -365,14 +365,17 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
-    const progress = this.#heard(from, NO_REPLY);
+    const progress = this.#recordResponse(from, NO_REPLY);
     if (progress === undefined) return;
     if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
     this.#sender.end(from);
     progress.onThrough(message.index, this.#context.nowUs);
   }
 
-  /** Keeps the entries after a snapshot until its receiver has caught up, within a limit. Otherwise it would need the next one at once. */
+  /**
+   * Limits compaction: keeps the entries after a snapshot, up to a size limit, until its receiver has caught up.
+   * Otherwise the receiver would immediately need another snapshot.
+   */
   mayForget(through: number): number {
     const { rules, slots } = this.#options;
     const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.throughIndex);
@@ -389,7 +392,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   archive(field: Archive): void {
     this.#ownIndex = field(varint, this.#ownIndex);
-    this.#openBytes = field(varint, this.#openBytes);
+    this.#pendingBytes = field(varint, this.#pendingBytes);
     this.openedAt = field(varint, this.openedAt);
     this.round = field(varint, this.round);
     this.quorumDeadlineUs = field(varint, this.quorumDeadlineUs);
@@ -404,7 +407,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 }
 
-/** Returns how many of the at most 31 bits are set. */
+/** Population count of a mask with at most 31 bits. */
 function countBits(set: number): number {
   let count = 0;
   for (let rest = set; rest !== 0; rest &= rest - 1) count++;

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION_US, entry, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
 import { PaxosBench } from './paxos-bench.test-support.ts';
 
-/** A leader of three that has heard member 2 answer its newest round. */
-function leased(): PaxosBench {
+/** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
+function leaderWithLease(): PaxosBench {
   const leader = new PaxosBench({ leaseReads: true }).leadChosen();
   leader.pass(HEARTBEAT_US);
   leader.acceptedBy(2);
@@ -18,8 +18,8 @@ describe('lease reads', () => {
     expect(of(leader.read(1), 'readReady')).toEqual([]);
   });
 
-  it('a leader answers reads at once if a majority has just answered it (PI17)', () => {
-    const leader = leased();
+  it('a leader serves reads immediately if a majority has just acknowledged a round (PI17)', () => {
+    const leader = leaderWithLease();
     const effects = leader.read(1);
     expect(of(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
     expect(sends(effects, 'accept')).toEqual([]);
@@ -36,7 +36,7 @@ describe('lease reads', () => {
   });
 
   it('a leader that asked another member to take over has no lease in this ballot any more (R25, PI17)', () => {
-    const leader = leased();
+    const leader = leaderWithLease();
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(of(leader.read(1), 'readReady')).toEqual([]);
     leader.pass(HEARTBEAT_US);
@@ -46,30 +46,30 @@ describe('lease reads', () => {
   });
 });
 
-describe('a member that answered a leader with a lease', () => {
-  const promises = (member: PaxosBench, ballot: number, handover = 0) =>
+describe('a member that granted a lease', () => {
+  const grantsPromise = (member: PaxosBench, ballot: number, handover = 0) =>
     sends(member.prepare(3, ballot, 1, handover), 'promise').length > 0;
 
   it('promises nothing to others for an election time-out, also after a restart (R25, PI17)', () => {
     const restarted = new PaxosBench({ leaseReads: true, recovered: { term: 2 } });
     restarted.nowUs = ELECTION_US - 1;
-    expect(promises(restarted, 6)).toBe(false);
+    expect(grantsPromise(restarted, 6)).toBe(false);
     restarted.nowUs = ELECTION_US;
-    expect(promises(restarted, 6)).toBe(true);
+    expect(grantsPromise(restarted, 6)).toBe(true);
   });
 
-  it('does not take a broken connection for the end of the lease (PI17)', () => {
+  it('does not treat a broken connection as the end of the lease (PI17)', () => {
     const member = new PaxosBench({ leaseReads: true });
     member.accept(2, 2, [entry(1, 2)]);
     member.step({ type: 'unreachable', peer: 2 });
-    expect(promises(member, 6)).toBe(false);
+    expect(grantsPromise(member, 6)).toBe(false);
     expect(sends(member.pass(ELECTION_US - 1), 'prepare')).toEqual([]);
   });
 
-  it('answers the target of a hand-over only if its own leader asked for it, not an earlier one (R25, PI17)', () => {
+  it('promises to a transfer target only if the current leader requested the transfer (R25, PI17)', () => {
     const member = new PaxosBench({ leaseReads: true });
     member.accept(2, 5, [entry(1, 5)]);
-    expect(promises(member, 6, 4)).toBe(false);
-    expect(promises(member, 6, 5)).toBe(true);
+    expect(grantsPromise(member, 6, 4)).toBe(false);
+    expect(grantsPromise(member, 6, 5)).toBe(true);
   });
 });

@@ -17,7 +17,7 @@ export class Lease extends Archived {
   readonly isOn: boolean;
   readonly #context: ReplicaContext<never>;
   readonly #rules: PaxosRules;
-  /** Rounds that no majority has answered yet. */
+  /** Rounds that no majority has acknowledged yet. */
   #rounds: Round[] = [];
   #untilUs = 0;
   #isGivenUp = false;
@@ -37,7 +37,7 @@ export class Lease extends Archived {
     if (this.isOn) this.#rounds.push({ round, sentUs: this.#context.nowUs });
   }
 
-  /** A tenth of the timeout remains in case the other members' clocks run faster. */
+  /** Extends the lease, with a margin of a tenth of the timeout for clock drift. */
   renew(confirmedRound: number): void {
     const { nowUs, timing } = this.#context;
     const leaseUs = timing.electionTimeoutUs - Math.ceil(timing.electionTimeoutUs / 10);
@@ -48,12 +48,15 @@ export class Lease extends Archived {
     if (this.#isGivenUp) this.#untilUs = 0;
   }
 
-  /** The new voters have not given this lease. They may do so with the next round. */
+  /** Drops the lease, because the new voters have not granted it. They may do so in the next round. */
   onVotersChanged(): void {
     this.#untilUs = 0;
   }
 
-  /** The other members may now elect the one that this leader asked to take over. That request may arrive late, so this is for good. */
+  /**
+   * Gives up the lease for the rest of this ballot: the transfer target may now be elected, and the transfer request
+   * can be delayed arbitrarily.
+   */
   giveUp(): void {
     if (this.#rules.keepsLeaseInHandover()) return;
     this.#isGivenUp = true;

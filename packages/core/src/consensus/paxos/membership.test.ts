@@ -14,15 +14,15 @@ import { PaxosBench, type PaxosBenchOptions } from './paxos-bench.test-support.t
 const NONE = new Uint8Array(0);
 const ADD_4: MembershipChange = { type: 'addLearner', id: 4, directory: directoryOf(4), context: NONE };
 const LEARNER_4 = applyChanges(initialConfiguration([1, 2, 3]), [ADD_4]);
-/** Members 1 and 4 vote, and 2 and 3 leave. */
-const EXCHANGE: readonly MembershipChange[] = [
+/** Promotes member 4 and removes 2 and 3, which leaves the voters 1 and 4. */
+const REPLACE_VOTERS: readonly MembershipChange[] = [
   { type: 'promote', id: 4 },
   { type: 'remove', id: 2 },
   { type: 'remove', id: 3 },
 ];
 
-/** Leads in a ballot that allows changes. Member 4 is a learner. */
-function leading(options: PaxosBenchOptions = {}): PaxosBench {
+/** Returns a leader in a stable ballot, which allows membership changes. Member 4 is a learner. */
+function stableLeader(options: PaxosBenchOptions = {}): PaxosBench {
   const leader = new PaxosBench({
     recovered: { term: FIRST_STABLE_BALLOT },
     configuration: encodeConfiguration(LEARNER_4),
@@ -45,14 +45,14 @@ const configurationAt = (index: number, ballot: number, configuration: Configura
 });
 
 describe('a membership change', () => {
-  it('begins only in a ballot that does not depend on who the members are, so its leader takes one first (PI1, PI18)', () => {
+  it('requires a stable ballot, so the leader campaigns for one first (PI1, PI18)', () => {
     const leader = new PaxosBench().leadChosen();
     const effects = leader.step({ type: 'change', id: 50, changes: [ADD_4] });
     expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 50, reason: 'ChangeUnderWay' }]);
     expect(sends(effects, 'prepare', 2)[0]?.message.ballot).toBe(FIRST_STABLE_BALLOT + 1);
   });
 
-  it('is refused if a member has too high a number for such a ballot (PI1)', () => {
+  it('is rejected if a member ID is too high for stable ballots (PI1)', () => {
     const configuration = encodeConfiguration(initialConfiguration([1, 2, 65_537]));
     const leader = new PaxosBench({ configuration }).lead();
     const effects = leader.step({ type: 'change', id: 50, changes: [{ type: 'demote', id: 2 }] });
@@ -61,8 +61,8 @@ describe('a membership change', () => {
   });
 
   it('lets the new voters choose the entries after it, even if these were proposed before it was chosen (R14, PI18)', () => {
-    const leader = leading();
-    change(leader, EXCHANGE);
+    const leader = stableLeader();
+    change(leader, REPLACE_VOTERS);
     const changedAt = leader.lastIndex;
     leader.propose(1);
     leader.persisted();
@@ -74,8 +74,8 @@ describe('a membership change', () => {
   });
 
   it('is complete, and the old voters leave, once a majority of the new ones know that they vote (R16, PI20)', () => {
-    const leader = leading();
-    change(leader, EXCHANGE);
+    const leader = stableLeader();
+    change(leader, REPLACE_VOTERS);
     const changedAt = leader.lastIndex;
     leader.acceptedBy(2);
     expect([leader.commitIndex, leader.lastIndex]).toEqual([changedAt, changedAt]);
@@ -87,15 +87,15 @@ describe('a membership change', () => {
     expect(of(effects, 'changed')).toEqual([{ type: 'changed', id: 50, index: changedAt + 1 }]);
     expect(sends(effects, 'removed').map(({ to }) => to)).toEqual([2, 3]);
     expect(leader.status().configuration.members.map(({ id }) => id)).toEqual([1, 4]);
-    const hasty = leading({ rules: { mayLeave: () => true } });
-    change(hasty, EXCHANGE);
-    hasty.acceptedBy(2);
-    expect(hasty.lastIndex).toBe(hasty.commitIndex + 1);
+    const mutant = stableLeader({ rules: { mayLeave: () => true } });
+    change(mutant, REPLACE_VOTERS);
+    mutant.acceptedBy(2);
+    expect(mutant.lastIndex).toBe(mutant.commitIndex + 1);
   });
 
   it('waits for the change before it, and for a learner that lags (R13, PI18)', () => {
-    const leader = leading();
-    change(leader, EXCHANGE);
+    const leader = stableLeader();
+    change(leader, REPLACE_VOTERS);
     const reasonOf = (effects: ReturnType<typeof change>) => of(effects, 'rejected')[0]?.reason;
     expect(reasonOf(change(leader, [{ type: 'remove', id: 4 }], 51))).toBe('ChangeUnderWay');
     const lagging = new PaxosBench({
@@ -106,7 +106,7 @@ describe('a membership change', () => {
   });
 
   it('waits for a learner that lacks a few large entries (PI18)', () => {
-    const leader = leading();
+    const leader = stableLeader();
     for (let id = 1; id <= 3; id++) leader.propose(id, 'x'.repeat(700_000));
     leader.persisted();
     leader.acceptedBy(2);
@@ -116,13 +116,13 @@ describe('a membership change', () => {
     expect(promote(51)).toEqual([]);
   });
 
-  it('lets a leader without a vote hand over, and stop if it was removed (R16, PI20)', () => {
-    const leader = leading();
+  it('makes a leader that lost its vote transfer leadership, and stop if it was removed (R16, PI20)', () => {
+    const leader = stableLeader();
     change(leader, [
       { type: 'promote', id: 4 },
       { type: 'remove', id: 1 },
     ]);
-    for (let turn = 0; turn < 3; turn++) {
+    for (let round = 0; round < 3; round++) {
       for (const peer of [2, 3, 4]) if (leader.role === 'leader') leader.acceptedBy(peer);
       leader.persisted();
     }
@@ -131,8 +131,8 @@ describe('a membership change', () => {
   });
 });
 
-describe('the first members', () => {
-  it('hear those that were added later, also if they restart with a list of all of them (PI15)', () => {
+describe('the initial members', () => {
+  it('accept messages from later members, even when restarted with a list that includes them (PI15)', () => {
     const directories = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new PaxosBench({
       members: 4,
@@ -144,7 +144,7 @@ describe('the first members', () => {
 });
 
 describe('a candidate that has accepted a change', () => {
-  const joint = applyChanges(LEARNER_4, EXCHANGE);
+  const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
   const recovered = { term: FIRST_STABLE_BALLOT + 2, accepted: [configurationAt(1, FIRST_STABLE_BALLOT + 2, joint)] };
   const configuration = encodeConfiguration(LEARNER_4);
 
@@ -159,7 +159,7 @@ describe('a candidate that has accepted a change', () => {
     expect(candidate.role).toBe('leader');
   });
 
-  it('asks the new voters also if another member tells it of the change (R14, PI19)', () => {
+  it('also prepares the new voters if a promise reports the change (R14, PI19)', () => {
     const candidate = new PaxosBench({ recovered: { term: FIRST_STABLE_BALLOT }, configuration });
     candidate.pass(ELECTION_US);
     expect(candidate.sent('prepare', 4)).toEqual([]);
@@ -171,7 +171,7 @@ describe('a candidate that has accepted a change', () => {
 });
 
 describe('a member that joins without a log', () => {
-  it('promises nothing and accepts only from the beginning, because it may be a wiped first member (R26, PI13)', () => {
+  it('promises nothing and accepts only from the beginning, because it may be a wiped initial member (R26, PI13)', () => {
     const blank = new PaxosBench({ members: 0 });
     expect(blank.prepare(2, 5)).toEqual([]);
     const gap = sends(blank.accept(2, 5, [entry(7, 5, 'late')]), 'accepted', 2);
@@ -183,23 +183,23 @@ describe('a member that joins without a log', () => {
   });
 });
 
-describe('members that come and go', () => {
-  it('hear a leader also if they have missed that it got its reserved place (PI21)', () => {
-    const kept = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
-    const bench = new PaxosBench({ configuration: encodeConfiguration(kept) });
+describe('members during additions and removals', () => {
+  it('follow a leader even if they missed its claim of a reserved ID (PI21)', () => {
+    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [{ ...ADD_4, directory: RESERVED_FOR_VOTER }]);
+    const bench = new PaxosBench({ configuration: encodeConfiguration(reserved) });
     bench.accept(4, FIRST_STABLE_BALLOT, []);
     expect(bench.status()).toMatchObject({ leader: 4, term: FIRST_STABLE_BALLOT });
   });
 
   it('ignore a member that a chosen configuration removed, and tell it so (R12, PI21)', () => {
-    const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, EXCHANGE)));
+    const after = encodeConfiguration(leaveJoint(applyChanges(LEARNER_4, REPLACE_VOTERS)));
     const member = new PaxosBench({ configuration: after, recovered: { snapshotIndex: 2 } });
     expect(sends(member.prepare(2, FIRST_STABLE_BALLOT + 2), 'removed', 2)).toHaveLength(1);
     expect(sends(member.effects, 'promise')).toEqual([]);
     expect(of(member.receive(4, { type: 'removed' }), 'stop')).toMatchObject([{ code: 'Removed' }]);
   });
 
-  it('do not believe that they were removed if a process says so that founded another cluster (R26, PI21)', () => {
+  it('ignore a removal notice from a process of another cluster (R26, PI21)', () => {
     const effects = new PaxosBench().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
     expect(effects).toEqual([]);
   });
@@ -212,8 +212,8 @@ describe('members that come and go', () => {
     expect(sends(effects, 'register').map(({ to }) => to)).toContain(2);
   });
 
-  it('one that restarts with an undecided change in its log does not take it for the membership (R17, PI19)', () => {
-    const joint = applyChanges(LEARNER_4, EXCHANGE);
+  it('a restarted member does not adopt a configuration that is not chosen yet (R17, PI19)', () => {
+    const joint = applyChanges(LEARNER_4, REPLACE_VOTERS);
     const accepted = [configurationAt(1, FIRST_STABLE_BALLOT + 2, joint)];
     const member = new PaxosBench({ recovered: { term: FIRST_STABLE_BALLOT + 2, accepted } });
     expect(member.status().configuration.members.map(({ id }) => id)).toEqual([1, 2, 3]);

@@ -22,25 +22,25 @@ import type { PaxosMessage } from './message.ts';
 import type { PaxosOptions } from './rules.ts';
 
 /**
- * The newest configuration that this member knows to be chosen. Its voters choose the entries after it (SPEC.md, "Membership"). A joint one also
- * lists the voters before it, who stay until the new voters know that they are.
+ * The newest configuration that this member knows to be chosen. Its voters choose the entries after it (SPEC.md,
+ * "Membership"). A joint configuration also lists the old voters, who stay until the new voters have learned it.
  */
 export class Membership extends Archived {
   readonly #context: ReplicaContext<PaxosMessage>;
   readonly #directory: number;
-  #joins: boolean;
+  #isJoining: boolean;
   #configuration: Configuration;
-  /** Index of its entry, or of the snapshot that it came with. 0 if no leader has written one yet. */
+  /** Index of the configuration's entry or snapshot. 0 if no leader has written one yet. */
   #index = 0;
   #voters: readonly number[] = [];
   #others: readonly number[] = [];
-  #firstPeers: readonly number[] = [];
+  #initialPeers: readonly number[] = [];
 
   constructor(context: ReplicaContext<PaxosMessage>, { members, contextOf, directory }: PaxosOptions) {
     super();
     this.#context = context;
     this.#directory = directory;
-    this.#joins = members.length === 0;
+    this.#isJoining = members.length === 0;
     this.#configuration = initialConfiguration(members, contextOf);
     this.#use(this.#configuration, 0);
   }
@@ -50,17 +50,17 @@ export class Membership extends Archived {
     this.#index = index;
     this.#voters = votersOf(configuration);
     this.#others = configuration.members.map(({ id }) => id).filter((id) => id !== this.#context.member);
-    this.#firstPeers = initialPeers(configuration, this.#context.member);
+    this.#initialPeers = initialPeers(configuration, this.#context.member);
   }
 
   /** Whether this member joins a running cluster. */
   get joins(): boolean {
-    return this.#joins;
+    return this.#isJoining;
   }
 
-  /** Makes this member one that joins a running cluster. */
+  /** Switches this member from bootstrapping to joining a running cluster. */
   join(): void {
-    this.#joins = true;
+    this.#isJoining = true;
     this.#use(initialConfiguration([]), 0);
   }
 
@@ -76,9 +76,9 @@ export class Membership extends Archived {
     return this.#voters;
   }
 
-  /** The other members that the cluster was founded with, if this is one of them. */
+  /** The other initial members, if this is one of them. */
   get initialPeers(): readonly number[] {
-    return this.#firstPeers;
+    return this.#initialPeers;
   }
 
   /** All other members, including learners and those that are about to leave. */
@@ -86,7 +86,7 @@ export class Membership extends Archived {
     return this.#others;
   }
 
-  /** The members in the order that gives them their lower ballots. */
+  /** The member IDs, in the order that assigns the ballots below `FIRST_STABLE_BALLOT`. */
   get ids(): readonly number[] {
     return this.#configuration.members.map(({ id }) => id);
   }
@@ -108,17 +108,18 @@ export class Membership extends Archived {
   }
 
   /**
-   * Takes the first leader's list, which counts even before it is known to be chosen. Members that found a cluster must agree on their ballots.
-   * Returns whether it differs from this member's own list. Later configurations have higher ballots, and count once they are chosen.
+   * Adopts the first leader's member list even before it is known to be chosen, because bootstrapping members must
+   * agree on who owns which ballot. Returns whether it differs from this member's own list. Later configurations have
+   * stable ballots, and take effect once they are chosen.
    */
   adoptInitial(entry: Entry): boolean {
-    if (this.#index > 0 || this.#joins || !isConfiguration(entry) || entry.term >= FIRST_STABLE_BALLOT) return false;
+    if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_STABLE_BALLOT) return false;
     const before = String(this.ids);
     this.#use(decodeConfiguration(entry.command), 0);
     return String(this.ids) !== before;
   }
 
-  /** Takes the configuration of a chosen entry, or of the state at this index. */
+  /** Adopts the configuration of a chosen entry, or of the snapshot at this index. */
   learn(index: number, configuration: Uint8Array): void {
     if (configuration.length === 0) return;
     this.#use(decodeConfiguration(configuration), index);
@@ -128,10 +129,10 @@ export class Membership extends Archived {
   #stopIfReplaced(): void {
     const own = memberOf(this.#configuration, this.#context.member);
     if (own === undefined || isUnclaimed(own) || own.directory === this.#directory) return;
-    if (this.#joins || own.directory !== 0) this.stopAsReplaced();
+    if (this.#isJoining || own.directory !== 0) this.stopAsReplaced();
   }
 
-  /** Stops this member, because its number belongs to another directory for good (zoo rule R26). */
+  /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
   stopAsReplaced(): void {
     this.#context.put(replacedMember(this.#context.member, this.#directory));
   }
@@ -139,12 +140,12 @@ export class Membership extends Archived {
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
 
   /**
-   * Decides how to treat a sender. One that was removed may not know it yet, and one directory at most may use a number. `told` are
-   * configurations that may be chosen.
+   * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
+   * ID. `reported` are configurations that may be chosen.
    */
-  judge(from: number, directory: number, told: readonly Configuration[]): SenderStatus {
+  judge(from: number, directory: number, reported: readonly Configuration[]): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
-    for (const configuration of [this.#configuration, ...told]) {
+    for (const configuration of [this.#configuration, ...reported]) {
       const known = memberOf(configuration, from)?.directory ?? 0;
       if (isUnclaimed({ directory: known })) return 'unclaimed';
       if (known !== 0 && known !== directory) return 'replaced';
@@ -152,23 +153,23 @@ export class Membership extends Archived {
     return 'heard';
   }
 
-  /** This member joins a running cluster and does not know yet that it was added with its directory. */
+  /** Whether this member is joining and has not yet learned of a configuration that lists its directory. */
   get isStranger(): boolean {
-    return this.#joins && memberOf(this.#configuration, this.#context.member)?.directory !== this.#directory;
+    return this.#isJoining && memberOf(this.#configuration, this.#context.member)?.directory !== this.#directory;
   }
 
   get isRemoved(): boolean {
     return this.#hasRemoved(this.#context.member);
   }
 
-  /** The list that this member was started with removes nobody. */
+  /** Only a chosen configuration can remove a member; the bootstrap list cannot. */
   #hasRemoved(id: number): boolean {
     return this.#index > 0 && wasRemoved(this.#configuration, id);
   }
 
   // ── changes, at the leader ────────────────────────────────────────────────────────────────────────────────────
 
-  /** Above this number, two members could have the same ballots. */
+  /** Whether all member IDs are at most `MEMBER_MAX`. Above it, two members could share ballots. */
   get hasStableBallots(): boolean {
     return this.ids.every((id) => id <= MEMBER_MAX);
   }
@@ -190,7 +191,7 @@ export class Membership extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#joins = field(bool, this.#joins);
+    this.#isJoining = field(bool, this.#isJoining);
     this.#use(field(configurationCodec, this.#configuration), field(varint, this.#index));
   }
 }
@@ -200,7 +201,7 @@ export function votersOf(configuration: Configuration): readonly number[] {
   return votingSets(configuration)[0] ?? [];
 }
 
-/** Whether the member votes, or voted before the configuration that is being changed. It may be needed to complete the change. */
+/** Whether the member is an old or a new voter in any configuration. Old voters may be needed to complete a change. */
 export function mayCampaign(configurations: readonly Configuration[], member: number): boolean {
   return configurations.some((configuration) => mayVote(configuration, member));
 }

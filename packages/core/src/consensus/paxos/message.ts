@@ -16,8 +16,8 @@ export type ElectorateMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       /**
-       * Above 0 if a leader asked for this campaign, so that members answer although they hear it. With leases it is that leader's ballot, and
-       * otherwise 1, as older members read a boolean here.
+       * Above 0 in a leadership transfer, so that members respond despite a live leader. With leases it is that
+       * leader's ballot, and otherwise 1, because older members read a boolean here.
        */
       readonly handover: number;
     }
@@ -27,7 +27,7 @@ export type ElectorateMessage =
       readonly ballot: number;
       readonly fromIndex: number;
       readonly accepted: readonly Accepted[];
-      /** Where the next part of this list begins, which the candidate must request. 0 if this is the last part. */
+      /** The index at which the next page begins, which the candidate must request. 0 if this is the last page. */
       readonly nextIndex: number;
     }
   /** Phase 2a for consecutive entries. Without entries it is a heartbeat. */
@@ -37,7 +37,10 @@ export type ElectorateMessage =
       readonly entries: readonly Entry[];
       /** Everything up to this index is chosen. */
       readonly chosenIndex: number;
-      /** The reply repeats it. Replies from a majority prove that nobody else led when the round began. 0 if no reply is needed. */
+      /**
+       * The heartbeat round, echoed in the reply. Replies from a majority prove that nobody else led when the round
+       * began. 0 if no reply is needed.
+       */
       readonly round: number;
     }
   /** Phase 2b: the sender has accepted `firstIndex` to `lastIndex` of one message, and everything up to `throughIndex`. */
@@ -49,7 +52,7 @@ export type ElectorateMessage =
       readonly lastIndex: number;
       readonly throughIndex: number;
     }
-  /** The sender has promised the higher `ballot`. `leader` is the leader that it heard recently, or 0. */
+  /** The sender has promised the higher `ballot`. `leader` is the leader that it heard from recently, or 0. */
   | { readonly type: 'preempted'; readonly ballot: number; readonly leader: number }
   /** The sender has compacted entries that the candidate of this ballot needs. The candidate must learn them before it can lead. */
   | { readonly type: 'behind'; readonly ballot: number }
@@ -77,13 +80,13 @@ export type PaxosMessage =
   | ElectorateMessage
   | RegistrationMessage
   | NotAMemberMessage
-  /** The receiver was removed by a chosen configuration, for good. */
+  /** A chosen configuration has permanently removed the receiver. */
   | { readonly type: 'removed' };
 
-/** The lowest message number of Paxos. It is above those of Raft, so members that run the other protocol reject the message. */
+/** The lowest type tag of Paxos. It is above Raft's tags, so members that run the other protocol reject the message. */
 export const PAXOS_FIRST_TYPE = 32;
 
-/** A message's number on the wire is `PAXOS_FIRST_TYPE` plus its place in this list. It follows the sender's directory. */
+/** A message's wire tag, which follows the sender's directory id, is `PAXOS_FIRST_TYPE` plus its index in this list. */
 export const PAXOS_MESSAGE_TYPES = [
   'prepare',
   'promise',

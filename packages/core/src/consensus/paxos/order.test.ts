@@ -2,17 +2,17 @@ import { describe, expect, it } from 'vitest';
 import { entry, of } from '../bench.test-support.ts';
 import { accepted, PaxosBench } from './paxos-bench.test-support.ts';
 
-/** Ballot 5 begins at index 1. After it follows an entry of ballot 1, which only one member had accepted. */
+/** Ballot 5 begins at index 1. Index 2 holds an entry from ballot 1, which only one member had accepted. */
 const LATE = [accepted(1, 5, '', 5), accepted(2, 6, 'late', 1), accepted(3, 6, 'later', 5)];
 
 describe("an older leader's entry after one of a newer leader", () => {
   it('is applied as a no-op, and terms never fall (PI10)', () => {
     const recovered = { term: 6, accepted: LATE, chosenIndex: 3 };
-    const given = of(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
-    expect(given.map(({ term }) => term)).toEqual([5, 5, 5]);
-    expect(given.map(({ origin }) => origin === null)).toEqual([true, true, false]);
-    const careless = new PaxosBench({ recovered, rules: { isLate: () => false } });
-    expect(of(careless.effects, 'apply').map((effect) => effect.entry.term)).toEqual([5, 1, 5]);
+    const appliedEntries = of(new PaxosBench({ recovered }).effects, 'apply').map((effect) => effect.entry);
+    expect(appliedEntries.map(({ term }) => term)).toEqual([5, 5, 5]);
+    expect(appliedEntries.map(({ origin }) => origin === null)).toEqual([true, true, false]);
+    const mutant = new PaxosBench({ recovered, rules: { isLate: () => false } });
+    expect(of(mutant.effects, 'apply').map((effect) => effect.entry.term)).toEqual([5, 1, 5]);
   });
 
   it('is applied as a no-op also if the newer entry is in a snapshot (PI10)', () => {
@@ -40,7 +40,7 @@ describe("an older leader's entry after one of a newer leader", () => {
   it('is not late because of a no-op that fills a gap (PI5, PI10)', () => {
     const leader = new PaxosBench({ recovered: { term: 2 } }).lead([accepted(2, 2, 'b')]);
     leader.persisted();
-    const given = of(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);
-    expect(given.map(({ term }) => term)).toEqual([0, 2, leader.ballot]);
+    const appliedEntries = of(leader.acceptedBy(2), 'apply').map((effect) => effect.entry);
+    expect(appliedEntries.map(({ term }) => term)).toEqual([0, 2, leader.ballot]);
   });
 });

@@ -7,7 +7,7 @@ export type PaxosEffect = Effect<PaxosMessage>;
 export interface PaxosBenchOptions extends BenchOptions {
   readonly rules?: Partial<PaxosRules>;
   readonly leaseReads?: boolean;
-  /** What its disk returns at start. */
+  /** The log contents that the replica recovers at start. */
   readonly recovered?: Partial<Recovered>;
   /** The configuration in its state machine. */
   readonly configuration?: Uint8Array;
@@ -36,31 +36,31 @@ export class PaxosBench extends Bench<PaxosMessage> {
     return this.receive(from, { type: 'accept', ballot, entries, chosenIndex, round });
   }
 
-  /** The peer answers this candidate's newest request. */
-  promise(from: number, told: readonly Accepted[] = [], nextIndex = 0): PaxosEffect[] {
-    const asked = this.sent('prepare', from).at(-1);
-    if (asked === undefined) throw new Error(`member ${from} was not asked`);
-    const { ballot, fromIndex } = asked;
-    return this.receive(from, { type: 'promise', ballot, fromIndex, accepted: told, nextIndex });
+  /** Delivers the peer's promise for this candidate's newest prepare. */
+  promise(from: number, reported: readonly Accepted[] = [], nextIndex = 0): PaxosEffect[] {
+    const lastPrepare = this.sent('prepare', from).at(-1);
+    if (lastPrepare === undefined) throw new Error(`member ${from} was not asked`);
+    const { ballot, fromIndex } = lastPrepare;
+    return this.receive(from, { type: 'promise', ballot, fromIndex, accepted: reported, nextIndex });
   }
 
-  /** The peer has accepted everything in the log, and answers the newest round that it was sent. */
+  /** Delivers the peer's acknowledgement of the whole log and of the newest round that it was sent. */
   acceptedBy(from: number, throughIndex = this.lastIndex): PaxosEffect[] {
     const round = Math.max(0, ...this.sent('accept', from).map((accept) => accept.round));
     const range = { firstIndex: 1, lastIndex: 0, throughIndex };
     return this.receive(from, { type: 'accepted', ballot: this.ballot, round, ...range });
   }
 
-  /** Leads, after a majority has promised and reported `told`. */
-  lead(told: readonly Accepted[] = []): this {
+  /** Becomes leader, with a majority's promises that report the given proposals. */
+  lead(reported: readonly Accepted[] = []): this {
     this.pass(ELECTION_US);
-    for (const peer of this.others.slice(0, this.members.length >> 1)) this.promise(peer, told);
+    for (const peer of this.others.slice(0, this.members.length >> 1)) this.promise(peer, reported);
     this.persisted();
     this.expectLeader();
     return this;
   }
 
-  /** Leads, and everything in its log is chosen. */
+  /** Becomes leader, and gets the whole log chosen. */
   leadChosen(): this {
     this.lead().persisted();
     for (const peer of this.others) this.acceptedBy(peer);

@@ -63,7 +63,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   readonly #snapshots: SnapshotReceiver<PaxosMessage>;
   readonly #membership: Membership;
   #started = false;
-  /** The highest index that a leader has called chosen. This member may not have everything up to there. */
+  /** The highest chosen index that a leader has announced. This member may still lack entries below it. */
   #announcedIndex = 0;
   /** The highest index that this member's log records as chosen. */
   #recordedIndex = 0;
@@ -72,7 +72,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   /** Everything up to this index is chosen, or accepted at the ballot `#throughBallot`. */
   #throughIndex = 0;
   #throughBallot = 0;
-  /** null unless this member leads. */
+  /** Null unless this member leads. */
   #leadership: Leadership | null = null;
   #heartbeatDeadlineUs = 0;
 
@@ -91,7 +91,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#clusterIdentity = new ClusterIdentity(context, {
       directory,
       configuration: () => this.#membership.configuration,
-      bootstrapState: () => this.#founding,
+      bootstrapState: () => this.#bootstrapState,
       isBlank: () => this.#slots.lastIndex === 0,
       isInitialPeer: (peer) => this.#membership.initialPeers.includes(peer),
       onWaits: () => this.#membership.join(),
@@ -192,8 +192,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (this.#leadership !== null) {
       return Math.min(waiting, this.#heartbeatDeadlineUs, this.#leadership.quorumDeadlineUs);
     }
-    const asks = this.#election.role === 'candidate' || this.#registration.isAsking;
-    return Math.min(waiting, this.#election.deadlineUs, asks ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY);
+    const needsRetransmit = this.#election.role === 'candidate' || this.#registration.isAsking;
+    return Math.min(waiting, this.#election.deadlineUs, needsRetransmit ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY);
   }
 
   status(): ReplicaStatus {
@@ -231,7 +231,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#learn(this.#slots.through(snapshotIndex, chosenIndex));
   }
 
-  get #founding(): BootstrapState {
+  get #bootstrapState(): BootstrapState {
     if (this.#membership.index > 0) return 'committed';
     return this.#slots.lastIndex > this.#context.commitIndex ? 'tentative' : 'none';
   }
@@ -248,8 +248,8 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   /**
-   * This member joins a cluster and has nothing yet. A first member that lost its disk may come back like this under its old number. It has
-   * forgotten what it promised, so it promises nothing until the log says who its members are (zoo rule R26).
+   * Whether this member is joining with an empty log. It may be an initial member that lost its disk and forgot its
+   * promises, so it promises nothing until it has learned the membership from the log (zoo rule R26).
    */
   get #isBlank(): boolean {
     return this.#membership.joins && this.#slots.lastIndex === 0;
@@ -317,7 +317,10 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     if (successor !== 0) this.#handOver(successor);
   }
 
-  /** A leader that hears no majority steps down: nothing that it proposes can be chosen, and it keeps others from leading. */
+  /**
+   * CheckQuorum: a leader without a responsive majority steps down, because it cannot get anything chosen and keeps
+   * others from leading.
+   */
   #checkQuorum(leadership: Leadership): void {
     leadership.quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
     if (!leadership.hearsMajority() && this.#rules.checksQuorum()) this.#election.stepDown();
@@ -365,7 +368,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     return new Leadership({ ...parts, leaseReads, membership: this.#membership, ballot, snapshots, propose });
   }
 
-  /** Any member may take over at any time, because promises tell it everything that was proposed. */
+  /** Transfers leadership. The target need not be caught up, because the promises report every proposal to it. */
   #handOver(to: number): void {
     if (this.#leadership === null || to === this.#context.member || !this.#membership.votes(to)) return;
     this.#leadership.lease.giveUp();
@@ -413,7 +416,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     leadership.replicate();
   }
 
-  /** Only ballots that do not depend on who the members are allow a change. A leader with another one leads again first. */
+  /** Only a stable ballot allows a membership change. A leader without one first campaigns again. */
   #changeMembership(id: number, changes: readonly MembershipChange[]): void {
     if (this.#leadership === null) return this.#context.reject(id, 'NotLeader');
     if (!this.#membership.hasStableBallots) return this.#context.reject(id, 'InvalidChange');
@@ -432,15 +435,16 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     const next = this.#context.commitIndex + 1;
     if (entries[0]?.index === next || this.#slots.at(next) === undefined) this.#clusterIdentity.follow(cluster);
     for (const entry of entries) if (this.#isNewProposal(entry.index, ballot)) this.#accept(entry, ballot);
-    this.#moveThrough(ballot);
+    this.#advanceThroughIndex(ballot);
     this.#announcedIndex = Math.max(this.#announcedIndex, chosenIndex);
     this.#learn(this.#rules.learns(this.#announcedIndex, this.#throughIndex));
     if (round === NO_REPLY && entries.length === 0) return;
     const [firstIndex, lastIndex] = [entries[0]?.index ?? 1, entries.at(-1)?.index ?? 0];
-    // Leaders conclude from the round that this member has learned what it was told, which it does not do while it installs a snapshot.
-    const answered = this.#snapshots.isInstalling ? NO_REPLY : round;
-    const answer = { ballot, round: answered, firstIndex, lastIndex, throughIndex: this.#throughIndex };
-    this.#context.sendOnceDurable(from, { type: 'accepted', ...answer });
+    // Leaders infer from the round that this member has learned the announced entries, which is not so while it
+    // installs a snapshot.
+    const ackedRound = this.#snapshots.isInstalling ? NO_REPLY : round;
+    const reply = { ballot, round: ackedRound, firstIndex, lastIndex, throughIndex: this.#throughIndex };
+    this.#context.sendOnceDurable(from, { type: 'accepted', ...reply });
   }
 
   /** Whether the entry is neither chosen nor accepted in this ballot already. A ballot has only one proposal per index. */
@@ -463,7 +467,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     this.#context.persist({ type: 'chosen', index: this.#context.commitIndex });
   }
 
-  #moveThrough(ballot: number): void {
+  #advanceThroughIndex(ballot: number): void {
     if (ballot !== this.#throughBallot || this.#throughIndex < this.#context.commitIndex) {
       this.#throughBallot = ballot;
       this.#throughIndex = this.#context.commitIndex;
@@ -477,7 +481,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   #learn(chosenIndex: number): void {
     if (this.#snapshots.isInstalling) return;
     for (let index = this.#context.commitIndex + 1; index <= chosenIndex; index++) {
-      const entry = this.#inOrder(this.#slots.entryAt(index));
+      const entry = this.#noOpIfLate(this.#slots.entryAt(index));
       this.#context.put({ type: 'apply', entry, after: this.#slots.markAt(index) });
       this.#proposals.onCommitted(entry);
       this.#context.commitIndex = index;
@@ -485,7 +489,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
     }
   }
 
-  /** From here on the voters of this configuration choose. */
+  /** The voters of this configuration choose all later entries. */
   #onConfiguration({ index, command }: Entry): void {
     const before = this.#membership.configuration;
     this.#membership.learn(index, command);
@@ -508,7 +512,7 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
   }
 
   /** Every member applies an older leader's entry as a no-op if it follows an entry of a newer leader (SPEC.md, "Order"). */
-  #inOrder(entry: Entry): Entry {
+  #noOpIfLate(entry: Entry): Entry {
     if (this.#rules.isLate(entry.term, this.#appliedTerm)) {
       return { term: this.#appliedTerm, index: entry.index, origin: null, command: EMPTY_BYTES };
     }

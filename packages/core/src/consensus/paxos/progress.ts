@@ -9,16 +9,16 @@ export class Progress extends Archived {
   throughIndex = 0;
   /** The next index to send. */
   nextIndex: number;
-  /** Until the peer's first answer, the leader assumes that it has everything up to this index. 0 after that. */
+  /** Until the peer's first reply, the leader assumes that it has everything up to this index. 0 after that. */
   #assumedIndex: number;
-  /** The peer answered since the leader last checked that it hears a majority. */
+  /** Whether the peer has replied since the last quorum check. */
   active = true;
   round = 0;
   sentRound = 0;
   sentChosen = 0;
   /** `throughIndex` in the peer's latest reply. It may be lower than before if the peer crashed or the reply is late. */
   #latestReply = 0;
-  /** Answers to earlier rounds do not count, because the peer may have lost entries since. */
+  /** Replies to earlier rounds do not count, because the peer may have lost entries since. */
   trustedRound = 0;
   readonly #window = new Window();
   /** Restarts when the peer makes progress, and when sending begins. */
@@ -56,17 +56,17 @@ export class Progress extends Archived {
   }
 
   /**
-   * Prepares to send again from the peer's latest reply if the peer has made no progress for `stalledAfterUs`. Returns whether the peer
-   * may have lost entries that it had accepted.
+   * Rewinds to the peer's latest reply for retransmission if it has made no progress for `stalledAfterUs`. Returns
+   * whether the peer may have lost entries that it had accepted.
    */
   resend(nowUs: number, stalledAfterUs: number): boolean {
-    const hasLess = this.#latestReply < this.throughIndex;
-    const isStalled = !this.#window.isEmpty || hasLess;
+    const hasRegressed = this.#latestReply < this.throughIndex;
+    const isStalled = !this.#window.isEmpty || hasRegressed;
     if (!isStalled || !this.timer.hasExpired(nowUs, stalledAfterUs, this.#window.bytes)) return false;
     this.throughIndex = Math.min(this.throughIndex, this.#latestReply);
     this.nextIndex = this.throughIndex + 1;
     this.#window.clear();
-    return hasLess;
+    return hasRegressed;
   }
 
   archive(field: Archive): void {

@@ -27,11 +27,11 @@ describe('a new leader', () => {
       [3, 'newer'],
     ];
     expect(proposedBy(lead(new PaxosBench(options)))).toEqual(right);
-    // This broken rule takes the value of the last answer, a common misreading of the paper.
+    // This mutant takes the value of the last promise received, a common misreading of the paper.
     expect(proposedBy(lead(new PaxosBench({ ...options, rules: { binds: () => true } })))).not.toEqual(right);
   });
 
-  it('that is the only voter does not wait for another one after a restart, unless that may hold a lease', () => {
+  it('that is the only voter campaigns immediately after a restart, unless leases are on', () => {
     const restarted = (options: PaxosBenchOptions): string => {
       const member = new PaxosBench({ recovered: { term: 1, accepted: [accepted(1, 1, 'a')] }, ...options });
       member.pass(0);
@@ -60,7 +60,7 @@ describe('a new leader', () => {
     ]);
   });
 
-  it('asks once for all indexes that it does not know to be chosen (PI4)', () => {
+  it('sends one prepare for all indexes that it does not know to be chosen (PI4)', () => {
     const log = [accepted(1, 2, 'a'), accepted(2, 2, 'b')];
     const candidate = new PaxosBench({ recovered: { term: 2, accepted: log, chosenIndex: 1 } });
     candidate.pass(ELECTION_US);
@@ -83,7 +83,7 @@ describe('a new leader', () => {
     expect(candidate.role).toBe('follower');
   });
 
-  it('ignores late parts of a promise (PI4)', () => {
+  it('ignores stale pages of a promise (PI4)', () => {
     const candidate = new PaxosBench();
     candidate.pass(ELECTION_US);
     const part = { type: 'promise', ballot: 1, fromIndex: 7, accepted: [], nextIndex: 0 } as const;
@@ -118,7 +118,7 @@ describe('choosing', () => {
     }
     expect(leader.sent('accept', 2).filter(({ entries }) => entries[0]?.index === before + 1)).toHaveLength(2);
     leader.acceptedBy(3);
-    // The network repeats an old answer.
+    // The network duplicates an old reply.
     const old = { round: 1, firstIndex: 1, lastIndex: 0, throughIndex: before + 1 };
     leader.receive(2, { type: 'accepted', ballot: leader.ballot, ...old });
     expect(leader.commitIndex).toBe(before);
@@ -142,7 +142,7 @@ describe('choosing', () => {
     ]);
   });
 
-  it('ignores answers to an earlier ballot (PI6)', () => {
+  it('ignores replies to an earlier ballot (PI6)', () => {
     const leader = new PaxosBench().lead();
     leader.persisted();
     const late = {
@@ -157,7 +157,7 @@ describe('choosing', () => {
     expect(leader.commitIndex).toBe(0);
   });
 
-  it('sends what is not chosen at once, and earlier entries to a peer that lacks them (PI4)', () => {
+  it('sends unchosen entries immediately, and earlier entries to a peer that lacks them (PI4)', () => {
     const leader = new PaxosBench({ recovered: { accepted: [accepted(1, 1, 'a')], chosenIndex: 1 } });
     leader.lead();
     expect(leader.sent('accept', 2)[0]?.entries.map(({ index }) => index)).toEqual([2]);
@@ -165,7 +165,7 @@ describe('choosing', () => {
     expect(sends(effects, 'accept', 2)[0]?.message.entries.map(({ index }) => index)).toEqual([1, 2]);
   });
 
-  it('sends lost entries again after those that the peer has, even if the peer has lost some', () => {
+  it('retransmits from the peer’s latest position, even if that has moved back', () => {
     const leader = new PaxosBench().leadChosen();
     leader.propose(1);
     const [first] = leader
@@ -187,17 +187,17 @@ describe('choosing', () => {
 
 describe('a read', () => {
   it("waits until the ballot's first entry is chosen (M8, PI11)", () => {
-    const early = new PaxosBench({ rules: { mayServeReads: () => true } });
-    const readsOf = (leader: PaxosBench): number => {
+    const mutant = new PaxosBench({ rules: { mayServeReads: () => true } });
+    const countReadyReads = (leader: PaxosBench): number => {
       leader.lead([accepted(1, 2, 'a')]).persisted();
       leader.read(9);
       leader.acceptedBy(2, 0);
       leader.acceptedBy(2, 0);
       return of(leader.effects, 'readReady').length;
     };
-    expect(readsOf(new PaxosBench())).toBe(0);
+    expect(countReadyReads(new PaxosBench())).toBe(0);
     // Otherwise the read could miss entries that were chosen before.
-    expect(readsOf(early)).toBe(1);
+    expect(countReadyReads(mutant)).toBe(1);
   });
 
   it('is answered only after a majority has answered a round that began after it (M8, R9, PI11)', () => {
@@ -211,7 +211,7 @@ describe('a read', () => {
     expect(ready()).toBe(1);
   });
 
-  it('is not answered by a leader that hears no majority, which steps down (M8, PI11)', () => {
+  it('is not answered by a leader that has lost its quorum and steps down (M8, PI11)', () => {
     const leader = new PaxosBench().leadChosen();
     leader.pass(ELECTION_US);
     leader.read(9);
@@ -222,7 +222,7 @@ describe('a read', () => {
 });
 
 describe('a proposal', () => {
-  it('ends as Unknown if its fate is not known, and as NoLeader if it was never sent (R23, R21)', () => {
+  it('ends as Unknown if its outcome is not known, and as NoLeader if it was never sent (R23, R21)', () => {
     const member = new PaxosBench();
     member.propose(1);
     member.accept(2, 2, []);
@@ -234,7 +234,7 @@ describe('a proposal', () => {
     expect([member, alone].map((bench) => of(bench.effects, 'rejected')[0]?.reason)).toEqual(['Unknown', 'NoLeader']);
   });
 
-  it('is sent again by its member whenever another ballot leads (R27)', () => {
+  it('is retransmitted by its member whenever the leading ballot changes (R27)', () => {
     const member = new PaxosBench();
     member.accept(2, 2, []);
     member.propose(1);

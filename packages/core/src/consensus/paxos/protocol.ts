@@ -9,10 +9,10 @@ export const PAXOS: LogProtocol<PaxosMessage, PaxosRules> = {
   firstType: PAXOS_FIRST_TYPE,
   rules: PAXOS_RULES,
   newReplica: (options, outbox) => new Paxos(options, outbox),
-  wordsOf,
+  wordsOf: describeMessage,
 };
 
-function wordsOf(message: PaxosMessage): string {
+function describeMessage(message: PaxosMessage): string {
   const ballot = 'ballot' in message ? ` of ballot ${message.ballot}` : '';
   switch (message.type) {
     case 'accept':

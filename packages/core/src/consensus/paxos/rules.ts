@@ -16,15 +16,17 @@ export interface PaxosRules {
   readonly majority: (members: number, purpose: QuorumPurpose) => number;
   /** PMS §2.2, P1a: an acceptor accepts a proposal unless it has promised a higher ballot. What it accepted before does not matter. */
   readonly mayAccept: (ballot: number, promised: number, accepted: number) => boolean;
-  /** PMS §2.2, P2c: a new leader proposes, for each index, the accepted proposal with the highest ballot. */
-  readonly binds: (told: Accepted, known: Accepted) => boolean;
+  /** PMS §2.2, P2c: whether a reported proposal replaces the best one so far. The highest ballot wins. */
+  readonly binds: (reported: Accepted, known: Accepted) => boolean;
   /** A promise reports the accepted entry of every requested index, even if it is known to be chosen (zoo rule M1). */
   readonly tells: (index: number, commitIndex: number) => boolean;
   /** An acceptor that has compacted a requested entry cannot report it, so it does not promise (zoo rule M1). */
   readonly canTell: (fromIndex: number, firstIndex: number) => boolean;
   /** A later accept never replaces a chosen entry (zoo rule M9). */
   readonly mayReplace: (index: number, commitIndex: number) => boolean;
-  /** A learner takes entries as chosen only if the leader says so and the learner has accepted them in this ballot. */
+  /**
+   * Returns the index to learn up to: entries that the leader announced as chosen and that were accepted in its ballot.
+   */
   readonly learns: (chosenIndex: number, acceptedThrough: number) => number;
   /** A leader answers reads once the first own entry of its ballot is chosen, because everything before it is then chosen too. */
   readonly mayServeReads: (commitIndex: number, openedAt: number) => boolean;
@@ -32,25 +34,42 @@ export interface PaxosRules {
   readonly isLate: (term: number, appliedTerm: number) => boolean;
   /** PMMC §3: a pre-empted candidate waits for a random time. Otherwise two candidates could pre-empt each other forever. */
   readonly backOffUs: (drawnUs: number) => number;
-  /** Whether a member that hears a leader ignores other candidates. */
+  /** Whether a member with a live leader ignores other candidates. */
   readonly sticksToLeader: () => boolean;
-  /** Whether a leader that hears no majority steps down. */
+  /** Whether a leader without a responsive majority steps down (CheckQuorum). */
   readonly checksQuorum: () => boolean;
-  /** A lease begins when the leader sends the round, since members may hear it right then (zoo rule R10). */
+  /** A lease begins when the leader sends the round, since members may receive it immediately (zoo rule R10). */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;
-  /** A member may have heard a leader just before it restarted, so it promises only after that leader's lease has ended (zoo rule R25). */
+  /**
+   * A member may have granted a lease just before it restarted, so it promises only after that lease has expired (zoo
+   * rule R25).
+   */
   readonly waitsOutLeases: () => boolean;
-  /** Members answer the target of a hand-over despite the lease, so the old leader must give its lease up (zoo rule R25). */
+  /**
+   * Members promise to a transfer target despite the lease, so the old leader must give its lease up (zoo rule R25).
+   */
   readonly keepsLeaseInHandover: () => boolean;
-  /** A candidate needs the promises of every configuration that it is told of and that may be chosen, besides the one that it knows. */
+  /**
+   * A candidate also needs a majority of promises from every configuration reported in a promise, since it may be
+   * chosen.
+   */
   readonly asksToldVoters: () => boolean;
-  /** A leader changes the members only after the first own entry of its ballot is chosen, and the change before (zoo rule R13). */
+  /**
+   * A leader changes the membership only after its ballot's first own entry and the previous change are chosen (zoo
+   * rule R13).
+   */
   readonly mayChangeMembership: (commitIndex: number, openedAt: number, configurationIndex: number) => boolean;
   /** A learner becomes a voter only once it has caught up. Otherwise nothing might be chosen until it has. */
   readonly isCaughtUp: (throughIndex: number, commitIndex: number, log: LeaderLog) => boolean;
-  /** Old voters leave only once a majority of the new ones know durably that they are the voters. Until then they may be needed. */
+  /**
+   * Old voters leave only once a majority of the new voters has durably learned the change. Until then they may be
+   * needed.
+   */
   readonly mayLeave: (isKnownToNewVoters: boolean) => boolean;
-  /** The last index that the log may drop while it sends snapshots, the oldest of them at `sentIndex` (zoo rule R18). */
+  /**
+   * The last index that may be compacted during snapshot transfers, the oldest of which is at `sentIndex` (zoo rule
+   * R18).
+   */
   readonly mayForget: (through: number, sentIndex: number) => number;
 }
 
@@ -59,7 +78,7 @@ export type PaxosOptions = ReplicaOptions<PaxosRules>;
 export const PAXOS_RULES: PaxosRules = {
   majority: (members) => Math.floor(members / 2) + 1,
   mayAccept: (ballot, promised) => ballot >= promised,
-  binds: (told, known) => told.ballot > known.ballot,
+  binds: (reported, known) => reported.ballot > known.ballot,
   tells: () => true,
   canTell: (fromIndex, firstIndex) => fromIndex >= firstIndex,
   mayReplace: (index, commitIndex) => index > commitIndex,

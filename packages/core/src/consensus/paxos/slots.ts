@@ -8,7 +8,7 @@ const ENTRY_BYTES = 128;
 
 interface Slot {
   readonly accepted: Accepted;
-  /** The mark of the write that makes it durable. */
+  /** The write sequence number that makes it durable. */
   readonly mark: Mark;
 }
 
@@ -72,13 +72,13 @@ export class Slots extends Archived {
     const accepted: Accepted[] = [];
     let bytes = 0;
     for (let index = fromIndex; index <= this.#lastIndex; index++) {
-      const here = this.at(index);
-      if (here === undefined) continue;
-      bytes += here.entry.command.length;
+      const slot = this.at(index);
+      if (slot === undefined) continue;
+      bytes += slot.entry.command.length;
       if (accepted.length === countMax || (accepted.length > 0 && bytes > bytesMax)) {
         return { accepted, nextIndex: index };
       }
-      accepted.push(here);
+      accepted.push(slot);
     }
     return { accepted, nextIndex: 0 };
   }
@@ -89,8 +89,8 @@ export class Slots extends Archived {
   }
 
   /**
-   * Returns the last index up to `lastIndex` before the first gap after `index`. There is a gap below a chosen entry only if the disk lost the
-   * end of the log, with the name of a snapshot for which older entries were removed.
+   * Returns the end of the contiguous run after `index`, at most `lastIndex`. A gap below a chosen entry occurs only if
+   * the disk lost the log's tail, including a snapshot record that older entries were compacted for.
    */
   through(index: number, lastIndex: number): number {
     let through = index;

@@ -4,21 +4,21 @@
  */
 
 import { type Archive, Archived, map, varint } from '../codecs.ts';
-import { only, proofCodec } from './codec.ts';
+import { signedCodec, proofCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Checkpoint } from './message.ts';
 
 export class Checkpoints extends Archived {
   readonly #context: Context;
-  readonly #every: number;
+  readonly #interval: number;
   #proof: readonly Checkpoint[] = [];
   /** The checkpoints that are not stable yet, by sequence number and member. */
   #votes = new Map<number, Map<number, Checkpoint>>();
 
-  constructor(context: Context, every: number) {
+  constructor(context: Context, interval: number) {
     super();
     this.#context = context;
-    this.#every = every;
+    this.#interval = interval;
   }
 
   /** The low watermark h. */
@@ -36,7 +36,7 @@ export class Checkpoints extends Archived {
   }
 
   isDue(sequence: number): boolean {
-    return sequence % this.#every === 0;
+    return sequence % this.#interval === 0;
   }
 
   /** Announces this member's own checkpoint. Returns whether this made it stable. */
@@ -54,10 +54,10 @@ export class Checkpoints extends Archived {
     return proofs.isSigned(vote) && this.#count(vote);
   }
 
-  /** Returns whether it proves a later stable checkpoint. */
+  /** Returns whether the proof advanced the stable checkpoint. */
   onProof(proof: readonly Checkpoint[]): boolean {
     if ((proof[0]?.sequence ?? 0) <= this.stable || !this.#context.proofs.isStable(proof)) return false;
-    this.#settle(proof);
+    this.#makeStable(proof);
     return true;
   }
 
@@ -67,7 +67,7 @@ export class Checkpoints extends Archived {
   }
 
   recover(proof: readonly Checkpoint[]): void {
-    this.#settle(proof);
+    this.#makeStable(proof);
   }
 
   #count(vote: Checkpoint): boolean {
@@ -77,17 +77,17 @@ export class Checkpoints extends Archived {
     const matching = [...votes.values()].filter(({ digest }) => digest === vote.digest);
     const { proofs, rules } = this.#context;
     if (matching.length < rules.stableQuorum(proofs.quorum, proofs.faults)) return false;
-    this.#settle(matching);
+    this.#makeStable(matching);
     return true;
   }
 
-  #settle(proof: readonly Checkpoint[]): void {
+  #makeStable(proof: readonly Checkpoint[]): void {
     this.#proof = proof;
     for (const sequence of this.#votes.keys()) if (sequence <= this.stable) this.#votes.delete(sequence);
   }
 
   archive(field: Archive): void {
     this.#proof = field(proofCodec, this.#proof);
-    this.#votes = field(map(varint, map(varint, only('checkpoint'))), this.#votes);
+    this.#votes = field(map(varint, map(varint, signedCodec('checkpoint'))), this.#votes);
   }
 }

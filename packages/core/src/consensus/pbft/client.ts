@@ -1,19 +1,19 @@
 /**
- * A client (§4.1). It sends a request to the primary, later to all members, and accepts a result once f + 1 members return it. It has one
- * request at a time.
+ * A PBFT client (§4.1). It sends a request to the primary, retransmits it to all members, and accepts a result once f +
+ * 1 members return it. It has at most one request in flight.
  */
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { type Archive, Archived, map, orNull, varint, varintOr } from '../codecs.ts';
-import { contentOf, only } from './codec.ts';
+import { contentOf, signedCodec } from './codec.ts';
 import type { Signer } from './contract.ts';
 import type { Reply, Request } from './message.ts';
-import { inOrder } from './options.ts';
+import { sortMembers } from './options.ts';
 import { PBFT_RULES, type PbftRules } from './rules.ts';
 
 export interface PbftClientOptions {
-  /** The client's number, which is above all member numbers. */
+  /** The client's ID, which is above all member IDs. */
   readonly client: number;
   readonly members: readonly number[];
   readonly seals: Signer;
@@ -26,14 +26,14 @@ export interface PbftClientOptions {
   readonly onResult: (result: Uint8Array, timestamp: number) => void;
 }
 
-const DOUBLINGS_MAX = 4;
+const MAX_BACKOFF_DOUBLINGS = 4;
 
 export class PbftClient extends Archived {
   readonly #options: PbftClientOptions;
-  readonly #needed: number;
+  readonly #replyQuorum: number;
   #timestamp: number;
   #request: Request | null = null;
-  /** The latest reply of each member to the present request. */
+  /** The latest reply of each member to the current request. */
   #replies = new Map<number, Reply>();
   #view = 0;
   #tries = 0;
@@ -42,9 +42,9 @@ export class PbftClient extends Archived {
   constructor(options: PbftClientOptions) {
     super();
     const { rules = PBFT_RULES, firstTimestamp } = options;
-    const members = inOrder(options.members);
+    const members = sortMembers(options.members);
     this.#options = { ...options, members };
-    this.#needed = rules.replies(rules.faults(members.length));
+    this.#replyQuorum = rules.replies(rules.faults(members.length));
     this.#timestamp = firstTimestamp - 1;
   }
 
@@ -58,24 +58,24 @@ export class PbftClient extends Archived {
 
   ask(nowUs: number, operation: Uint8Array): void {
     assert(this.idle, 'a client asks one thing at a time');
-    const { client, seals, members, send } = this.#options;
+    const { client, seals: signer, members, send } = this.#options;
     this.#timestamp++;
     const unsigned = { type: 'request', client, timestamp: this.#timestamp, operation } as const;
-    this.#request = { ...unsigned, signature: seals.sign(contentOf(unsigned)) };
+    this.#request = { ...unsigned, signature: signer.sign(contentOf(unsigned)) };
     this.#replies = new Map();
     this.#tries = 0;
     send(members[this.#view % members.length] as number, this.#request);
-    this.#wait(nowUs);
+    this.#scheduleRetransmit(nowUs);
   }
 
   onReply(reply: Reply): void {
-    const { client, members, seals, onResult } = this.#options;
-    const isWanted = this.#request !== null && reply.client === client && reply.timestamp === this.#timestamp;
-    if (!isWanted || !members.includes(reply.member)) return;
-    if (!seals.verify(reply.member, contentOf(reply), reply.signature)) return;
+    const { client, members, seals: signer, onResult } = this.#options;
+    const isExpected = this.#request !== null && reply.client === client && reply.timestamp === this.#timestamp;
+    if (!isExpected || !members.includes(reply.member)) return;
+    if (!signer.verify(reply.member, contentOf(reply), reply.signature)) return;
     this.#replies.set(reply.member, reply);
     const matching = [...this.#replies.values()].filter(({ result }) => equalBytes(result, reply.result));
-    if (matching.length < this.#needed) return;
+    if (matching.length < this.#replyQuorum) return;
     // A Byzantine member that reports a wrong view costs at most a relay or a retry.
     this.#view = Math.min(...matching.map(({ view }) => view));
     this.#request = null;
@@ -83,7 +83,7 @@ export class PbftClient extends Archived {
     onResult(reply.result, reply.timestamp);
   }
 
-  /** Learns of a later view from a member that this client trusts, so that no request waits for a primary that is gone. */
+  /** Adopts a later view from a trusted member, so that no request waits for a former primary. */
   follow(view: number): void {
     if (view <= this.#view) return;
     const { members, send } = this.#options;
@@ -94,16 +94,16 @@ export class PbftClient extends Archived {
   onTick(nowUs: number): void {
     if (this.#request === null || nowUs < this.#retryAtUs) return;
     for (const member of this.#options.members) this.#options.send(member, this.#request);
-    this.#wait(nowUs);
+    this.#scheduleRetransmit(nowUs);
   }
 
-  #wait(nowUs: number): void {
-    this.#retryAtUs = nowUs + this.#options.retryUs * 2 ** Math.min(this.#tries++, DOUBLINGS_MAX);
+  #scheduleRetransmit(nowUs: number): void {
+    this.#retryAtUs = nowUs + this.#options.retryUs * 2 ** Math.min(this.#tries++, MAX_BACKOFF_DOUBLINGS);
   }
 
   archive(field: Archive): void {
-    this.#request = field(orNull(only('request')), this.#request);
-    this.#replies = field(map(varint, only('reply')), this.#replies);
+    this.#request = field(orNull(signedCodec('request')), this.#request);
+    this.#replies = field(map(varint, signedCodec('reply')), this.#replies);
     this.#timestamp = field(varint, this.#timestamp);
     this.#view = field(varint, this.#view);
     this.#tries = field(varint, this.#tries);

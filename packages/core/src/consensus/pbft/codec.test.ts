@@ -50,29 +50,29 @@ const MESSAGES: readonly (PbftMessage | Reply)[] = [
   { type: 'suspected', proof: [suspicion] },
 ];
 
-function bytesOf(message: PbftMessage | Reply): Uint8Array {
+function encode(message: PbftMessage | Reply): Uint8Array {
   return encoded((writer) => writePbftMessage(writer, message));
 }
 
-describe('the bytes of PBFT', () => {
-  it.each(MESSAGES)('a $type comes back as it was (PB22)', (message) => {
-    const reader = new ByteReader(bytesOf(message));
+describe('the PBFT codec', () => {
+  it.each(MESSAGES)('a $type survives a round trip (PB22)', (message) => {
+    const reader = new ByteReader(encode(message));
     expect(readPbftMessage(reader)).toEqual(message);
     reader.end();
   });
 
-  it('whatever arrives is read or refused, and nothing else happens (PB22)', () => {
-    let refused = 0;
+  it('corrupted bytes are either decoded or rejected with a PolderError (PB22)', () => {
+    let rejections = 0;
     for (let n = 0; n < 3_000; n++) {
-      const bytes = bytesOf(MESSAGES[n % MESSAGES.length] as PbftMessage);
+      const bytes = encode(MESSAGES[n % MESSAGES.length] as PbftMessage);
       bytes[draw(1, 1, 0, n) % bytes.length] = draw(1, 2, 0, n) & 0xff;
       try {
         readPbftMessage(new ByteReader(bytes.subarray(0, 1 + (draw(1, 3, 0, n) % bytes.length))));
       } catch (error) {
         if (!(error instanceof PolderError)) throw error;
-        refused++;
+        rejections++;
       }
     }
-    expect(refused).toBeGreaterThan(1_000);
+    expect(rejections).toBeGreaterThan(1_000);
   });
 });

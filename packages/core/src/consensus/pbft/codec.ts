@@ -1,4 +1,6 @@
-/** The encoding of messages. Each has only one, so that members sign exactly what they send. Messages that are too long are rejected. */
+/**
+ * The message encoding. It is canonical, so that members sign exactly what they send. Oversized messages are rejected.
+ */
 
 import { type ByteReader, type ByteWriter, encoded, encodeShortLived } from '../../base/bytes.ts';
 import {
@@ -43,8 +45,11 @@ const signature = bounded(bytes, SIGNATURE_BYTES_MAX);
 const content = bounded(bytes, OPERATION_BYTES_MAX);
 const vote = { member: varint, view: varint, sequence: varint, digest: digestCodec };
 
-/** Signed messages that must have this type. The tables below refer to it, and it to them, so it finds its codec when it is first used. */
-export function only<Type extends Signed['type']>(type: Type): Codec<OfType<Signed, Type>> {
+/**
+ * Returns the codec of one signed message type. It resolves lazily, because it and the tables below refer to each
+ * other.
+ */
+export function signedCodec<Type extends Signed['type']>(type: Type): Codec<OfType<Signed, Type>> {
   let codec: Codec<OfType<Signed, Type>> | null = null;
   return {
     encode: (writer, message) => pbftCodec.encode(writer, message),
@@ -55,12 +60,12 @@ export function only<Type extends Signed['type']>(type: Type): Codec<OfType<Sign
   };
 }
 
-export const proofCodec: Codec<readonly Checkpoint[]> = list(only('checkpoint'), MEMBERS_MAX);
-export const suspicionsCodec: Codec<readonly Suspicion[]> = list(only('suspicion'), MEMBERS_MAX);
-export const batchCodec: Codec<readonly Request[]> = list(only('request'), BATCH_MAX);
+export const proofCodec: Codec<readonly Checkpoint[]> = list(signedCodec('checkpoint'), MEMBERS_MAX);
+export const suspicionsCodec: Codec<readonly Suspicion[]> = list(signedCodec('suspicion'), MEMBERS_MAX);
+export const batchCodec: Codec<readonly Request[]> = list(signedCodec('request'), BATCH_MAX);
 export const certificateCodec = record<Certificate>({
-  prePrepare: only('prePrepare'),
-  prepares: list(only('prepare'), MEMBERS_MAX),
+  prePrepare: signedCodec('prePrepare'),
+  prepares: list(signedCodec('prepare'), MEMBERS_MAX),
 });
 
 const UNSIGNED: MessageFields<Unsigned<Signed>> = {
@@ -79,8 +84,8 @@ const UNSIGNED: MessageFields<Unsigned<Signed>> = {
   newView: {
     member: varint,
     view: varint,
-    viewChanges: list(only('viewChange'), MEMBERS_MAX),
-    prePrepares: list(only('prePrepare'), WINDOW_MAX),
+    viewChanges: list(signedCodec('viewChange'), MEMBERS_MAX),
+    prePrepares: list(signedCodec('prePrepare'), WINDOW_MAX),
   },
   reply: { member: varint, view: varint, client: varint, timestamp: varint, result: content },
   suspicion: { member: varint, view: varint, executed: varint },
@@ -90,8 +95,8 @@ const signedFields = Object.entries(UNSIGNED).map(([type, fields]) => [type, { .
 
 export const pbftCodec: MessageCodec<PbftMessage | Reply> = messages<PbftMessage | Reply>(PBFT_MESSAGE_TYPES, {
   ...(Object.fromEntries(signedFields) as MessageFields<Signed>),
-  proposal: { prePrepare: only('prePrepare'), batch: batchCodec },
-  committed: { commits: list(only('commit'), MEMBERS_MAX), batch: batchCodec },
+  proposal: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
+  committed: { commits: list(signedCodec('commit'), MEMBERS_MAX), batch: batchCodec },
   stable: { proof: proofCodec },
   content: { bytes },
   status: { view: varint, active: bool, executed: varint, stable: varint, missing: list(digestCodec, MISSING_MAX) },

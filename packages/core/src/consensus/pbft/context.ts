@@ -4,7 +4,7 @@ import type { Proofs } from './proofs.ts';
 import type { PbftRecord } from './record.ts';
 import type { PbftRules } from './rules.ts';
 
-/** What all parts of a member share. */
+/** The state and services that all components of a PBFT replica share. */
 export interface Context {
   readonly member: number;
   readonly proofs: Proofs;

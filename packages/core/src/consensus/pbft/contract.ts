@@ -37,7 +37,7 @@ export type PbftEvent =
   | { readonly type: 'start'; readonly records: readonly PbftRecord[] }
   /** `from` is the sender according to the connection. Only signatures prove who wrote a message. */
   | { readonly type: 'receive'; readonly from: number; readonly message: PbftMessage }
-  /** All records up to this mark are durable. */
+  /** All records up to this write sequence number are durable. */
   | { readonly type: 'persisted'; readonly mark: Mark }
   /** The connection to a member has closed, so its process may have died. */
   | { readonly type: 'unreachable'; readonly peer: number }
@@ -49,7 +49,7 @@ export type PbftEffect =
   | { readonly type: 'send'; readonly to: number; readonly message: PbftMessage; readonly after: Mark }
   /** Sends a reply to the client that it names. */
   | { readonly type: 'reply'; readonly reply: Reply; readonly after: Mark }
-  /** An `image` record replaces all earlier records, which may be deleted once it is durable. */
+  /** An `image` record is a snapshot of the log: earlier records may be deleted once it is durable. */
   | { readonly type: 'persist'; readonly mark: Mark; readonly record: PbftRecord }
   /** Tells observers that this member executed a batch. `requests` omits duplicates. */
   | {
@@ -68,7 +68,7 @@ export interface PbftStatus {
   /** False while this member waits for a new view. */
   readonly active: boolean;
   readonly primary: number;
-  /** The primary with which the members work, even if this one has left its view. 0: none, as far as this member knows. */
+  /** The primary that the other members follow, even if this member has left that view. 0 if none is known. */
   readonly followed: number;
   readonly executed: number;
   /** Sequence number of the last stable checkpoint. */

@@ -1,4 +1,4 @@
-/** Executes batches. It has the service, the last reply to each client, and snapshots of both (§4.1, §4.3). */
+/** Executes batches. Owns the service, the last reply to each client, and snapshots of both (§4.1, §4.3). */
 import { ByteReader, type ByteWriter, encoded } from '../../base/bytes.ts';
 import { bytes, list, record, sortedMap, varint } from '../codecs.ts';
 import type { Executed, Service, Signer } from './contract.ts';
@@ -6,9 +6,9 @@ import type { Request } from './message.ts';
 import type { PbftRules } from './rules.ts';
 import { Snapshot } from './snapshot.ts';
 
-export type Answered = Omit<Executed, 'client'>;
+export type LastReply = Omit<Executed, 'client'>;
 
-const LAST_REPLIES = sortedMap(record<Answered>({ timestamp: varint, result: bytes }));
+const LAST_REPLIES = sortedMap(record<LastReply>({ timestamp: varint, result: bytes }));
 
 const SNAPSHOTS = list(record<Pick<Snapshot, 'sequence' | 'state'>>({ sequence: varint, state: bytes }));
 
@@ -25,7 +25,7 @@ export class Execution {
   /**
    * The last reply to each client (§4.1). Its timestamp identifies duplicate requests, which get the same reply again.
    */
-  #answered = new Map<number, Answered>();
+  #lastReplies = new Map<number, LastReply>();
   /** Snapshots at the last stable checkpoint that this member has reached and at later ones, oldest first. */
   #snapshots: Snapshot[];
 
@@ -42,8 +42,8 @@ export class Execution {
     return this.#snapshots;
   }
 
-  answered(client: number): Answered | null {
-    return this.#answered.get(client) ?? null;
+  answered(client: number): LastReply | null {
+    return this.#lastReplies.get(client) ?? null;
   }
 
   /** Executes the next batch. Returns the requests that were not duplicates. */
@@ -52,9 +52,9 @@ export class Execution {
     const executed: Executed[] = [];
     this.#sequence++;
     for (const { client, timestamp, operation } of batch) {
-      if (!rules.isNew(timestamp, this.#answered.get(client)?.timestamp ?? 0)) continue;
+      if (!rules.isNew(timestamp, this.#lastReplies.get(client)?.timestamp ?? 0)) continue;
       const result = service.execute(operation, client);
-      this.#answered.set(client, { timestamp, result });
+      this.#lastReplies.set(client, { timestamp, result });
       executed.push({ client, timestamp, result });
     }
     return executed;
@@ -74,7 +74,7 @@ export class Execution {
   install(sequence: number, state: Uint8Array): void {
     const reader = new ByteReader(state);
     this.#sequence = sequence;
-    this.#answered = LAST_REPLIES.decode(reader);
+    this.#lastReplies = LAST_REPLIES.decode(reader);
     this.#options.service.install(reader.bytes());
     this.#snapshots = [this.#toSnapshot(sequence, state)];
   }
@@ -112,7 +112,7 @@ export class Execution {
 
   state(): Uint8Array {
     return encoded((writer) => {
-      LAST_REPLIES.encode(writer, this.#options.rules.keepsReplies() ? this.#answered : new Map());
+      LAST_REPLIES.encode(writer, this.#options.rules.keepsReplies() ? this.#lastReplies : new Map());
       writer.bytes(this.#options.service.snapshot());
     });
   }

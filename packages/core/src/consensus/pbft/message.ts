@@ -1,12 +1,12 @@
 /**
- * The messages of members and clients, named as in the paper (§4). A signed message can serve as a proof for others.
- * The others are checked by their digest, or only ask for something.
+ * The messages of members and clients, named as in the paper (§4). A signed message can serve as a proof for third
+ * parties. Unsigned messages are checked against a digest, or only request data.
  */
 
 /** ⟨REQUEST, o, t, c⟩ (§4.1), signed by the client. */
 export interface Request {
   readonly type: 'request';
-  /** The client's number, which is above all member numbers. */
+  /** The client's ID, which is above all member IDs. */
   readonly client: number;
   /** Higher than in the client's previous request. */
   readonly timestamp: number;
@@ -75,7 +75,7 @@ export interface Reply extends Signed {
 export interface Suspicion extends Signed {
   readonly type: 'suspicion';
   readonly view: number;
-  /** The last sequence number that the member has executed. Suspicions count together only if it is the same. */
+  /** The last sequence number that the member has executed. A quorum of suspicions must agree on it. */
   readonly executed: number;
 }
 
@@ -114,7 +114,7 @@ export type PbftMessage =
 /** A statement without its signature. */
 export type Unsigned<S extends Statement | Request> = S extends unknown ? Omit<S, 'signature'> : never;
 
-/** A message's index in this list is its number on the wire. */
+/** A message type's index in this list is its wire tag. */
 export const PBFT_MESSAGE_TYPES = [
   'request',
   'proposal',

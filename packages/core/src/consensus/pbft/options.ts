@@ -4,9 +4,11 @@ import type { Service, Signer } from './contract.ts';
 import type { PbftRules } from './rules.ts';
 
 export interface PbftTiming {
-  /** Time that a request may wait before this member asks for another primary. It doubles after each view without progress. */
+  /**
+   * Time that a request may wait before this member starts a view change. It doubles after each view without progress.
+   */
   readonly viewTimeoutUs: number;
-  /** Maximum of that time. It must be longer than messages and disks take when nothing is broken (§2). */
+  /** Cap on the view timeout. It must exceed the normal latency of network and disk (§2). */
   readonly longestTimeoutUs: number;
   /** Interval at which a member reports its progress, so that others send what it lacks. */
   readonly statusUs: number;
@@ -16,16 +18,16 @@ export interface PbftTiming {
 export interface PbftShape {
   /** Sequence numbers between two checkpoints (§4.3). */
   readonly checkpointEvery: number;
-  /** Sequence numbers above the last stable checkpoint that may be used (§4.3). At least two checkpoint intervals. */
+  /** Distance between the low and the high watermark (§4.3). At least two checkpoint intervals. */
   readonly window: number;
-  /** Size of the parts in which a state is sent to members that lack it. */
+  /** Chunk size for state transfer. */
   readonly partBytes: number;
 }
 
 export interface PbftOptions {
-  /** This member's number, from 1. */
+  /** This member's ID, from 1. */
   readonly member: number;
-  /** All members, in any order. 4 tolerate one faulty member. At most 16. */
+  /** All members, in any order; at most 16. Four members tolerate one fault. */
   readonly members: readonly number[];
   readonly seals: Signer;
   readonly service: Service;
@@ -38,7 +40,10 @@ export interface PbftOptions {
 export interface PbftLimits {
   /** Maximum number of requests in a batch. */
   readonly batch: number;
-  /** Maximum number of batches that a primary proposes before the first is executed. Later requests gather for the next batch (TOCS §5.1.4). */
+  /**
+   * Maximum number of proposed batches that are not executed yet. Later requests accumulate for the next batch (TOCS
+   * §5.1.4).
+   */
   readonly underway: number;
 }
 
@@ -50,11 +55,11 @@ export const DEFAULT_PBFT_TIMING: PbftTiming = {
 export const DEFAULT_PBFT_SHAPE: PbftShape = { checkpointEvery: 64, window: 128, partBytes: 256 * 1_024 };
 export const DEFAULT_PBFT_LIMITS: PbftLimits = { batch: 64, underway: 8 };
 
-/** About 130 bytes each. */
+/** Maximum number of votes in a NEW-VIEW message. Each takes about 130 bytes. */
 const NEW_VIEW_VOTES_MAX = MEMBERS_MAX * MEMBERS_MAX * 128;
 
 /** Sorts the members, because all must agree on the index that selects a view's primary. */
-export function inOrder(members: readonly number[]): readonly number[] {
+export function sortMembers(members: readonly number[]): readonly number[] {
   return [...members].sort((a, b) => a - b);
 }
 

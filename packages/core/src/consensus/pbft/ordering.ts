@@ -5,10 +5,10 @@
  */
 import { type Archive, Archived, bool, list, map, orNull, record, varint, varintOr } from '../codecs.ts';
 import type { Mark } from '../replica.ts';
-import { MISSING_MAX, only } from './codec.ts';
+import { MISSING_MAX, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, PbftMessage, Request, Vote } from './message.ts';
-import type { KeptSlot } from './record.ts';
+import type { StoredSlot } from './record.ts';
 import { BATCH_BYTES_MAX } from './waiting.ts';
 
 /** What this member knows about one sequence number. */
@@ -28,7 +28,7 @@ interface Slot {
   readonly batches: Map<string, readonly Request[]>;
 }
 
-/** A commit of this member, and the record of its certificate. */
+/** A commit vote of this member, with the write sequence number of its certificate. */
 interface OwnCommit {
   readonly mark: Mark;
   readonly commit: Vote;
@@ -37,14 +37,14 @@ interface OwnCommit {
 type SavedSlot = Omit<Slot, 'prepared' | 'batches'>;
 
 const SAVED_SLOT = record<SavedSlot>({
-  proposed: orNull(only('prePrepare')),
+  proposed: orNull(signedCodec('prePrepare')),
   accepted: bool,
-  prepares: map(varint, only('prepare')),
-  commits: map(varint, only('commit')),
-  committed: orNull(list(only('commit'))),
+  prepares: map(varint, signedCodec('prepare')),
+  commits: map(varint, signedCodec('commit')),
+  committed: orNull(list(signedCodec('commit'))),
 });
 
-const OWN_COMMIT = record<OwnCommit>({ mark: varint, commit: only('commit') });
+const OWN_COMMIT = record<OwnCommit>({ mark: varint, commit: signedCodec('commit') });
 
 export class Ordering extends Archived {
   readonly #context: Context;
@@ -52,11 +52,11 @@ export class Ordering extends Archived {
   #slots = new Map<number, Slot>();
   /** This member's commits that do not count yet, because their certificates are not durable. */
   #undurableCommits: OwnCommit[] = [];
-  /** The present view, or null while this member waits for a new one. */
+  /** The current view, or null while this member waits for a new one. */
   #view: number | null = 0;
   #stable = 0;
   /** The next sequence number that this member uses as the primary. */
-  #next = 1;
+  #nextSequence = 1;
 
   constructor(context: Context, onAccepted: (batch: readonly Request[]) => void) {
     super();
@@ -65,7 +65,7 @@ export class Ordering extends Archived {
   }
 
   get next(): number {
-    return this.#next;
+    return this.#nextSequence;
   }
 
   get highest(): number {
@@ -77,12 +77,12 @@ export class Ordering extends Archived {
   // ── as the primary ────────────────────────────────────────────────────────────────────────────────────────
 
   get hasRoom(): boolean {
-    return this.#isWithin(this.#next);
+    return this.#isInWindow(this.#nextSequence);
   }
 
   propose(view: number, batch: readonly Request[]): void {
     const { proofs, member, broadcast } = this.#context;
-    const sequence = this.#next++;
+    const sequence = this.#nextSequence++;
     const digest = proofs.digestOf(batch);
     const prePrepare = proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence, digest });
     this.#accept(this.#slot(sequence), prePrepare, batch);
@@ -94,17 +94,17 @@ export class Ordering extends Archived {
   onProposal(prePrepare: Vote, batch: readonly Request[]): void {
     const { proofs, rules } = this.#context;
     const { view, sequence, digest, member } = prePrepare;
-    if (view !== this.#view || member !== proofs.primaryOf(view) || !this.#isWithin(sequence)) return;
+    if (view !== this.#view || member !== proofs.primaryOf(view) || !this.#isInWindow(sequence)) return;
     const { proposed = null, accepted = false } = this.#slots.get(sequence) ?? {};
     const isAwaited = !accepted && proposed?.view === view && proposed.digest === digest;
     if (!isAwaited && !rules.mayAccept(proposed, prePrepare)) return;
-    if (!this.#isSound(prePrepare, batch)) return;
+    if (!this.#isValidProposal(prePrepare, batch)) return;
     this.#accept(this.#slot(sequence), prePrepare, batch);
   }
 
-  /** Takes votes of every view, not only of the present one (§4.2), because members enter a view at different times. */
+  /** Accepts votes of every view, not only the current one (§4.2), because members enter a view at different times. */
   onVote(vote: Vote): void {
-    if (vote.type === 'prePrepare' || !this.#isWithin(vote.sequence)) return;
+    if (vote.type === 'prePrepare' || !this.#isInWindow(vote.sequence)) return;
     const slot = this.#slots.get(vote.sequence);
     // A new view repeats the commits of all batches since the last checkpoint, and their signatures are slow to check.
     if (vote.type === 'commit' && slot?.committed?.length) return;
@@ -138,7 +138,7 @@ export class Ordering extends Archived {
   /** Handles a batch that this member requested. */
   onBatch(digest: string, batch: readonly Request[]): void {
     for (const slot of this.#slots.values()) {
-      if (this.#missingOf(slot) !== digest) continue;
+      if (this.#missingDigest(slot) !== digest) continue;
       slot.batches.set(digest, batch);
       if (slot.proposed?.digest === digest && slot.proposed.view === this.#view)
         this.#accept(slot, slot.proposed, batch);
@@ -149,7 +149,7 @@ export class Ordering extends Archived {
   missing(): string[] {
     const digests: string[] = [];
     for (const slot of this.#slots.values()) {
-      const digest = this.#missingOf(slot);
+      const digest = this.#missingDigest(slot);
       if (digest !== null && digests.length < MISSING_MAX) digests.push(digest);
     }
     return digests;
@@ -169,7 +169,7 @@ export class Ordering extends Archived {
     const slot = this.#slots.get(sequence);
     const digest = slot?.committed?.[0]?.digest;
     if (slot === undefined || digest === undefined) return null;
-    const batch = this.#batchIn(slot, digest);
+    const batch = this.#findBatch(slot, digest);
     return batch === null ? null : { digest, batch };
   }
 
@@ -184,7 +184,7 @@ export class Ordering extends Archived {
     const { proposed, accepted } = slot;
     const messages: PbftMessage[] = [];
     if (accepted && proposed?.member === member && proposed.view === this.#view)
-      messages.push({ type: 'proposal', prePrepare: proposed, batch: this.#batchIn(slot, proposed.digest) ?? [] });
+      messages.push({ type: 'proposal', prePrepare: proposed, batch: this.#findBatch(slot, proposed.digest) ?? [] });
     for (const votes of [slot.prepares, slot.commits]) {
       const own = votes.get(member);
       if (own !== undefined) messages.push(own);
@@ -206,7 +206,7 @@ export class Ordering extends Archived {
   /** Replaces the proposals of earlier views by those of the new view (§4.4). */
   #begin(view: number, prePrepares: readonly Vote[]): void {
     this.#view = view;
-    this.#next = Math.max(this.#stable, prePrepares.at(-1)?.sequence ?? 0) + 1;
+    this.#nextSequence = Math.max(this.#stable, prePrepares.at(-1)?.sequence ?? 0) + 1;
     for (const prePrepare of prePrepares) {
       if (prePrepare.sequence <= this.#stable) continue;
       const slot = this.#slot(prePrepare.sequence);
@@ -220,7 +220,7 @@ export class Ordering extends Archived {
     for (const slot of this.#slots.values()) {
       const { proposed, accepted } = slot;
       if (proposed === null || accepted || proposed.view !== this.#view) continue;
-      const batch = this.#batchIn(slot, proposed.digest);
+      const batch = this.#findBatch(slot, proposed.digest);
       if (batch !== null) this.#accept(slot, proposed, batch);
     }
   }
@@ -238,7 +238,7 @@ export class Ordering extends Archived {
   /** Raises the low watermark. Batches that this member has not executed stay until it has, or until it has received a later state. */
   release(stable: number, executed: number): void {
     this.#stable = stable;
-    this.#next = Math.max(this.#next, stable + 1);
+    this.#nextSequence = Math.max(this.#nextSequence, stable + 1);
     for (const sequence of this.#slots.keys()) {
       if (sequence <= Math.min(stable, executed)) this.#slots.delete(sequence);
     }
@@ -246,7 +246,7 @@ export class Ordering extends Archived {
 
   // ── what the log says ─────────────────────────────────────────────────────────────────────────────────────
 
-  kept(): [number, KeptSlot][] {
+  kept(): [number, StoredSlot][] {
     return [...this.#slots].map(([sequence, { proposed, accepted, prepared, batches }]) => {
       return [sequence, { accepted: accepted ? proposed : null, prepared, batches: [...batches.values()] }];
     });
@@ -255,7 +255,7 @@ export class Ordering extends Archived {
   recoverImage(
     view: number | null,
     prePrepares: readonly Vote[],
-    slots: readonly (readonly [number, KeptSlot])[],
+    slots: readonly (readonly [number, StoredSlot])[],
   ): void {
     this.#slots = new Map();
     this.recoverView(view, prePrepares);
@@ -263,7 +263,7 @@ export class Ordering extends Archived {
       const slot = this.#slot(sequence);
       for (const batch of batches) slot.batches.set(this.#context.proofs.digestOf(batch), batch);
       slot.prepared = prepared;
-      // The present view may have another proposal here, whose batch had not arrived.
+      // The current view may have another proposal here, whose batch had not arrived.
       if (accepted === null || accepted.view < (slot.proposed?.view ?? 0)) continue;
       slot.proposed = accepted;
       slot.accepted = true;
@@ -295,7 +295,7 @@ export class Ordering extends Archived {
     for (const [sequence, slot] of this.#slots) {
       const { proposed, accepted, prepared } = slot;
       if (proposed === null || !accepted || proposed.view !== this.#view) continue;
-      this.#next = Math.max(this.#next, sequence + 1);
+      this.#nextSequence = Math.max(this.#nextSequence, sequence + 1);
       if (proposed.member !== this.#context.member)
         slot.prepares.set(this.#context.member, this.#sign('prepare', proposed));
       if (prepared?.prePrepare.view === this.#view)
@@ -306,7 +306,7 @@ export class Ordering extends Archived {
   archive(field: Archive): void {
     this.#view = field(varintOr(null), this.#view);
     this.#stable = field(varint, this.#stable);
-    this.#next = field(varint, this.#next);
+    this.#nextSequence = field(varint, this.#nextSequence);
     this.#undurableCommits = field(list(OWN_COMMIT), this.#undurableCommits);
     const known = this.#slots;
     const saved = field<Map<number, SavedSlot>>(map(varint, SAVED_SLOT), known);
@@ -329,10 +329,10 @@ export class Ordering extends Archived {
     persist({ type: 'accepted', prePrepare, batch });
     this.#onAccepted(batch);
     if (prePrepare.member === member) this.#advance(slot);
-    else this.#count(slot, this.#say('prepare', prePrepare));
+    else this.#count(slot, this.#broadcastVote('prepare', prePrepare));
   }
 
-  #say(type: 'prepare' | 'commit', proposed: Vote): Vote {
+  #broadcastVote(type: 'prepare' | 'commit', proposed: Vote): Vote {
     const vote = this.#sign(type, proposed);
     this.#context.broadcast(vote);
     return vote;
@@ -350,7 +350,8 @@ export class Ordering extends Archived {
 
   #advance(slot: Slot): void {
     const { proofs, persist } = this.#context;
-    // In §4.2 a member also waits for its own certificate. The commits prove enough: f + 1 of their senders are correct and have one.
+    // In §4.2 a member also waits for its own certificate. The commits suffice: f + 1 of their senders are correct and
+    // have one.
     if (slot.commits.size >= proofs.quorum) slot.committed ??= proofs.committed([...slot.commits.values()]);
     const { proposed, accepted, prepared } = slot;
     if (proposed === null || !accepted || proposed.view !== this.#view || prepared?.prePrepare.view === this.#view)
@@ -359,28 +360,28 @@ export class Ordering extends Archived {
     if (certificate === null) return;
     slot.prepared = certificate;
     const mark = persist({ type: 'prepared', certificate });
-    this.#undurableCommits.push({ mark, commit: this.#say('commit', proposed) });
+    this.#undurableCommits.push({ mark, commit: this.#broadcastVote('commit', proposed) });
   }
 
-  #isSound(prePrepare: Vote, batch: readonly Request[]): boolean {
+  #isValidProposal(prePrepare: Vote, batch: readonly Request[]): boolean {
     const { proofs } = this.#context;
     if (batch.reduce((bytes, { operation }) => bytes + operation.length, 0) > BATCH_BYTES_MAX) return false;
     const isGenuine = proofs.digestOf(batch) === prePrepare.digest && proofs.isSigned(prePrepare);
     return isGenuine && batch.every((request) => proofs.isSignedByClient(request));
   }
 
-  #missingOf(slot: Slot): string | null {
+  #missingDigest(slot: Slot): string | null {
     const { proposed, accepted, committed } = slot;
     const committedDigest = committed?.[0]?.digest;
-    if (committedDigest !== undefined && this.#batchIn(slot, committedDigest) === null) return committedDigest;
+    if (committedDigest !== undefined && this.#findBatch(slot, committedDigest) === null) return committedDigest;
     return proposed !== null && !accepted && proposed.view === this.#view ? proposed.digest : null;
   }
 
-  #batchIn({ batches }: Slot, digest: string): readonly Request[] | null {
+  #findBatch({ batches }: Slot, digest: string): readonly Request[] | null {
     return digest === this.#context.proofs.nothing ? [] : (batches.get(digest) ?? null);
   }
 
-  #isWithin(sequence: number): boolean {
+  #isInWindow(sequence: number): boolean {
     const { rules, window } = this.#context;
     return rules.isWithin(sequence, this.#stable, window);
   }
@@ -388,8 +389,8 @@ export class Ordering extends Archived {
   #slot(sequence: number): Slot {
     const known = this.#slots.get(sequence);
     if (known !== undefined) return known;
-    const nothing = { proposed: null, accepted: false, prepared: null, committed: null };
-    const slot: Slot = { ...nothing, prepares: new Map(), commits: new Map(), batches: new Map() };
+    const emptySlot = { proposed: null, accepted: false, prepared: null, committed: null };
+    const slot: Slot = { ...emptySlot, prepares: new Map(), commits: new Map(), batches: new Map() };
     this.#slots.set(sequence, slot);
     return slot;
   }

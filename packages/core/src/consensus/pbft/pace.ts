@@ -1,21 +1,21 @@
 /**
- * Notices a primary that holds requests back, but stays below the timeout. Aardvark compares a primary with earlier ones (Clement et al.,
- * NSDI 2009). Here a member compares how long the primary holds a request with how long the members then need to agree on it,
- * so that load, slow disks and slow networks count on both sides.
+ * Detects a slow primary that delays requests but stays below the timeout. Aardvark compares a primary with earlier
+ * ones (Clement et al., NSDI 2009). Here a member compares how long the primary holds a request with how long the
+ * members then need to agree on it, so that load, slow disks and slow networks cancel out.
  */
 import { type Archive, Archived, bool, list, varint } from '../codecs.ts';
 import type { PbftRules } from './rules.ts';
 
-/** A request that this member knew before it was proposed. */
-export interface Held {
+/** When this member first saw a request, and when it saw it proposed. */
+export interface RequestTimes {
   readonly sinceUs: number;
   readonly proposedAtUs: number;
 }
 
-/** Number of late requests, within twice as many timeouts, after which the primary is slow. */
+/** The primary is slow after this many late requests within twice as many view timeouts. */
 const LATE_MAX = 5;
 
-export class Pace extends Archived {
+export class SlowPrimaryDetector extends Archived {
   readonly #isLate: PbftRules['isLate'];
   /** When the last late requests were executed. */
   #lateAtUs: number[] = [];
@@ -30,14 +30,14 @@ export class Pace extends Archived {
     return this.#slow;
   }
 
-  onExecuted(nowUs: number, { sinceUs, proposedAtUs }: Held, timeoutUs: number): void {
+  onExecuted(nowUs: number, { sinceUs, proposedAtUs }: RequestTimes, timeoutUs: number): void {
     if (!this.#isLate(proposedAtUs - sinceUs, nowUs - proposedAtUs, timeoutUs)) return;
     this.#lateAtUs = [...this.#lateAtUs.slice(1 - LATE_MAX), nowUs];
     const [first = 0] = this.#lateAtUs;
     this.#slow ||= this.#lateAtUs.length === LATE_MAX && nowUs - first <= 2 * LATE_MAX * timeoutUs;
   }
 
-  /** Begins again for another primary. */
+  /** Resets the detector for a new primary. */
   restart(): void {
     this.#lateAtUs = [];
     this.#slow = false;

@@ -1,6 +1,7 @@
 /**
- * Practical Byzantine Fault Tolerance (Castro and Liskov, OSDI 1999; § = its sections; "TOCS" = the longer paper of 2002). Of
- * 3f + 1 members f may do anything. The others execute the same requests in the same order. SPEC.md describes the details.
+ * Practical Byzantine Fault Tolerance (Castro and Liskov, OSDI 1999; § = its sections; "TOCS" = the longer paper of
+ * 2002). Up to f of 3f + 1 members may be Byzantine. The others execute the same requests in the same order. SPEC.md
+ * describes the details.
  */
 
 import { assert, unreachable } from '../../base/assert.ts';
@@ -18,13 +19,13 @@ import {
   DEFAULT_PBFT_LIMITS,
   DEFAULT_PBFT_SHAPE,
   DEFAULT_PBFT_TIMING,
-  inOrder,
+  sortMembers,
   type PbftLimits,
   type PbftOptions,
   type PbftTiming,
 } from './options.ts';
 import { Ordering } from './ordering.ts';
-import { Pace } from './pace.ts';
+import { SlowPrimaryDetector } from './pace.ts';
 import { Proofs } from './proofs.ts';
 import { type Image, type PbftRecord, recordCodec } from './record.ts';
 import { Reports } from './reports.ts';
@@ -32,11 +33,14 @@ import { PBFT_RULES, type PbftRules } from './rules.ts';
 import { Transfer } from './snapshot.ts';
 import { Suspicions } from './suspicions.ts';
 import { Views } from './views.ts';
-import { Waiting } from './waiting.ts';
+import { PendingRequests } from './waiting.ts';
 
 /** Maximum number of sequence numbers for which this member retransmits in reply to one status message. */
 const RETRANSMIT_MAX = 16;
-/** Records per sequence number before the log gets a new image. A batch that commits in its first view needs two. */
+/**
+ * Records per sequence number before the log is compacted to an image. A batch that commits in its first view needs
+ * two.
+ */
 const RECORDS_PER_NUMBER = 8;
 
 export class Pbft extends Archived {
@@ -51,8 +55,8 @@ export class Pbft extends Archived {
   readonly #checkpoints: Checkpoints;
   readonly #ordering: Ordering;
   readonly #views: Views;
-  readonly #waiting = new Waiting();
-  readonly #pace: Pace;
+  readonly #pending = new PendingRequests();
+  readonly #slowPrimary: SlowPrimaryDetector;
   readonly #reports: Reports;
   readonly #suspicions: Suspicions;
   #nowUs = 0;
@@ -64,16 +68,16 @@ export class Pbft extends Archived {
   /** When this member last executed a request. */
   #progressUs = 0;
   /** For each member, when its status was last answered. */
-  #helpedAtUs = new Map<number, number>();
+  #repliedAtUs = new Map<number, number>();
   /** Index of the member that was last asked for missing data. */
-  #askedLast = 0;
+  #lastSourceIndex = 0;
   #transfer: Transfer | null = null;
   #transfers = 0;
 
   constructor(options: PbftOptions, outbox: PbftOutbox) {
     super();
-    const { member, seals, service, rules = PBFT_RULES } = options;
-    const members = inOrder(options.members);
+    const { member, seals: signer, service, rules = PBFT_RULES } = options;
+    const members = sortMembers(options.members);
     const shape = { ...DEFAULT_PBFT_SHAPE, ...options.shape };
     checkOptions(options, shape);
     const { window, partBytes, checkpointEvery } = shape;
@@ -84,7 +88,7 @@ export class Pbft extends Archived {
     this.#outbox = outbox;
     this.#recordsMax = RECORDS_PER_NUMBER * window;
     this.#others = members.filter((other) => other !== member);
-    this.#proofs = new Proofs({ member, members, seals, window, rules });
+    this.#proofs = new Proofs({ member, members, seals: signer, window, rules });
     const context: Context = {
       member,
       proofs: this.#proofs,
@@ -94,10 +98,10 @@ export class Pbft extends Archived {
       persist: (record) => this.#persist(record),
       broadcast: (message) => this.#broadcast(message),
     };
-    this.#execution = new Execution({ service, seals, partBytes, rules });
+    this.#execution = new Execution({ service, seals: signer, partBytes, rules });
     this.#checkpoints = new Checkpoints(context, checkpointEvery);
     this.#ordering = new Ordering(context, (batch) => this.#onAccepted(batch));
-    this.#pace = new Pace(rules);
+    this.#slowPrimary = new SlowPrimaryDetector(rules);
     this.#reports = new Reports(this.#proofs);
     this.#suspicions = new Suspicions(context, this.#timing.statusUs);
     this.#views = new Views(context, this.#viewsHooks(), this.#timing);
@@ -111,7 +115,7 @@ export class Pbft extends Archived {
       },
       onLeft: () => {
         this.#ordering.leave();
-        this.#pace.restart();
+        this.#slowPrimary.restart();
         this.#reports.forget();
         this.#suspicions.restart();
       },
@@ -127,14 +131,14 @@ export class Pbft extends Archived {
       case 'start':
         return this.#onStart(event.records);
       case 'receive':
-        if (this.#follows(event.from)) this.#suspicions.onHeard();
+        if (this.#isActivePrimary(event.from)) this.#suspicions.onHeard();
         this.#onReceive(event.from, event.message);
         return this.#execute();
       case 'persisted':
         this.#ordering.onPersisted(event.mark);
         return this.#execute();
       case 'unreachable':
-        if (this.#follows(event.peer)) this.#suspicions.onClosed();
+        if (this.#isActivePrimary(event.peer)) this.#suspicions.onClosed();
         return;
       case 'tick':
         return this.#onTick();
@@ -160,16 +164,16 @@ export class Pbft extends Archived {
 
   status(): PbftStatus {
     const { view, active } = this.#views;
-    const working = active ? view : this.#reports.view;
+    const activeView = active ? view : this.#reports.view;
     return {
       view,
       active,
       primary: this.#proofs.primaryOf(view),
-      followed: working === null ? 0 : this.#proofs.primaryOf(working),
+      followed: activeView === null ? 0 : this.#proofs.primaryOf(activeView),
       executed: this.#execution.sequence,
       stable: this.#checkpoints.stable,
       highest: this.#ordering.highest,
-      waiting: this.#waiting.count,
+      waiting: this.#pending.count,
       transfers: this.#transfers,
     };
   }
@@ -220,32 +224,32 @@ export class Pbft extends Archived {
 
   #onRequest(request: Request): void {
     const { client, timestamp } = request;
-    const answered = this.#execution.answered(client);
-    if (!this.#rules.isNew(timestamp, answered?.timestamp ?? 0)) {
-      if (answered?.timestamp === timestamp) this.#reply(client, timestamp, answered.result);
+    const lastReply = this.#execution.answered(client);
+    if (!this.#rules.isNew(timestamp, lastReply?.timestamp ?? 0)) {
+      if (lastReply?.timestamp === timestamp) this.#reply(client, timestamp, lastReply.result);
       return;
     }
-    if (!this.#proofs.isSignedByClient(request) || !this.#waiting.add(request, this.#nowUs)) return;
-    if (!this.#leads()) this.#send(this.#proofs.primaryOf(this.#views.view), request);
+    if (!this.#proofs.isSignedByClient(request) || !this.#pending.add(request, this.#nowUs)) return;
+    if (!this.#isPrimary()) this.#send(this.#proofs.primaryOf(this.#views.view), request);
   }
 
-  /** Proposed requests wait here too, because a faulty primary may have sent the others different proposals. */
+  /** Proposed requests stay pending too, because a faulty primary may have sent the others different proposals. */
   #onAccepted(batch: readonly Request[]): void {
     const { view } = this.#views;
     for (const request of batch) {
       const last = this.#execution.answered(request.client)?.timestamp ?? 0;
-      if (request.timestamp > last) this.#waiting.add(request, this.#nowUs, view);
+      if (request.timestamp > last) this.#pending.add(request, this.#nowUs, view);
     }
   }
 
-  #leads(): boolean {
+  #isPrimary(): boolean {
     return this.#views.active && this.#proofs.primaryOf(this.#views.view) === this.#options.member;
   }
 
   #propose(): void {
     const { batch: batchMax, underway } = this.#limits;
-    while (this.#leads() && this.#ordering.hasRoom && this.#ordering.next - this.#execution.sequence <= underway) {
-      const batch = this.#waiting.take(this.#views.view, batchMax);
+    while (this.#isPrimary() && this.#ordering.hasRoom && this.#ordering.next - this.#execution.sequence <= underway) {
+      const batch = this.#pending.take(this.#views.view, batchMax);
       if (batch.length === 0) return;
       this.#ordering.propose(this.#views.view, batch);
     }
@@ -259,20 +263,20 @@ export class Pbft extends Archived {
       const requests = this.#execution.execute(committed.batch);
       this.#outbox.put({ type: 'executed', sequence, digest: committed.digest, requests });
       for (const { client, timestamp, result } of requests) this.#reply(client, timestamp, result);
-      this.#settle();
+      this.#removeExecuted();
       if (this.#checkpoints.isDue(sequence)) this.#checkpoint();
     }
   }
 
-  /** Removes executed requests from those that wait. */
-  #settle(): void {
+  /** Removes executed requests from the pending ones. */
+  #removeExecuted(): void {
     let waitedUs = -1;
     const { view, timeoutUs } = this.#views;
-    for (const client of this.#waiting.clients()) {
-      const waited = this.#waiting.settle(client, this.#execution.answered(client)?.timestamp ?? 0);
+    for (const client of this.#pending.clients()) {
+      const waited = this.#pending.settle(client, this.#execution.answered(client)?.timestamp ?? 0);
       if (waited === null) continue;
       waitedUs = Math.max(waitedUs, this.#nowUs - waited.sinceUs);
-      if (waited.proposedIn === view && !this.#leads()) this.#pace.onExecuted(this.#nowUs, waited, timeoutUs);
+      if (waited.proposedIn === view && !this.#isPrimary()) this.#slowPrimary.onExecuted(this.#nowUs, waited, timeoutUs);
     }
     if (waitedUs < 0) return;
     this.#progressUs = this.#nowUs;
@@ -341,7 +345,7 @@ export class Pbft extends Archived {
     // A later checkpoint may be stable by now.
     this.#ordering.release(this.#checkpoints.stable, transfer.sequence);
     this.#persist(this.#image());
-    this.#settle();
+    this.#removeExecuted();
   }
 
   // ── views (§4.4, §4.5.2) ──────────────────────────────────────────────────────────────────────────────────
@@ -352,23 +356,23 @@ export class Pbft extends Archived {
    */
   #viewChangeDeadlineUs(): number {
     if (!this.#views.active) return Number.POSITIVE_INFINITY;
-    if (this.#pace.isSlow) return this.#nowUs;
-    if (this.#waiting.count === 0) return Number.POSITIVE_INFINITY;
-    return this.#rules.waitsFromUs(this.#waiting.sinceUs, this.#progressUs) + this.#views.timeoutUs;
+    if (this.#slowPrimary.isSlow) return this.#nowUs;
+    if (this.#pending.count === 0) return Number.POSITIVE_INFINITY;
+    return this.#rules.waitsFromUs(this.#pending.sinceUs, this.#progressUs) + this.#views.timeoutUs;
   }
 
   /**
-   * Whether this member has missed what the others did, as after a restart or a pause. Requests that wait here meanwhile are not the
-   * primary's fault. If this member left the view for them, it would leave alone and could not return.
+   * Whether this member is far behind, as after a restart or a pause. Its requests then wait through no fault of the
+   * primary. If it started a view change for them, nobody would join it, and it could not return.
    */
-  #hasMissedMuch(): boolean {
+  #isFarBehind(): boolean {
     const wasPaused = this.#nowUs > this.#statusAtUs + this.#timing.viewTimeoutUs / 2;
     return wasPaused || this.#isBehind() || this.#reports.executed > this.#execution.sequence + RETRANSMIT_MAX;
   }
 
   #onTick(): void {
-    if (this.#hasMissedMuch()) {
-      this.#waiting.restart(this.#nowUs);
+    if (this.#isFarBehind()) {
+      this.#pending.restart(this.#nowUs);
       this.#suspicions.waitAgain();
     }
     if (this.#nowUs >= this.#viewChangeDeadlineUs()) this.#views.leaveFor(this.#views.view + 1);
@@ -377,13 +381,13 @@ export class Pbft extends Archived {
     this.#execute();
   }
 
-  /** Whether this member works in a view whose primary is that other member. */
-  #follows(other: number): boolean {
+  /** Whether `other` is the primary of this member's active view. */
+  #isActivePrimary(other: number): boolean {
     const { view, active } = this.#views;
     return active && other === this.#proofs.primaryOf(view) && other !== this.#options.member;
   }
 
-  #tellSuspicion(): void {
+  #broadcastSuspicion(): void {
     const own = this.#suspicions.own(this.#views.view, this.#execution.sequence);
     if (own === null) return;
     this.#broadcast(own);
@@ -394,7 +398,7 @@ export class Pbft extends Archived {
     if (suspicion.view === this.#views.view) this.#onSuspected(this.#suspicions.add(suspicion));
   }
 
-  /** Passes the proof on before leaving, because a faulty member may have told only this one of its suspicion. */
+  /** Relays the proof before leaving, because a faulty member may have sent its suspicion only to this member. */
   #onSuspected(proof: readonly Suspicion[]): void {
     const view = proof[0]?.view ?? -1;
     if (view < this.#views.view || !this.#proofs.isSuspected(proof)) return;
@@ -407,7 +411,7 @@ export class Pbft extends Archived {
     this.#suspicions.restart();
     const { proof } = this.#proofs.beginning(viewChanges);
     if (this.#checkpoints.onProof(proof)) this.#onStable();
-    this.#waiting.restart(this.#nowUs);
+    this.#pending.restart(this.#nowUs);
     this.#ordering.enter(view, prePrepares);
     this.#relay();
     if (this.#ordering.missing().length > 0) this.#broadcastStatus();
@@ -416,9 +420,9 @@ export class Pbft extends Archived {
   /** Relays requests to the primary, which may not have received them (§4.1). Between views they go to everybody. */
   #relay(): void {
     const { view, active } = this.#views;
-    if (this.#leads()) return;
+    if (this.#isPrimary()) return;
     const others = active ? [this.#proofs.primaryOf(view)] : this.#others;
-    for (const request of this.#waiting.unproposed(view)) for (const other of others) this.#send(other, request);
+    for (const request of this.#pending.unproposed(view)) for (const other of others) this.#send(other, request);
   }
 
   // ── what was lost on the way (TOCS §5.2) ──────────────────────────────────────────────────────────────────
@@ -426,9 +430,9 @@ export class Pbft extends Archived {
   /** Reports this member's progress to all others, and requests missing data from one of them, a different one each time. */
   #broadcastStatus(): void {
     this.#statusAtUs = this.#nowUs + this.#timing.statusUs;
-    this.#askedLast = (this.#askedLast + 1) % Math.max(1, this.#others.length);
+    this.#lastSourceIndex = (this.#lastSourceIndex + 1) % Math.max(1, this.#others.length);
     const missing = this.#missing();
-    // Batches may change nothing. Then this member has the whole state from an earlier checkpoint.
+    // If the state has not changed, this member already has all its parts from an earlier checkpoint.
     if (this.#transfer !== null && missing.length === 0) this.#install(this.#transfer);
     const { view, active } = this.#views;
     const status = {
@@ -439,33 +443,33 @@ export class Pbft extends Archived {
       stable: this.#checkpoints.stable,
     } as const;
     for (const [i, other] of this.#others.entries())
-      this.#send(other, { ...status, missing: i === this.#askedLast ? missing : [] });
+      this.#send(other, { ...status, missing: i === this.#lastSourceIndex ? missing : [] });
     this.#relay();
-    this.#tellSuspicion();
+    this.#broadcastSuspicion();
   }
 
   /** Retransmits what a member lacks. This is rate-limited, because replies are larger than status messages. */
   #onStatus(from: number, status: Status): void {
-    const againUs = (this.#helpedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
+    const nextReplyUs = (this.#repliedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
     if (!this.#others.includes(from)) return;
     this.#reports.add(from, status);
-    if (this.#nowUs < againUs) return;
-    this.#helpedAtUs.set(from, this.#nowUs);
+    if (this.#nowUs < nextReplyUs) return;
+    this.#repliedAtUs.set(from, this.#nowUs);
     const { stable, proof } = this.#checkpoints;
     if (status.stable < stable) this.#send(from, { type: 'stable', proof });
     for (const vote of this.#checkpoints.own()) if (vote.sequence > status.stable) this.#send(from, vote);
-    this.#helpWithView(from, status);
+    this.#retransmitView(from, status);
     for (let sequence = status.executed + 1; sequence <= status.executed + RETRANSMIT_MAX; sequence++) {
       for (const message of this.#ordering.messagesFor(sequence)) this.#send(from, message);
     }
     for (const digest of status.missing.slice(0, MISSING_MAX)) this.#sendContent(from, digest);
   }
 
-  #helpWithView(to: number, { view, active }: Status): void {
+  #retransmitView(to: number, { view, active }: Status): void {
     const { newView, own } = this.#views;
-    const lacks = view < this.#views.view || (view === this.#views.view && !active);
-    if (lacks && newView !== null) this.#send(to, newView);
-    if (own !== null && lacks) this.#send(to, own);
+    const isBehindInView = view < this.#views.view || (view === this.#views.view && !active);
+    if (isBehindInView && newView !== null) this.#send(to, newView);
+    if (own !== null && isBehindInView) this.#send(to, own);
     const { proof } = this.#suspicions;
     if (own !== null && view <= (proof[0]?.view ?? -1)) this.#send(to, { type: 'suspected', proof });
   }
@@ -550,7 +554,7 @@ export class Pbft extends Archived {
     const saved = field<PbftRecord>(recordCodec, image);
     if (saved !== image) this.#recover(saved);
     archivePart(field, this.#execution);
-    for (const each of [this.#checkpoints, this.#ordering, this.#views, this.#waiting, this.#pace, this.#reports])
+    for (const each of [this.#checkpoints, this.#ordering, this.#views, this.#pending, this.#slowPrimary, this.#reports])
       each.archive(field);
     this.#suspicions.archive(field);
     this.#started = field(bool, this.#started);
@@ -559,9 +563,9 @@ export class Pbft extends Archived {
     this.#recordsSinceImage = field(varint, this.#recordsSinceImage);
     this.#statusAtUs = field(varint, this.#statusAtUs);
     this.#progressUs = field(varint, this.#progressUs);
-    this.#askedLast = field(varint, this.#askedLast);
+    this.#lastSourceIndex = field(varint, this.#lastSourceIndex);
     this.#transfers = field(varint, this.#transfers);
-    this.#helpedAtUs = field(map(varint, varint), this.#helpedAtUs);
+    this.#repliedAtUs = field(map(varint, varint), this.#repliedAtUs);
     this.#transfer = field(orNull(part(() => new Transfer(0, '', new Map()))), this.#transfer);
   }
 }

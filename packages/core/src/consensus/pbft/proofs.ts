@@ -23,8 +23,11 @@ export interface ProofsOptions {
   readonly rules: PbftRules;
 }
 
-/** What a new view begins with: the highest stable checkpoint, and a batch for each number above it. */
-export interface Beginning {
+/**
+ * The starting point of a new view: the highest stable checkpoint, and a batch digest for each sequence number above
+ * it.
+ */
+export interface ViewStart {
   readonly stable: number;
   readonly proof: readonly Checkpoint[];
   readonly digests: readonly string[];
@@ -33,16 +36,18 @@ export interface Beginning {
 export class Proofs {
   readonly faults: number;
   readonly quorum: number;
-  /** Digest of the empty batch. A new view has it at numbers where nothing prepared (§4.4: the null request). */
+  /**
+   * Digest of the empty batch (§4.4: the null request). It fills a new view's sequence numbers where nothing prepared.
+   */
   readonly nothing: string;
   readonly #options: ProofsOptions;
 
   constructor(options: ProofsOptions) {
-    const { members, rules, seals } = options;
+    const { members, rules, seals: signer } = options;
     this.#options = options;
     this.faults = rules.faults(members.length);
     this.quorum = rules.quorum(members.length, this.faults);
-    this.nothing = seals.digest(encodeBatch([]));
+    this.nothing = signer.digest(encodeBatch([]));
   }
 
   /** Returns the primary of a view: p = v mod |R| (§4). */
@@ -61,16 +66,16 @@ export class Proofs {
   }
 
   isSigned(statement: Statement): boolean {
-    const { members, seals } = this.#options;
+    const { members, seals: signer } = this.#options;
     if (!members.includes(statement.member)) return false;
-    return seals.verify(statement.member, contentOf(statement), statement.signature);
+    return signer.verify(statement.member, contentOf(statement), statement.signature);
   }
 
   /** Whether the request has a valid signature of a client. */
   isSignedByClient(request: Request): boolean {
-    const { members, seals } = this.#options;
+    const { members, seals: signer } = this.#options;
     if (members.includes(request.client)) return false;
-    return seals.verify(request.client, contentOf(request), request.signature);
+    return signer.verify(request.client, contentOf(request), request.signature);
   }
 
   /** Whether these signed checkpoints make one stable. */
@@ -79,29 +84,29 @@ export class Proofs {
     if (first === undefined) return false;
     const areEqual = proof.every(({ sequence, digest }) => sequence === first.sequence && digest === first.digest);
     const needed = this.#options.rules.stableQuorum(this.quorum, this.faults);
-    return areEqual && this.#voters(proof) >= needed && proof.every((checkpoint) => this.isSigned(checkpoint));
+    return areEqual && this.#countVoters(proof) >= needed && proof.every((checkpoint) => this.isSigned(checkpoint));
   }
 
   /** Whether a quorum has suspected the primary of one view, with nothing executed in between. */
   isSuspected(proof: readonly Suspicion[]): boolean {
     const [first] = proof;
     const areEqual = proof.every(({ view, executed }) => view === first?.view && executed === first.executed);
-    return areEqual && this.#voters(proof) >= this.quorum && proof.every((suspicion) => this.isSigned(suspicion));
+    return areEqual && this.#countVoters(proof) >= this.quorum && proof.every((suspicion) => this.isSigned(suspicion));
   }
 
   /** Whether a quorum has committed one batch at one number in one view. */
   isCommitted(commits: readonly Vote[]): boolean {
     const [first] = commits;
     if (first === undefined || !commits.every((vote) => agrees(vote, first))) return false;
-    return this.#voters(commits) >= this.quorum && commits.every((vote) => this.isSigned(vote));
+    return this.#countVoters(commits) >= this.quorum && commits.every((vote) => this.isSigned(vote));
   }
 
-  /** Returns the equal votes of a quorum, or null if there is none. */
+  /** Returns a quorum of matching commits, or null if there is none. */
   committed(commits: readonly Vote[]): readonly Vote[] | null {
     if (commits.length < this.quorum) return null;
     for (const vote of commits) {
       const matching = commits.filter((other) => agrees(other, vote));
-      if (this.#voters(matching) >= this.quorum) return matching;
+      if (this.#countVoters(matching) >= this.quorum) return matching;
     }
     return null;
   }
@@ -110,7 +115,7 @@ export class Proofs {
   prepared(prePrepare: Vote, prepares: readonly Vote[]): Certificate | null {
     if (prepares.length + 1 < this.quorum) return null;
     const matching = prepares.filter((vote) => vote.member !== prePrepare.member && agrees(vote, prePrepare));
-    return this.#voters(matching) + 1 < this.quorum ? null : { prePrepare, prepares: matching };
+    return this.#countVoters(matching) + 1 < this.quorum ? null : { prePrepare, prepares: matching };
   }
 
   isViewChange(change: ViewChange): boolean {
@@ -133,16 +138,16 @@ export class Proofs {
     return isWhole && this.isSigned(prePrepare) && prepares.every((vote) => this.isSigned(vote));
   }
 
-  /** Checks V and computes O again, as every backup must (§4.4). */
+  /** Validates V and recomputes O, as every backup must (§4.4). */
   isNewView(newView: NewView): boolean {
     const { view, member, viewChanges, prePrepares } = newView;
     if (member !== this.primaryOf(view) || !this.isSigned(newView)) return false;
     const areSigned = prePrepares.every((vote) => vote.view === view && vote.member === member && this.isSigned(vote));
     if (!areSigned) return false;
-    const isBacked =
+    const hasQuorum =
       viewChanges.every((change) => change.view === view && this.isViewChange(change)) &&
-      this.#voters(viewChanges) >= this.quorum;
-    if (!isBacked) return false;
+      this.#countVoters(viewChanges) >= this.quorum;
+    if (!hasQuorum) return false;
     if (!this.#options.rules.checksNewView()) return true;
     const { stable, digests } = this.beginning(viewChanges);
     return (
@@ -151,8 +156,11 @@ export class Proofs {
     );
   }
 
-  /** Returns for each number the batch that prepared in the latest view, or the empty batch (§4.4, steps 1 and 2). */
-  beginning(viewChanges: readonly ViewChange[]): Beginning {
+  /**
+   * Returns for each sequence number the batch that prepared in the latest view, or the empty batch (§4.4, steps 1 and
+   * 2).
+   */
+  beginning(viewChanges: readonly ViewChange[]): ViewStart {
     let last: ViewChange | null = null;
     for (const change of viewChanges) if (last === null || change.stable > last.stable) last = change;
     const stable = last?.stable ?? 0;
@@ -170,7 +178,7 @@ export class Proofs {
     return { stable, proof: last?.proof ?? [], digests };
   }
 
-  #voters(votes: readonly { readonly member: number }[]): number {
+  #countVoters(votes: readonly { readonly member: number }[]): number {
     return this.#options.rules.voters(votes.map(({ member }) => member));
   }
 }

@@ -2,25 +2,25 @@
 
 import { ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { bytes, list, messages, orNull, pair, record, varint } from '../codecs.ts';
-import { batchCodec, certificateCodec, only, proofCodec } from './codec.ts';
+import { batchCodec, certificateCodec, signedCodec, proofCodec } from './codec.ts';
 import type { Certificate, Checkpoint, NewView, Request, Vote } from './message.ts';
 
 /** What an image stores about one sequence number. */
-export interface KeptSlot {
+export interface StoredSlot {
   readonly accepted: Vote | null;
   readonly prepared: Certificate | null;
   /** All batches that were accepted there, in any view. A later primary may need them. */
   readonly batches: readonly (readonly Request[])[];
 }
 
-/** Replaces all earlier records. */
+/** A snapshot of the member's durable state, which replaces all earlier records. */
 export interface Image {
   readonly type: 'image';
   readonly view: number;
   readonly newView: NewView | null;
   readonly proof: readonly Checkpoint[];
   readonly snapshots: readonly { readonly sequence: number; readonly state: Uint8Array }[];
-  readonly slots: readonly (readonly [number, KeptSlot])[];
+  readonly slots: readonly (readonly [number, StoredSlot])[];
 }
 
 export type PbftRecord =
@@ -36,8 +36,8 @@ export type PbftRecord =
   | { readonly type: 'stable'; readonly proof: readonly Checkpoint[] }
   | Image;
 
-const KEPT_SLOT = record<KeptSlot>({
-  accepted: orNull(only('prePrepare')),
+const STORED_SLOT = record<StoredSlot>({
+  accepted: orNull(signedCodec('prePrepare')),
   prepared: orNull(certificateCodec),
   batches: list(batchCodec),
 });
@@ -46,16 +46,16 @@ const TYPES = ['left', 'entered', 'accepted', 'prepared', 'stable', 'image'] as 
 
 export const recordCodec = messages<PbftRecord>(TYPES, {
   left: { view: varint },
-  entered: { newView: only('newView') },
-  accepted: { prePrepare: only('prePrepare'), batch: batchCodec },
+  entered: { newView: signedCodec('newView') },
+  accepted: { prePrepare: signedCodec('prePrepare'), batch: batchCodec },
   prepared: { certificate: certificateCodec },
   stable: { proof: proofCodec },
   image: {
     view: varint,
-    newView: orNull(only('newView')),
+    newView: orNull(signedCodec('newView')),
     proof: proofCodec,
     snapshots: list(record({ sequence: varint, state: bytes })),
-    slots: list(pair(varint, KEPT_SLOT)),
+    slots: list(pair(varint, STORED_SLOT)),
   },
 });
 

@@ -1,4 +1,7 @@
-/** What the other members reported about themselves last (TOCS §5.2). It shows whether this member can judge the primary. */
+/**
+ * The latest status report of another member (TOCS §5.2). The reports show whether this member is too far behind to
+ * judge the primary.
+ */
 import { type Archive, Archived, bool, map, record, varint } from '../codecs.ts';
 import type { Status } from './message.ts';
 
@@ -29,13 +32,13 @@ export class Reports extends Archived {
     this.#reports.clear();
   }
 
-  /** The highest number up to which a correct member has certainly executed. */
+  /** The highest sequence number that some correct member has certainly executed. */
   get executed(): number {
     const descending = [...this.#reports.values()].map(({ executed }) => executed).sort((a, b) => b - a);
     return descending[this.#options.faults] ?? 0;
   }
 
-  /** The view in which a quorum of the others works without this member, or null. */
+  /** The view in which a quorum of the other members is active, or null. */
   get view(): number | null {
     const { quorum } = this.#options;
     const views = [...this.#reports.values()].filter(({ active }) => active).map(({ view }) => view);

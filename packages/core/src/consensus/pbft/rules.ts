@@ -9,7 +9,7 @@ export interface PbftRules {
   readonly faults: (members: number) => number;
   /** §4.2: the size of a quorum. Two quorums share a correct member, and the correct members alone are a quorum. */
   readonly quorum: (members: number, faults: number) => number;
-  /** §4.2: a member that sends the same statement twice counts once (zoo rule B4). */
+  /** §4.2: counts distinct senders, so that a duplicate statement counts once (zoo rule B4). */
   readonly voters: (members: readonly number[]) => number;
   /** §4.2: a member accepts only the first proposal for a sequence number in a view (zoo rule B1). */
   readonly mayAccept: (before: Vote | null, proposed: Vote) => boolean;
@@ -17,11 +17,11 @@ export interface PbftRules {
   readonly isWithin: (sequence: number, stable: number, window: number) => boolean;
   /** §4.4: each member checks every proof itself (zoo rule B3). */
   readonly checksProofs: () => boolean;
-  /** §4.4: each member computes by itself what a new view begins with (zoo rule B2). */
+  /** §4.4: each member recomputes a new view's pre-prepares (zoo rule B2). */
   readonly checksNewView: () => boolean;
   /** §4.3: the number of equal digests that make a checkpoint stable (zoo rule B6). */
   readonly stableQuorum: (quorum: number, faults: number) => number;
-  /** §4.3, §4.4: a member that is behind a stable checkpoint takes the state from others (zoo rule B6). */
+  /** §4.3, §4.4: a member that is behind a stable checkpoint fetches the state from others (zoo rule B6). */
   readonly transfersState: () => boolean;
   /** §4.1: each request of a client is executed once, in the order of timestamps (zoo rule B7). */
   readonly isNew: (timestamp: number, last: number) => boolean;
@@ -29,16 +29,17 @@ export interface PbftRules {
   readonly keepsReplies: () => boolean;
   /** §4.5.2: the timeout after a number of views without progress (zoo rule B8). */
   readonly timeoutUs: (viewTimeoutUs: number, failures: number) => number;
-  /** §4.5.2: the number of members in later views that cannot all be faulty, so that this member follows them (zoo rule B8). */
+  /** §4.5.2: whether to join a view change, which needs f + 1 members in later views (zoo rule B8). */
   readonly joins: (others: number, faults: number) => boolean;
   /**
-   * §4.4: when the timeout begins. Here that is when the oldest request arrived, at `sinceUs`. In the paper it begins again with each
-   * execution, at `progressUs`, so a faulty primary could serve one client and ignore another forever (zoo rule B10).
+   * §4.4: when the view timer starts. Here it starts at `sinceUs`, when the oldest request arrived. In the paper it
+   * restarts with each execution, at `progressUs`, so a faulty primary could serve one client and starve another (zoo
+   * rule B10).
    */
   readonly waitsFromUs: (sinceUs: number, progressUs: number) => number;
-  /** Whether the primary held a request back, if the members then agreed on it within `agreedUs` (`pace.ts`). */
+  /** Whether the primary held a request too long, compared with the time that agreement then took (`pace.ts`). */
   readonly isLate: (heldUs: number, agreedUs: number, timeoutUs: number) => boolean;
-  /** §4.1: the number of equal replies of which at least one is from a correct member (zoo rule B9). */
+  /** §4.1: the reply quorum, enough matching replies to include a correct member (zoo rule B9). */
   readonly replies: (faults: number) => number;
 }
 

@@ -18,10 +18,10 @@ export class Snapshot {
   readonly contents: ReadonlyMap<string, Uint8Array>;
   readonly state: Uint8Array;
 
-  constructor(sequence: number, state: Uint8Array, partBytes: number, seals: Signer) {
+  constructor(sequence: number, state: Uint8Array, partBytes: number, signer: Signer) {
     const contents = new Map<string, Uint8Array>();
     const add = (bytes: Uint8Array): string => {
-      const digest = seals.digest(bytes);
+      const digest = signer.digest(bytes);
       contents.set(digest, bytes);
       return digest;
     };
@@ -34,7 +34,7 @@ export class Snapshot {
   }
 }
 
-/** A snapshot that this member is collecting. */
+/** An incoming state transfer. */
 export class Transfer extends Archived {
   sequence: number;
   digest: string;
@@ -63,7 +63,7 @@ export class Transfer extends Archived {
   take(digest: string, bytes: Uint8Array): boolean {
     if (!this.missing().includes(digest)) return false;
     this.#contents.set(digest, bytes);
-    // Only parts of this state stay.
+    // Drops cached parts that do not belong to this snapshot.
     const parts = new Set([this.digest, ...(this.#parts() ?? [])]);
     for (const known of this.#contents.keys()) if (!parts.has(known)) this.#contents.delete(known);
     return true;

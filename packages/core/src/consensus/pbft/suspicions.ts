@@ -6,30 +6,30 @@
  * A member cannot return to a view that it has left. A suspicion binds it to nothing, so a wrong one does no harm.
  */
 import { type Archive, Archived, bool, map, orNull, record, varint } from '../codecs.ts';
-import { only, suspicionsCodec } from './codec.ts';
+import { signedCodec, suspicionsCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Suspicion } from './message.ts';
 
-/** A closed connection to the primary. */
-interface Hint {
+/** Tracks the primary's silence since its connection closed. */
+interface Disconnect {
   closedUs: number;
   silentSinceUs: number;
   /** Whether the silence has lasted long enough. */
   isConfirmed: boolean;
 }
 
-const HINT = record<Hint>({ closedUs: varint, silentSinceUs: varint, isConfirmed: bool });
-/** Status intervals for which the primary must be silent. One status may be lost while it connects again. */
+const DISCONNECT = record<Disconnect>({ closedUs: varint, silentSinceUs: varint, isConfirmed: bool });
+/** Status intervals for which the primary must be silent. One status may be lost while it reconnects. */
 const SILENT_INTERVALS = 1.5;
 
 /** The member calls `restart` whenever its view changes, and passes on only what concerns the primary of its view. */
 export class Suspicions extends Archived {
   readonly #context: Context;
   readonly #statusUs: number;
-  #hint: Hint | null = null;
+  #disconnect: Disconnect | null = null;
   /** The latest suspicion of each member in this view. */
   #latest = new Map<number, Suspicion>();
-  /** The last proof on which this member left a view. */
+  /** The proof that last made this member leave a view. */
   #proof: readonly Suspicion[] = [];
 
   constructor(context: Context, statusUs: number) {
@@ -38,10 +38,10 @@ export class Suspicions extends Archived {
     this.#statusUs = statusUs;
   }
 
-  /** When this member begins to suspect the primary, unless it hears from the primary before. */
+  /** When this member starts to suspect the primary, unless it hears from it first. */
   get deadlineUs(): number {
-    if (this.#hint === null || this.#hint.isConfirmed) return Number.POSITIVE_INFINITY;
-    return this.#hint.silentSinceUs + Math.ceil(SILENT_INTERVALS * this.#statusUs);
+    if (this.#disconnect === null || this.#disconnect.isConfirmed) return Number.POSITIVE_INFINITY;
+    return this.#disconnect.silentSinceUs + Math.ceil(SILENT_INTERVALS * this.#statusUs);
   }
 
   get proof(): readonly Suspicion[] {
@@ -50,26 +50,26 @@ export class Suspicions extends Archived {
 
   onClosed(): void {
     const nowUs = this.#context.nowUs();
-    this.#hint = { silentSinceUs: nowUs, isConfirmed: false, ...this.#hint, closedUs: nowUs };
+    this.#disconnect = { silentSinceUs: nowUs, isConfirmed: false, ...this.#disconnect, closedUs: nowUs };
   }
 
   /** Drops the hint, unless the primary may have sent this message before it died. */
   onHeard(): void {
-    if (this.#hint !== null && this.#context.nowUs() - this.#hint.closedUs >= this.#statusUs) this.#hint = null;
+    if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedUs >= this.#statusUs) this.#disconnect = null;
     this.waitAgain();
   }
 
-  /** Counts the primary's silence from now. */
+  /** Restarts the silence timer. */
   waitAgain(): void {
-    if (this.#hint !== null) this.#hint = { ...this.#hint, silentSinceUs: this.#context.nowUs(), isConfirmed: false };
+    if (this.#disconnect !== null) this.#disconnect = { ...this.#disconnect, silentSinceUs: this.#context.nowUs(), isConfirmed: false };
   }
 
   /** Signs a suspicion if the primary has been silent for long enough since its connection closed. */
   own(view: number, executed: number): Suspicion | null {
     const { member, proofs, nowUs } = this.#context;
-    if (this.#hint === null) return null;
-    this.#hint.isConfirmed ||= nowUs() >= this.deadlineUs;
-    return this.#hint.isConfirmed ? proofs.sign<Suspicion>({ type: 'suspicion', member, view, executed }) : null;
+    if (this.#disconnect === null) return null;
+    this.#disconnect.isConfirmed ||= nowUs() >= this.deadlineUs;
+    return this.#disconnect.isConfirmed ? proofs.sign<Suspicion>({ type: 'suspicion', member, view, executed }) : null;
   }
 
   /** Returns the suspicions that agree with this one, which may be a proof now. */
@@ -85,15 +85,15 @@ export class Suspicions extends Archived {
     this.#proof = proof;
   }
 
-  /** Begins again for another primary. */
+  /** Resets the state for a new primary. */
   restart(): void {
-    this.#hint = null;
+    this.#disconnect = null;
     this.#latest.clear();
   }
 
   archive(field: Archive): void {
-    this.#hint = field(orNull(HINT), this.#hint);
-    this.#latest = field(map(varint, only('suspicion')), this.#latest);
+    this.#disconnect = field(orNull(DISCONNECT), this.#disconnect);
+    this.#latest = field(map(varint, signedCodec('suspicion')), this.#latest);
     this.#proof = field(suspicionsCodec, this.#proof);
   }
 }

@@ -5,7 +5,7 @@
  *   left ── a quorum has left too: the timeout begins ── NEW-VIEW in time ──► in view v + 1 ── else ──► left, for view v + 2
  */
 import { type Archive, Archived, map, varint, varintOr } from '../codecs.ts';
-import { only } from './codec.ts';
+import { signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Certificate, Checkpoint, NewView, ViewChange, Vote } from './message.ts';
 import type { PbftTiming } from './options.ts';
@@ -27,13 +27,13 @@ export class Views extends Archived {
   readonly #timing: PbftTiming;
   #view = 0;
   #active = true;
-  /** The message by which this member entered its view. null in the first view, and while it waits for a new one. */
+  /** The NEW-VIEW that started the current view. Null in the first view and during a view change. */
   #newView: NewView | null = null;
   /** The latest view change of each member. */
   #changes = new Map<number, ViewChange>();
-  /** Number of times that the timeout is doubled. */
+  /** The exponent of the view timeout's backoff. */
   #failures = 0;
-  /** When the time of the next view's primary ends. Infinity until it begins. */
+  /** The deadline for the NEW-VIEW message. Infinity until a quorum has left. */
   #deadlineUs = Number.POSITIVE_INFINITY;
 
   constructor(context: Context, hooks: ViewsHooks, timing: PbftTiming) {
@@ -116,12 +116,12 @@ export class Views extends Archived {
     this.#active = view === 0 || newView !== null;
   }
 
-  /** Signs this member's view change again after a restart. A single member needs no other. */
+  /** Signs this member's view change again after a restart. In a single-member cluster that completes the change. */
   resume(): void {
     const { member, proofs } = this.#context;
     if (this.#active) return;
-    const account = this.#hooks.account();
-    this.#changes.set(member, proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...account }));
+    const ownState = this.#hooks.account();
+    this.#changes.set(member, proofs.sign<ViewChange>({ type: 'viewChange', member, view: this.#view, ...ownState }));
     this.#maybeBeginView();
   }
 
@@ -150,7 +150,8 @@ export class Views extends Archived {
       return proofs.sign<Vote>({ type: 'prePrepare', member, view, sequence: stable + 1 + i, digest });
     });
     const newView = proofs.sign<NewView>({ type: 'newView', member, view, viewChanges: changes, prePrepares });
-    // The others get it once the log has it. After a crash this member could otherwise begin the same view with other proposals.
+    // Persist before broadcasting. Otherwise, after a crash, this member could start the same view with different
+    // proposals.
     this.#enter(newView);
     this.#context.broadcast(newView);
   }
@@ -169,6 +170,6 @@ export class Views extends Archived {
   archive(field: Archive): void {
     this.#failures = field(varint, this.#failures);
     this.#deadlineUs = field(varintOr(Number.POSITIVE_INFINITY), this.#deadlineUs);
-    this.#changes = field(map(varint, only('viewChange')), this.#changes);
+    this.#changes = field(map(varint, signedCodec('viewChange')), this.#changes);
   }
 }

@@ -1,18 +1,18 @@
 import { type Archive, Archived, map, record, varint, varintOr } from '../codecs.ts';
-import { OPERATION_BYTES_MAX, only } from './codec.ts';
+import { OPERATION_BYTES_MAX, signedCodec } from './codec.ts';
 import type { Request } from './message.ts';
 
-interface Waits {
+interface PendingRequest {
   readonly request: Request;
   sinceUs: number;
   /** The view in which it was proposed last, or -1. */
   proposedIn: number;
-  /** When this member learned of that. */
+  /** When this member learned of that proposal. */
   proposedAtUs: number;
 }
 
-const WAITS = record<Waits>({
-  request: only('request'),
+const PENDING_REQUEST = record<PendingRequest>({
+  request: signedCodec('request'),
   sinceUs: varint,
   proposedIn: varintOr(-1),
   proposedAtUs: varint,
@@ -24,8 +24,8 @@ const BATCH_BYTES = 512 * 1_024;
 export const BATCH_BYTES_MAX = BATCH_BYTES + OPERATION_BYTES_MAX;
 
 /** The requests that this member knows and has not executed, at most one per client, oldest first. */
-export class Waiting extends Archived {
-  #requests = new Map<number, Waits>();
+export class PendingRequests extends Archived {
+  #requests = new Map<number, PendingRequest>();
 
   get count(): number {
     return this.#requests.size;
@@ -56,24 +56,24 @@ export class Waiting extends Archived {
     return true;
   }
 
-  /** Removes a client's requests up to an executed one. Returns the waiting one, or null if none waited. */
-  settle(client: number, timestamp: number): Readonly<Waits> | null {
-    const waits = this.#requests.get(client);
-    if (waits === undefined || waits.request.timestamp > timestamp) return null;
+  /** Removes the client's pending request if `timestamp` covers it. Returns that request, or null. */
+  settle(client: number, timestamp: number): Readonly<PendingRequest> | null {
+    const pending = this.#requests.get(client);
+    if (pending === undefined || pending.request.timestamp > timestamp) return null;
     this.#requests.delete(client);
-    return waits;
+    return pending;
   }
 
   /** Returns the next batch of a view. A request is in only one batch of a view. */
   take(view: number, max: number): Request[] {
     const batch: Request[] = [];
     let bytes = 0;
-    for (const waits of this.#requests.values()) {
+    for (const pending of this.#requests.values()) {
       if (batch.length === max || bytes > BATCH_BYTES) break;
-      if (waits.proposedIn === view) continue;
-      waits.proposedIn = view;
-      bytes += waits.request.operation.length;
-      batch.push(waits.request);
+      if (pending.proposedIn === view) continue;
+      pending.proposedIn = view;
+      bytes += pending.request.operation.length;
+      batch.push(pending.request);
     }
     return batch;
   }
@@ -85,10 +85,10 @@ export class Waiting extends Archived {
 
   /** Restarts the waiting time of all requests for a new primary. */
   restart(nowUs: number): void {
-    for (const waits of this.#requests.values()) waits.sinceUs = nowUs;
+    for (const pending of this.#requests.values()) pending.sinceUs = nowUs;
   }
 
   archive(field: Archive): void {
-    this.#requests = field(map(varint, WAITS), this.#requests);
+    this.#requests = field(map(varint, PENDING_REQUEST), this.#requests);
   }
 }
