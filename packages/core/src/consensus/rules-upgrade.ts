@@ -33,7 +33,7 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   readonly #options: RulesUpgradeOptions<Result, Query, Answer>;
   /** When to propose the last raise again, if it has had no effect by then. */
   #retryUs = 0;
-  /** The version in the last turn, or null before the first one. */
+  /** The agreed version at the last driver iteration, or null before the first one. */
   #agreed: number | null = null;
 
   constructor(options: RulesUpgradeOptions<Result, Query, Answer>) {
@@ -63,7 +63,7 @@ export class RulesUpgrade<Result, Query, Answer> implements Timekeeper<Result, Q
   }
 
   #supportedByAll({ leader, configuration }: ReplicaStatus, { first, supported }: Rules): number {
-    // An unclaimed member has no process yet. Its version is checked when it claims its number.
+    // An unclaimed member has no process yet. Its version is checked when a process claims its ID.
     const others = configuration.members.filter((member) => member.id !== leader && !isUnclaimed(member));
     return Math.min(supported, ...others.map(({ id }) => this.#options.peers.supportOf(id) ?? first));
   }

@@ -14,14 +14,14 @@ describe('the version of the rules', () => {
     expect(rules.raise(new Uint8Array([2, 1]))).toBe(false);
   });
 
-  it('stops a program that does not know it, before it changes anything', () => {
+  it('stops a release that does not support it, without any change', () => {
     const rules = new RulesVersion(1);
     expect(() => rules.raise(encodeRaise(2))).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
     expect(() => rules.adopt(2)).toThrow('the newer program that the others run');
     expect(rules.agreed).toBe(0);
   });
 
-  it('follows the format of a saved state, and is left out at version 0', () => {
+  it('is written after the format byte of a saved state, and omitted at version 0', () => {
     const saved = [0, 1, 300].map((version) => {
       const writer = new ByteWriter();
       writeFormat(writer, 6, version);
@@ -51,40 +51,40 @@ describe('an upgrade of the rules', () => {
       supportOf: (id: number) => support[id] ?? null,
       onAgreed: (version: number) => raised.push(version),
     };
-    const keeper = new RulesUpgrade({ stateMachine: { rules }, peers });
+    const upgrader = new RulesUpgrade({ stateMachine: { rules }, peers });
     const members = [1, ...Object.keys(support).map(Number)].map((id) => member(id, id < 4));
-    const turn = (nowUs: number, role: 'leader' | 'follower' = 'leader') =>
-      keeper.onTurn(
+    const tick = (nowUs: number, role: 'leader' | 'follower' = 'leader') =>
+      upgrader.onTurn(
         nowUs,
         { role, leader: 1, configuration: { members, joint: false, nextMember: 9 } } as unknown as ReplicaStatus,
         { query: () => null },
       );
-    return { rules, raised, turn };
+    return { rules, raised, turn: tick };
   }
 
-  it('is proposed only by the leader, and at once if it is the only member', () => {
-    const { rules, raised, turn } = upgrade({});
-    expect(turn(1, 'follower')).toEqual([]);
-    expect(turn(2)).toEqual([encodeRaise(2)]);
+  it('is proposed only by the leader, and immediately if it is the only member', () => {
+    const { rules, raised, turn: tick } = upgrade({});
+    expect(tick(1, 'follower')).toEqual([]);
+    expect(tick(2)).toEqual([encodeRaise(2)]);
     rules.adopt(2);
-    expect(turn(3)).toEqual([]);
+    expect(tick(3)).toEqual([]);
     expect(raised).toEqual([2]);
   });
 
   it('waits for every member, including learners, and goes to the newest version that all support', () => {
     const support: Record<number, number | null> = { 2: 2, 3: null, 4: 0 };
-    const { turn } = upgrade(support);
-    expect(turn(1)).toEqual([]);
+    const { turn: tick } = upgrade(support);
+    expect(tick(1)).toEqual([]);
     support[3] = 2;
-    expect(turn(2)).toEqual([]);
+    expect(tick(2)).toEqual([]);
     support[4] = 1;
-    expect(turn(3)).toEqual([encodeRaise(1)]);
+    expect(tick(3)).toEqual([encodeRaise(1)]);
   });
 
-  it('is proposed again only after some time', () => {
-    const { turn } = upgrade({});
-    expect(turn(0)).toHaveLength(1);
-    expect(turn(2 * SECOND)).toEqual([]);
-    expect(turn(3 * SECOND)).toHaveLength(1);
+  it('is retried only after a delay', () => {
+    const { turn: tick } = upgrade({});
+    expect(tick(0)).toHaveLength(1);
+    expect(tick(2 * SECOND)).toEqual([]);
+    expect(tick(3 * SECOND)).toHaveLength(1);
   });
 });

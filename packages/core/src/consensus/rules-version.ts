@@ -1,11 +1,10 @@
 /**
- * During an upgrade the members of a cluster run different programs, but all must execute each entry in the same way. So the rules by
- * which a state machine executes entries have their own version, on which the cluster agrees through its log:
+ * During a rolling upgrade the members run different releases, but all must execute each entry in the same way. So the
+ * state machine's execution rules have their own version, on which the cluster agrees through its log: once every
+ * member supports a newer version, the leader proposes an entry that raises it at the same index for all.
  *
- *   0 ──► every member supports a newer one ──► the leader proposes it ──► an entry raises it, at the same place for all
- *
- * At the first version, entries, snapshots and stores are the same as those of older programs, which know no versions. Older programs cannot
- * read the data of a later version, and stop.
+ * At the first version, entries, snapshots and stores are the same as in releases that predate versioning. Those
+ * releases cannot read the data of a later version, and stop.
  */
 import { assert } from '../base/assert.ts';
 import { ByteReader, ByteWriter } from '../base/bytes.ts';
@@ -21,13 +20,13 @@ const HAS_RULES_VERSION = 0x80;
  * state.
  */
 export class RulesVersion {
-  /** The newest version that this program can execute. */
+  /** The newest version that this release can execute. */
   readonly supported: number;
-  /** The version by which older programs, which know no versions, execute entries. */
+  /** The version that matches the behaviour of releases that predate versioning. */
   readonly first: number;
   #agreed: number;
 
-  /** `first` is -1 if version 0 already differs from what older programs do. */
+  /** `first` is -1 if version 0 already differs from what those releases do. */
   constructor(supported: number, first: 0 | -1 = 0) {
     assert(Number.isSafeInteger(supported) && supported >= 0, 'a rules version counts from 0');
     this.supported = supported;
@@ -51,13 +50,13 @@ export class RulesVersion {
     return true;
   }
 
-  /** Takes the version of a saved state. Throws `UnsupportedRules`. */
+  /** Adopts the version of a saved state. Throws `UnsupportedRules`. */
   adopt(version: number): void {
     this.check(version);
     this.#agreed = version;
   }
 
-  /** Throws `UnsupportedRules` if this program cannot execute entries as the other members do from now on. */
+  /** Throws `UnsupportedRules` if this release cannot execute the version. */
   check(version: number): void {
     if (version <= this.supported) return;
     const why = `The cluster uses version ${version} of its rules, but this program supports them only up to version ${this.supported}.`;
@@ -81,7 +80,7 @@ export function encodeRaise(version: number): Uint8Array {
   return writer.finish();
 }
 
-/** Writes the start of a saved state. At version 0 that is only the format, as in older programs. */
+/** Writes the header of a saved state. At version 0 that is only the format byte, as in older releases. */
 export function writeFormat(writer: ByteWriter, format: number, rules: number): void {
   assert(format < HAS_RULES_VERSION, 'a format leaves room for the mark');
   writer.u8(rules === 0 ? format : format + HAS_RULES_VERSION);

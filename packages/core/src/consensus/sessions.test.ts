@@ -37,7 +37,7 @@ describe('the session table', () => {
     expect(table.admit(origin(6, 5))).toBe(true);
   });
 
-  test("refuses late proposals from before a member's restart (S3)", () => {
+  test("rejects late proposals from before a member's restart (S3)", () => {
     const table = new SessionTable();
     expect(table.admit(origin(1, 0, 1))).toBe(true);
     expect(table.admit(origin(1, 0, 2))).toBe(true);

@@ -36,7 +36,7 @@ export class SessionTable {
     const floor = Math.max(session.floor, acknowledgedThrough);
     if (sequence <= floor || sequence > floor + SESSION_WINDOW || session.window.has(sequence)) return false;
     if (known !== session) this.#sessions.set(member, session);
-    if (floor > session.floor) forget(session, floor);
+    if (floor > session.floor) raiseFloor(session, floor);
     // Contiguous sequences leave the window, so that equal sets of executed sequences have the same representation.
     if (sequence === session.floor + 1) session.floor++;
     else session.window.add(sequence);
@@ -53,14 +53,14 @@ export class SessionTable {
 
   save(writer: ByteWriter): void {
     writer.varint(this.#sessions.size);
-    for (const member of ascending(this.#sessions.keys())) {
+    for (const member of sortAscending(this.#sessions.keys())) {
       const session = this.#sessions.get(member);
       assert(session !== undefined, 'a listed session exists');
       writer.varint(member);
       writer.varint(session.boot);
       writer.varint(session.floor);
       writer.varint(session.window.size);
-      for (const sequence of ascending(session.window)) writer.varint(sequence);
+      for (const sequence of sortAscending(session.window)) writer.varint(sequence);
     }
   }
 
@@ -74,26 +74,26 @@ export class SessionTable {
       let previous = session.floor + 1;
       for (let j = 0; j < windowSize; j++) {
         const sequence = reader.varint();
-        if (sequence <= previous) throw disordered();
+        if (sequence <= previous) throw outOfOrderError();
         session.window.add(sequence);
         previous = sequence;
       }
-      if (sessions.has(member)) throw disordered();
+      if (sessions.has(member)) throw outOfOrderError();
       sessions.set(member, session);
     }
     this.#sessions = sessions;
   }
 }
 
-function forget(session: Session, floor: number): void {
+function raiseFloor(session: Session, floor: number): void {
   session.floor = floor;
   for (const sequence of session.window) if (sequence <= floor) session.window.delete(sequence);
 }
 
-function ascending(numbers: Iterable<number>): number[] {
+function sortAscending(numbers: Iterable<number>): number[] {
   return [...numbers].sort((a, b) => a - b);
 }
 
-function disordered(): PolderError {
+function outOfOrderError(): PolderError {
   return new PolderError('MalformedBytes', "the session table is out of order: it is not of this version's format");
 }

@@ -24,7 +24,7 @@ export interface SnapshotReceiverOptions<Message> {
   readonly election: { readonly role: Role; readonly leader: number };
   /** Whether a snapshot at `index` is ahead of this member's commit index. */
   readonly mayInstall: (index: number) => boolean;
-  /** Adds the sender's term or ballot. */
+  /** Builds the protocol's reply message, adding the sender's term or ballot. */
   readonly messageOf: (reply: SnapshotReply) => Message;
 }
 
@@ -39,13 +39,13 @@ export interface SnapshotReceiverOptions<Message> {
 export class SnapshotReceiver<Message> extends Archived {
   readonly #options: SnapshotReceiverOptions<Message>;
   /** Index of the snapshot that is being installed, or 0. */
-  #installing = 0;
-  /** The lowest index of a snapshot that can replace this member's lost state. 0: the state is sound. */
+  #installingIndex = 0;
+  /** The lowest index of a snapshot that can replace this member's lost state; 0 if the state is intact. */
   #minIndex = 0;
   /** Whether a snapshot at or below the commit index is being installed. */
   #isRestoring = false;
-  /** When to ask the leader (again). */
-  #askUs = 0;
+  /** When to send or retransmit the snapshot request. */
+  #nextRequestUs = 0;
 
   constructor(options: SnapshotReceiverOptions<Message>) {
     super();
@@ -53,20 +53,20 @@ export class SnapshotReceiver<Message> extends Archived {
   }
 
   get isInstalling(): boolean {
-    return this.#installing !== 0;
+    return this.#installingIndex !== 0;
   }
 
   need(minIndex: number): void {
     this.#minIndex = minIndex;
-    this.#askUs = 0;
+    this.#nextRequestUs = 0;
   }
 
   /** Called at the end of each batch. The leader's heartbeats cause enough of them. */
   askIfDue(): void {
     if (this.#minIndex === 0 || this.#isRestoring || this.isInstalling) return;
     const { context, election } = this.#options;
-    if (election.role !== 'follower' || election.leader === 0 || context.nowUs < this.#askUs) return;
-    this.#askUs = context.nowUs + context.timing.electionTimeoutUs;
+    if (election.role !== 'follower' || election.leader === 0 || context.nowUs < this.#nextRequestUs) return;
+    this.#nextRequestUs = context.nowUs + context.timing.electionTimeoutUs;
     context.send(election.leader, { type: 'needSnapshot', minIndex: this.#minIndex });
   }
 
@@ -84,7 +84,7 @@ export class SnapshotReceiver<Message> extends Archived {
     const { context, election, mayInstall } = this.#options;
     const isAhead = mayInstall(index);
     // A member that campaigns, or has been elected meanwhile, continues with the log that it has.
-    this.#installing = whole && isAhead && election.role === 'follower' ? index : 0;
+    this.#installingIndex = whole && isAhead && election.role === 'follower' ? index : 0;
     const restores = this.#restores(index);
     this.#isRestoring = whole && restores;
     if (this.isInstalling || this.#isRestoring) context.put({ type: 'installSnapshot', index, term });
@@ -93,7 +93,7 @@ export class SnapshotReceiver<Message> extends Archived {
 
   /** Called once the snapshot has replaced the state. */
   onInstalled(index: number): void {
-    this.#installing = 0;
+    this.#installingIndex = 0;
     this.#isRestoring = false;
     this.#minIndex = 0;
     this.#reply(index, 0, true);
@@ -106,9 +106,9 @@ export class SnapshotReceiver<Message> extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#installing = field(varint, this.#installing);
+    this.#installingIndex = field(varint, this.#installingIndex);
     this.#minIndex = field(varint, this.#minIndex);
     this.#isRestoring = field(bool, this.#isRestoring);
-    this.#askUs = field(varint, this.#askUs);
+    this.#nextRequestUs = field(varint, this.#nextRequestUs);
   }
 }

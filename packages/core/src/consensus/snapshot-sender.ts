@@ -11,13 +11,13 @@ const MAX_HELD_FACTOR = 8;
 const ABSENT_TIMEOUTS = 10;
 
 /** A peer that is receiving a snapshot, or has installed one and still lacks the entries after it. */
-interface Lagging {
+interface LaggingPeer {
   /** Size of the snapshot. Infinity until it is known. */
   sizeBytes: number;
   heardUs: number;
 }
 
-const LAGGING = record<Lagging>({
+const LAGGING_PEER = record<LaggingPeer>({
   sizeBytes: varintOr(Number.POSITIVE_INFINITY),
   heardUs: varintOr(Number.NEGATIVE_INFINITY),
 });
@@ -29,8 +29,8 @@ export class SnapshotSender<Message> extends Archived {
   readonly #messageOf: (chunk: SnapshotRead, done: boolean) => Message;
   #transfers = new Map<number, SnapshotTransfer>();
   /** For each peer that has asked for a snapshot, the lowest index that it can use. Such a peer gets entries meanwhile. */
-  #requested = new Map<number, number>();
-  #lagging = new Map<number, Lagging>();
+  #requestedMinIndex = new Map<number, number>();
+  #lagging = new Map<number, LaggingPeer>();
 
   constructor(
     context: ReplicaContext<Message>,
@@ -45,41 +45,38 @@ export class SnapshotSender<Message> extends Archived {
 
   /** Whether the peer is receiving a snapshot instead of entries. */
   sendsTo(peer: number): boolean {
-    return this.#transfers.has(peer) && !this.#requested.has(peer);
+    return this.#transfers.has(peer) && !this.#requestedMinIndex.has(peer);
   }
 
-  /**
-   * Starts a transfer to a peer that needs compacted entries. If the peer has already requested one, that continues
-   * instead.
-   */
+  /** Starts a transfer to a peer that needs compacted entries, or reuses the one that the peer has requested. */
   start(peer: number): void {
     this.#lagging.set(peer, { sizeBytes: Number.POSITIVE_INFINITY, heardUs: Number.NEGATIVE_INFINITY });
-    if (!this.#requested.delete(peer)) this.#begin(peer);
+    if (!this.#requestedMinIndex.delete(peer)) this.#begin(peer);
   }
 
   /** The peer has lost its state, and needs a snapshot at `minIndex` or later. */
   onRequest(peer: number, minIndex: number): void {
     if (this.#transfers.has(peer)) return;
-    this.#requested.set(peer, minIndex);
+    this.#requestedMinIndex.set(peer, minIndex);
     this.#begin(peer);
   }
 
   #begin(peer: number): void {
     const transfer = new SnapshotTransfer(this.#options, this.#context.nowUs);
     this.#transfers.set(peer, transfer);
-    this.#readOn(peer, transfer);
+    this.#readNextChunks(peer, transfer);
   }
 
   /** Continues a transfer that has stalled for an election timeout from the peer's offset. */
   resume(peer: number): void {
     const { nowUs, timing } = this.#context;
     const transfer = this.#transfers.get(peer);
-    if (transfer?.resume(nowUs, timing.electionTimeoutUs) === true) this.#readOn(peer, transfer);
+    if (transfer?.resume(nowUs, timing.electionTimeoutUs) === true) this.#readNextChunks(peer, transfer);
   }
 
-  #readOn(peer: number, transfer: SnapshotTransfer): void {
+  #readNextChunks(peer: number, transfer: SnapshotTransfer): void {
     const wanted = transfer.index === 0 ? [transfer.first()] : transfer.wanted();
-    const minIndex = this.#requested.get(peer);
+    const minIndex = this.#requestedMinIndex.get(peer);
     const to = minIndex === undefined ? { to: peer } : { to: peer, minIndex };
     for (const chunk of wanted) this.#context.put({ type: 'readSnapshot', ...to, ...chunk });
   }
@@ -92,7 +89,7 @@ export class SnapshotSender<Message> extends Archived {
     const lagging = this.#lagging.get(to);
     if (lagging !== undefined) lagging.sizeBytes = sizeBytes;
     this.#context.send(to, this.#messageOf(chunk, end === sizeBytes));
-    this.#readOn(to, transfer);
+    this.#readNextChunks(to, transfer);
   }
 
   /**
@@ -111,7 +108,7 @@ export class SnapshotSender<Message> extends Archived {
     lagging.heardUs = this.#context.nowUs;
   }
 
-  #isAbsent({ heardUs }: Lagging): boolean {
+  #isAbsent({ heardUs }: LaggingPeer): boolean {
     const { nowUs, timing } = this.#context;
     return nowUs - heardUs > ABSENT_TIMEOUTS * timing.electionTimeoutUs;
   }
@@ -120,16 +117,19 @@ export class SnapshotSender<Message> extends Archived {
   onReply(peer: number, index: number, nextOffset: number): void {
     const transfer = this.#transfers.get(peer);
     transfer?.onReply(index, nextOffset, this.#context.nowUs);
-    if (transfer !== undefined && transfer.index > 0) this.#readOn(peer, transfer);
+    if (transfer !== undefined && transfer.index > 0) this.#readNextChunks(peer, transfer);
   }
 
-  /** The log has all entries that the peer lacks. A transfer that it has asked for continues. */
+  /**
+   * Ends the transfer, because the log has all entries that the peer lacks. A transfer that the peer requested
+   * continues.
+   */
   onLogSuffices(peer: number): void {
     if (this.sendsTo(peer)) this.end(peer);
   }
 
   end(peer: number): void {
-    this.#requested.delete(peer);
+    this.#requestedMinIndex.delete(peer);
     if (this.#transfers.delete(peer)) this.#context.put({ type: 'closeSnapshot', to: peer });
   }
 
@@ -158,7 +158,7 @@ export class SnapshotSender<Message> extends Archived {
   archive(field: Archive): void {
     const transfer = part(() => new SnapshotTransfer(this.#options, 0));
     this.#transfers = field(map(varint, transfer), this.#transfers);
-    this.#requested = field(map(varint, varint), this.#requested);
-    this.#lagging = field(map(varint, LAGGING), this.#lagging);
+    this.#requestedMinIndex = field(map(varint, varint), this.#requestedMinIndex);
+    this.#lagging = field(map(varint, LAGGING_PEER), this.#lagging);
   }
 }

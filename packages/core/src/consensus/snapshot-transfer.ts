@@ -70,8 +70,8 @@ export class SnapshotTransfer extends Archived {
   }
 
   /**
-   * Returns whether a chunk that was read belongs to this transfer. With a slow disk, the leader asks for the newest snapshot again before
-   * it knows the first answer. The second answer may be a newer snapshot, which then replaces the earlier one.
+   * Returns whether a chunk that was read belongs to this transfer. With a slow disk, the leader may request the newest
+   * snapshot twice. The second read may return a newer snapshot, which then replaces the first.
    */
   onRead(index: number, sizeBytes: number, offset: number, end: number): boolean {
     if (this.#index === 0 || (offset === 0 && index > this.#index)) {
@@ -103,9 +103,9 @@ export class SnapshotTransfer extends Archived {
   }
 
   /**
-   * Sends everything that is not acknowledged again if the transfer has stalled for `stalledAfterUs`, or the last chunk if everything is.
-   * A peer that restarted may have less than it had acknowledged. It may have begun again with chunks that were still in flight, so the
-   * transfer continues from its latest reply.
+   * Rewinds for retransmission if the transfer has stalled for `stalledAfterUs`: to the unacknowledged chunks, or to
+   * the last chunk if there are none. A restarted peer may have less than it had acknowledged, so the transfer
+   * continues from its latest reply.
    */
   resume(nowUs: number, stalledAfterUs: number): boolean {
     const windowBytes = Math.min(this.#sizeBytes, this.#options.windowChunks * this.#options.chunkBytes);

@@ -10,8 +10,8 @@ import type { Rules } from './rules-version.ts';
 export interface BaseStateMachine<Result, Query, Answer> {
   appliedIndex(): number;
   /**
-   * Does some of the work for the next entry, for a few milliseconds and without any visible effect. Returns whether `apply` is quick now;
-   * otherwise the driver calls it again in the next turn. Default: `apply` is always quick.
+   * Does a few milliseconds of work for the next entry, without any visible effect. Returns whether `apply` is quick
+   * now; otherwise the driver calls it again in its next iteration. Default: `apply` is always quick.
    */
   prepare?(entry: Entry): boolean;
   /** Backpressure: false if applying an entry now would have to wait for other work on the state. Default: true. */
@@ -21,16 +21,19 @@ export interface BaseStateMachine<Result, Query, Answer> {
   query(query: Query): Answer;
   /**
    * Deletes compacted data for a few milliseconds, and returns whether more can be deleted immediately. The driver
-   * calls it in every turn. Default: there is nothing to delete.
+   * calls it in every iteration. Default: there is nothing to delete.
    */
   continueCompaction?(): boolean;
   /** Whether the state contains the effect of the proposal (member, boot, sequence). */
   contains(member: number, boot: number, sequence: number): boolean;
-  /** The version of the rules by which entries are executed, and the newest that this program knows. Default: version 0 for both. */
+  /** The agreed rules version, and the newest that this release supports. Default: version 0 for both. */
   readonly rules?: Rules;
   /** Command of the newest applied configuration entry, which is part of the state. Empty if there was none. */
   configuration(): Uint8Array;
-  /** Opens the present state as bytes, to be read in pieces while later entries are applied. Equal states give equal bytes. */
+  /**
+   * Opens the current state as a byte stream, which can be read while later entries are applied. Equal states give
+   * equal bytes.
+   */
   openSnapshot(): SnapshotSource;
 }
 
@@ -38,7 +41,7 @@ export interface BaseStateMachine<Result, Query, Answer> {
 export interface StateMachine<Result, Query, Answer> extends BaseStateMachine<Result, Query, Answer> {
   /** Starts loading a snapshot without changing the current state. */
   stageSnapshot(): SnapshotStage;
-  /** Writes the whole state at once. The simulator uses it to save a world. */
+  /** Writes the whole state in one call. The simulator uses it to save a world. */
   save(writer: ByteWriter): void;
   load(reader: ByteReader): void;
 }
@@ -47,9 +50,12 @@ export interface StateMachine<Result, Query, Answer> extends BaseStateMachine<Re
 export interface SnapshotSource {
   /** The applied index of the state. */
   readonly index: number;
-  /** Does a small part of the work that must precede `read`. Returns whether it is complete. Missing: there is none. */
+  /**
+   * Does one slice of the work that must precede `read`, and returns whether it is complete. Absent if there is no such
+   * work.
+   */
   prepare?(): boolean;
-  /** Returns the next `sizeMax` bytes, fewer at the end, then none. */
+  /** Returns the next `sizeMax` bytes: fewer at the end, and an empty array after that. */
   read(sizeMax: number): Uint8Array;
   /** Returns the remaining bytes without consuming them. The simulator uses it to save a world. */
   rest(): Uint8Array;
@@ -58,7 +64,7 @@ export interface SnapshotSource {
 
 /** A snapshot that is being loaded: `write` … `write`, then `install` or `discard`. The current state changes only at `install`. */
 export interface SnapshotStage {
-  /** Takes the next bytes, in pieces of any size. After it throws `MalformedBytes`, only `discard` may be called. */
+  /** Consumes the next bytes, in chunks of any size. After it throws `MalformedBytes`, only `discard` may be called. */
   write(bytes: Uint8Array): void;
   /** Whether the snapshot is complete. */
   readonly whole: boolean;
@@ -87,7 +93,10 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   checkpoint(token: number, term: number): void;
   /** Begins to create another store, for a peer's snapshot. */
   stage(token: number, store: string): void;
-  /** Takes the bytes of the peer's `openSnapshot`, in order. May be used only while none of the operations above is in progress. */
+  /**
+   * Consumes the bytes of the peer's `openSnapshot`, in order. May be used only while none of the operations above is
+   * in progress.
+   */
   readonly staging: Pick<SnapshotStage, 'write' | 'whole'>;
   /** Estimated size of the staged data that is only in memory. */
   readonly stagedBytes: number;
@@ -96,17 +105,19 @@ export interface DiskBackedStateMachine<Result, Query, Answer> extends BaseState
   /** Begins to make the complete staged store durable. `term` is the term of its last entry. */
   finishStage(token: number, term: number): void;
   discardStage(): void;
-  /** Whether `open` found no store, and created an empty one. Missing: unknown. */
+  /** Whether `open` found no store, and created an empty one. Absent if the machine cannot tell. */
   readonly isStoreNew?: boolean;
-  /** The first evidence that the store is damaged, until `adopt`. Missing: the machine detects none. */
+  /**
+   * The first error that showed the store to be damaged, until `adopt`. Absent if the machine does not detect damage.
+   */
   readonly damage?: PolderError | null;
   /**
-   * Closes the damaged store and begins to move it out of the way, like an operation above. The machine is then empty, and rejects reads
-   * with `damage` until `adopt`. Missing: the machine cannot be repaired.
+   * Closes the damaged store and begins to quarantine it, asynchronously like the operations above. The machine is then
+   * empty, and rejects reads with `damage` until `adopt`. Absent if the machine cannot be repaired.
    */
   setAside?(token: number): void;
   settle(outcome: 'done' | 'error'): void;
-  /** Replaces this machine's state and store by the staged one, once the log names it. */
+  /** Replaces this machine's state and store by the staged one, once the log has recorded it. */
   adopt(): void;
   /** The last entry whose effect survives a power loss. */
   readonly durable: { readonly index: number; readonly term: number };

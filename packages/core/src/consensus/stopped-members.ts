@@ -1,4 +1,4 @@
-/** Why a member of a cluster that runs Raft or Paxos must stop for good. */
+/** The effects that permanently stop a Raft or Paxos member. */
 import type { Effect } from './replica.ts';
 
 export function replacedMember(member: number, directory: number): Effect<never> {

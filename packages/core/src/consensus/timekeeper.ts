@@ -9,7 +9,7 @@ import type { StateMachine } from './state-machine.ts';
 export interface Timekeeper<Result, Query, Answer> {
   /** When the driver must next call `onTurn`, or Infinity. */
   readonly dueUs: number;
-  /** Returns the commands to propose now. Called in each turn of the driver. */
+  /** Returns the commands to propose now. Called in each driver iteration. */
   onTurn(
     nowUs: number,
     status: ReplicaStatus,

@@ -1,9 +1,9 @@
 import type { Random } from '../base/random.ts';
 
 export interface Timing {
-  /** Minimum time without a leader after which a member campaigns. A random part is added each time. */
+  /** Minimum time without a leader after which a member campaigns. Random jitter is added each time. */
   readonly electionTimeoutUs: number;
-  /** Upper limit of the random part. Default: `electionTimeoutUs`. */
+  /** Maximum jitter. Default: `electionTimeoutUs`. */
   readonly electionSpreadUs?: number;
   readonly heartbeatUs: number;
   /** Time after which a proposal is rejected as `Unknown`, or `NoLeader` if it was never sent, and a read as `NoLeader`. */
@@ -21,8 +21,8 @@ const ELECTION_DRAW = 1;
 /** Picks a randomized timeout for each election, so that split votes are rare and quickly resolved (Raft §5.2). */
 export function drawElectionTimeoutUs(timing: Timing, random: Random, reluctance = 0): number {
   const { electionTimeoutUs, electionSpreadUs = electionTimeoutUs } = timing;
-  const waitsUs = electionTimeoutUs + reluctance * Math.floor(electionTimeoutUs / 2);
-  return waitsUs + (electionSpreadUs === 0 ? 0 : random.below(ELECTION_DRAW, electionSpreadUs));
+  const baseUs = electionTimeoutUs + reluctance * Math.floor(electionTimeoutUs / 2);
+  return baseUs + (electionSpreadUs === 0 ? 0 : random.below(ELECTION_DRAW, electionSpreadUs));
 }
 
 const HINT_DRAW = 2;

@@ -4,12 +4,12 @@ import type { Entry } from './replica.ts';
 const MESSAGES_MAX = 64;
 const BYTES_MAX = 4 * 1024 * 1024;
 
-interface Sent {
+interface InFlightMessage {
   readonly lastIndex: number;
   readonly bytes: number;
 }
 
-const SENT = record<Sent>({ lastIndex: varint, bytes: varint });
+const IN_FLIGHT_MESSAGE = record<InFlightMessage>({ lastIndex: varint, bytes: varint });
 
 export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number {
   return entries.reduce((sum, entry) => sum + entry.command.length, 0);
@@ -20,7 +20,7 @@ export function commandBytes(entries: readonly Pick<Entry, 'command'>[]): number
  * and size.
  */
 export class Window extends Archived {
-  #inFlight: Sent[] = [];
+  #inFlight: InFlightMessage[] = [];
   #bytes = 0;
 
   get isEmpty(): boolean {
@@ -52,7 +52,7 @@ export class Window extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#inFlight = field(list(SENT), this.#inFlight);
+    this.#inFlight = field(list(IN_FLIGHT_MESSAGE), this.#inFlight);
     this.#bytes = field(varint, this.#bytes);
   }
 }

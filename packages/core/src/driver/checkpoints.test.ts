@@ -1,4 +1,4 @@
-/** How a store on disk is joined with its log, and what a failed write of the store leads to. */
+/** Tests how a store on disk is reconciled with its log at startup, and how failed store writes are handled. */
 import { describe, expect, test } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import type { Entry, Recovered } from '../consensus/replica.ts';

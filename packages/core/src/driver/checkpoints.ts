@@ -45,13 +45,13 @@ const JOBS = ['idle', 'opening', 'writing', 'making', 'flushing', 'finishing', '
 
 export type CheckpointProgress =
   | { readonly type: 'opened' }
-  /** A checkpoint is durable, or failed because the disk is full. `full` tells which. */
+  /** A checkpoint has finished: it is durable, unless `full` is set. */
   | { readonly type: 'written' }
   /** The damaged store has been quarantined. */
   | { readonly type: 'setAside' }
   /** The staged store has been flushed, and can take more of the peer's snapshot. */
   | { readonly type: 'flushed' }
-  /** A peer's snapshot is durable in its own store, so the log may name it. */
+  /** A peer's snapshot is durable in its own store, so the log may record it. */
   | { readonly type: 'staged' }
   /** A peer's snapshot did not fit on the disk. */
   | { readonly type: 'stagingFailed'; readonly snapshot: SnapshotName };
@@ -72,9 +72,9 @@ export class Checkpoints extends Archived {
   readonly #bytes: number;
   #job: (typeof JOBS)[number] = 'idle';
   /** Token of the operation in progress. */
-  #awaited = 0;
+  #pendingToken = 0;
   /** A peer's snapshot that has arrived and is not adopted yet. */
-  #peer: SnapshotName | null = null;
+  #peerSnapshot: SnapshotName | null = null;
   #peerIsDurable = false;
   /** When to write the applied changes. Infinity if there are none. */
   #dueUs = Number.POSITIVE_INFINITY;
@@ -103,7 +103,7 @@ export class Checkpoints extends Archived {
 
   /** Token of the checkpoint that is being written, or 0. */
   get writing(): number {
-    return this.#job === 'writing' ? this.#awaited : 0;
+    return this.#job === 'writing' ? this.#pendingToken : 0;
   }
 
   /** When to call `maybeBegin` again. */
@@ -111,14 +111,14 @@ export class Checkpoints extends Archived {
     return this.busy || this.hasPeer ? Number.POSITIVE_INFINITY : this.#dueUs;
   }
 
-  /** A peer's snapshot is about to replace this state, so a checkpoint would be useless. */
+  /** Whether a peer's snapshot is about to replace this state, which makes a checkpoint useless. */
   get hasPeer(): boolean {
-    return this.#peer !== null;
+    return this.#peerSnapshot !== null;
   }
 
   /** The peer's snapshot if it is durable, otherwise null. */
   get staged(): SnapshotName | null {
-    return this.#peerIsDurable ? this.#peer : null;
+    return this.#peerIsDurable ? this.#peerSnapshot : null;
   }
 
   /** Opens the store that the log's snapshot record refers to. Throws `WrongStorage`. */
@@ -128,7 +128,7 @@ export class Checkpoints extends Archived {
       throw new PolderError('WrongStorage', message);
     }
     this.#begin('opening');
-    this.#machine.open(this.#awaited, file === '' ? FIRST_STORE : file);
+    this.#machine.open(this.#pendingToken, file === '' ? FIRST_STORE : file);
   }
 
   /** Makes the replica continue after the last entry in the store. Throws `StoreBehindLog` or `LogBehindStore` if entries are missing. */
@@ -136,13 +136,13 @@ export class Checkpoints extends Archived {
     const { index, term } = this.#machine.durable;
     const { snapshotIndex, entries, accepted = [] } = recovered;
     if (index < snapshotIndex) {
-      const message = `${this.#machine.store} ends at index ${index}, but the log begins after ${snapshotIndex}. ${REPLACE}`;
+      const message = `${this.#machine.store} ends at index ${index}, but the log begins after ${snapshotIndex}. ${MISSING_ENTRIES_ADVICE}`;
       throw new PolderError('StoreBehindLog', message);
     }
     const last = entries.at(-1)?.index ?? accepted.at(-1)?.entry.index ?? snapshotIndex;
     const same = entries.find((entry) => entry.index === index);
     if (last < index || (same !== undefined && same.term !== term)) {
-      const message = `${this.#machine.store} contains index ${index} of term ${term}, which the log has lost. ${REPLACE}`;
+      const message = `${this.#machine.store} contains index ${index} of term ${term}, which the log has lost. ${MISSING_ENTRIES_ADVICE}`;
       throw new PolderError('LogBehindStore', message);
     }
     return { ...recovered, snapshotIndex: index, snapshotTerm: term };
@@ -155,12 +155,12 @@ export class Checkpoints extends Archived {
     const isWritten = machine.appliedIndex() <= machine.durable.index && machine.overlayBytes === 0;
     if (this.busy || this.hasPeer || isWritten) return;
     if (this.#dueUs === Number.POSITIVE_INFINITY) this.#dueUs = nowUs + this.#intervalUs;
-    const much = !this.#full && machine.overlayBytes >= this.#bytes;
-    if (nowUs < this.#dueUs && !much) return;
+    const isOverLimit = !this.#full && machine.overlayBytes >= this.#bytes;
+    if (nowUs < this.#dueUs && !isOverLimit) return;
     if (machine.isPreparing === true && machine.mayApply) return;
     this.#begin('writing');
     try {
-      machine.checkpoint(this.#awaited, term);
+      machine.checkpoint(this.#pendingToken, term);
     } catch (error) {
       // No outcome will arrive, and a repair must not wait for one.
       this.#job = 'idle';
@@ -172,18 +172,18 @@ export class Checkpoints extends Archived {
   maybeSetAside(): void {
     if (this.busy || this.hasPeer) return;
     this.#begin('settingAside');
-    this.#machine.setAside?.(this.#awaited);
+    this.#machine.setAside?.(this.#pendingToken);
   }
 
   stage(snapshot: SnapshotName): void {
     assert(!this.hasPeer, 'one snapshot is installed at a time');
-    this.#peer = snapshot;
+    this.#peerSnapshot = snapshot;
     if (!this.busy) this.#stage(snapshot);
   }
 
   #stage({ index, term }: SnapshotName): void {
     this.#begin('making');
-    this.#machine.stage(this.#awaited, storeName(index, term));
+    this.#machine.stage(this.#pendingToken, storeName(index, term));
   }
 
   /** Receives a peer's snapshot. It pauses when the part in memory must be written first. */
@@ -202,12 +202,12 @@ export class Checkpoints extends Archived {
 
   /** Writes the received part to disk. `flushed` follows, unless this returns `stagingFailed`. */
   flush(): CheckpointProgress | null {
-    return this.#writeStage('flushing', () => this.#machine.flushStage(this.#awaited));
+    return this.#writeStage('flushing', () => this.#machine.flushStage(this.#pendingToken));
   }
 
   /** Makes the complete snapshot durable. `staged` follows, unless this returns `stagingFailed`. */
   finish({ term }: SnapshotName): CheckpointProgress | null {
-    return this.#writeStage('finishing', () => this.#machine.finishStage(this.#awaited, term));
+    return this.#writeStage('finishing', () => this.#machine.finishStage(this.#pendingToken, term));
   }
 
   /** Discards the staged store if the write finds it damaged. */
@@ -238,13 +238,13 @@ export class Checkpoints extends Archived {
   }
 
   #forgetPeer(): void {
-    this.#peer = null;
+    this.#peerSnapshot = null;
     this.#peerIsDurable = false;
   }
 
   /** Returns null if the token belongs to another component. Throws `CorruptStore`, or an error after which the member must stop. */
   onDisk(nowUs: number, token: number, result: DiskResult): CheckpointProgress | null {
-    if (!this.busy || token !== this.#awaited) return null;
+    if (!this.busy || token !== this.#pendingToken) return null;
     const failed = result.type === 'error';
     const job = this.#job;
     const isDamaged = failed && job === 'writing' && result.code === 'CorruptStore';
@@ -254,7 +254,7 @@ export class Checkpoints extends Archived {
       throw diskError(result.code, result.message);
     this.#machine.settle(failed ? 'error' : 'done');
     if (isDamaged || job === 'settingAside') {
-      if (this.#peer !== null) this.#stage(this.#peer);
+      if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
       if (isDamaged) throw new PolderError(result.code, result.message);
       return { type: 'setAside' };
     }
@@ -262,12 +262,12 @@ export class Checkpoints extends Archived {
     this.#full = failed;
     if (job !== 'writing') return this.#onStaged(failed, job === 'finishing');
     this.#dueUs = failed ? nowUs + RETRY_US : Number.POSITIVE_INFINITY;
-    if (this.#peer !== null) this.#stage(this.#peer);
+    if (this.#peerSnapshot !== null) this.#stage(this.#peerSnapshot);
     return { type: 'written' };
   }
 
   #onStaged(failed: boolean, isWhole: boolean): CheckpointProgress {
-    const snapshot = this.#peer;
+    const snapshot = this.#peerSnapshot;
     assert(snapshot !== null, 'a snapshot is being staged');
     this.#peerIsDurable = isWhole && !failed;
     if (!failed) return { type: isWhole ? 'staged' : 'flushed' };
@@ -278,17 +278,17 @@ export class Checkpoints extends Archived {
   #begin(job: Exclude<(typeof JOBS)[number], 'idle'>): void {
     assert(!this.busy, 'one thing at a time');
     this.#job = job;
-    this.#awaited = this.#token();
+    this.#pendingToken = this.#token();
   }
 
   archive(field: Archive): void {
     this.#job = field(oneOf(JOBS), this.#job);
-    this.#awaited = field(varint, this.#awaited);
-    this.#peer = field(SNAPSHOT_NAME_OR_NULL, this.#peer);
+    this.#pendingToken = field(varint, this.#pendingToken);
+    this.#peerSnapshot = field(SNAPSHOT_NAME_OR_NULL, this.#peerSnapshot);
     this.#peerIsDurable = field(bool, this.#peerIsDurable);
     this.#dueUs = field(varintOr(Number.POSITIVE_INFINITY), this.#dueUs);
     this.#full = field(bool, this.#full);
   }
 }
 
-const REPLACE = `Without the missing entries the cluster could lose acknowledged writes, so this member does not start. ${REPLACE_MEMBER}`;
+const MISSING_ENTRIES_ADVICE = `Without the missing entries the cluster could lose acknowledged writes, so this member does not start. ${REPLACE_MEMBER}`;

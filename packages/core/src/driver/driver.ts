@@ -27,13 +27,13 @@ import { Applier, GROUP, type Group, type Input, rejectEarly } from './waiting.t
 const NEVER = Number.POSITIVE_INFINITY;
 const PHASES = ['opening', 'running', 'stopped'] as const;
 
-/** Time budget for applying entries in one turn, so that heartbeats and other work are not starved. */
+/** Time budget for applying entries in one iteration, so that heartbeats and other work are not starved. */
 const APPLY_US = 20_000;
 
 /**
  * Hosts one replica for one incarnation of a member. The owner calls `start` once, passes on every input, and then
- * calls `turn`, which processes the queued inputs as one batch. Requests are answered through `clients`. `load` resumes
- * a driver that was saved between two turns.
+ * calls `turn`, which runs one iteration: it processes the queued inputs as a batch. Requests are answered through
+ * `clients`. `load` resumes a driver that was saved between two iterations.
  */
 export class Driver<Message, Result, Query, Answer> extends Archived {
   readonly #options: DriverOptions<Message, Result, Query, Answer>;
@@ -53,7 +53,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   readonly #sends: HeldFrames;
   readonly #requests: PendingRequests<Result, Query, Answer>;
   readonly #health: Health;
-  #malformed = 0;
+  #malformedFrames = 0;
 
   constructor(options: DriverOptions<Message, Result, Query, Answer>) {
     super();
@@ -109,7 +109,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
 
   /** Number of frames that could not be decoded. They are ignored. */
   get malformedFrames(): number {
-    return this.#malformed;
+    return this.#malformedFrames;
   }
 
   start(): void {
@@ -135,14 +135,17 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#inbox.push({ type: 'unreachable', peer });
   }
 
-  /** Returns the id under which `clients.onProposed` answers. */
+  /** Returns the request id that `clients.onProposed` receives with the outcome. */
   propose(command: Uint8Array): number {
     const id = this.#nextId++;
     this.#inbox.push({ type: 'propose', id, command });
     return id;
   }
 
-  /** A linearizable read for `clients.onRead`, by the returned id. With null, the caller reads after `clients.onCurrent`. */
+  /**
+   * Starts a linearizable read, and returns the request id for `clients.onRead`. With a null query, the caller reads
+   * the state itself after `clients.onCurrent`.
+   */
   read(query: Query | null): number {
     const id = this.#nextId++;
     this.#inbox.push({ type: 'read', id, query });
@@ -158,7 +161,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#inbox.push({ type: 'control', command: { type: 'giveUp' } });
   }
 
-  /** Only the leader can change the membership. Returns the id under which `clients.onChanged` answers. */
+  /** Only the leader can change the membership. Returns the request id for `clients.onChanged`. */
   changeMembership(changes: readonly MembershipChange[]): number {
     const id = this.#nextId++;
     this.#inbox.push({ type: 'change', id, changes });
@@ -195,10 +198,10 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     const inputs = this.#inbox;
     this.#inbox = [];
     try {
-      for (const input of inputs) this.#guarded(() => this.#onInput(input));
+      for (const input of inputs) this.#runOrRepair(() => this.#onInput(input));
       if (this.#phase !== 'running') return;
       this.#state.superviseRepair();
-      this.#guarded(() => this.#keepTime());
+      this.#runOrRepair(() => this.#runTimekeeper());
       this.#state.recordIfWanted();
       this.#step({ type: 'flush' });
       this.#drain();
@@ -207,7 +210,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       this.#options.world.network.flush?.();
       this.#write();
       this.#apply();
-      const isBusy = !this.#state.isRepairing && this.#guarded(() => this.#useState()) === true;
+      const isBusy = !this.#state.isRepairing && this.#runOrRepair(() => this.#serveAndMaintain()) === true;
       this.#checkHealth();
       const dueUs = Math.min(this.#state.dueUs, this.#options.timekeeper?.dueUs ?? NEVER);
       this.#options.world.clock.wakeAt(isBusy ? 0 : Math.min(this.#replica.deadlineUs(), dueUs));
@@ -216,8 +219,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     }
   }
 
-  /** Runs work that may find the state damaged, and begins the repair if it does. The turn then continues. */
-  #guarded<Value>(work: () => Value): Value | undefined {
+  /** Runs work that may find the state damaged, and begins the repair if it does. The iteration then continues. */
+  #runOrRepair<Value>(work: () => Value): Value | undefined {
     try {
       return work();
     } catch (error) {
@@ -227,8 +230,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     }
   }
 
-  /** Answers reads, and maintains the state. Returns whether more work is ready. */
-  #useState(): boolean {
+  /** Answers reads, and runs compaction and snapshots. Returns whether more work is ready. */
+  #serveAndMaintain(): boolean {
     const { stateMachine } = this.#options;
     this.#requests.answerReads(stateMachine.appliedIndex(), this.#state.appliedTerm, stateMachine);
     const isCompacting = stateMachine.continueCompaction?.() === true;
@@ -259,7 +262,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   /** Proposes the timekeeper's commands. No client waits for them, and the timekeeper sees their effect in the state. */
-  #keepTime(): void {
+  #runTimekeeper(): void {
     const { timekeeper, world, stateMachine } = this.#options;
     if (timekeeper === undefined) return;
     const nowUs = world.clock.monotonicUs();
@@ -309,7 +312,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       decoded = decodeFrame(this.#options.codec, frame);
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
-      this.#malformed++;
+      this.#malformedFrames++;
       return;
     }
     const { directory, message, cluster } = decoded;
@@ -334,8 +337,8 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   #onEffect(effect: Effect<Message>, cluster: number | undefined): void {
     switch (effect.type) {
       case 'send': {
-        const isRead = this.#options.readsCluster?.(effect.to) !== false;
-        const frame = this.#frames.frameOf(effect.message, isRead ? cluster : undefined);
+        const peerReadsCluster = this.#options.readsCluster?.(effect.to) !== false;
+        const frame = this.#frames.frameOf(effect.message, peerReadsCluster ? cluster : undefined);
         return this.#sends.send(effect.to, frame, effect.after, this.#persisted);
       }
       case 'persist':
@@ -357,7 +360,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
       case 'closeSnapshot':
       case 'storeSnapshot':
       case 'installSnapshot':
-        return this.#guarded(() => this.#state.onEffect(effect));
+        return this.#runOrRepair(() => this.#state.onEffect(effect));
       case 'warning':
         return this.#options.clients.onWarning?.(effect.code, effect.member, effect.message);
       case 'waits':
@@ -370,7 +373,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
   }
 
   #apply(): void {
-    if (!this.#applier.isEmpty && !this.#state.isRepairing) this.#guarded(() => this.#applySome());
+    if (!this.#applier.isEmpty && !this.#state.isRepairing) this.#runOrRepair(() => this.#applySome());
   }
 
   #applySome(): void {
@@ -430,7 +433,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     if (group.snapshot !== null) this.#state.onRecordedInLog(group.snapshot.snapshot, group.snapshot.purpose);
   }
 
-  /** Opens the present state as a snapshot. The caller must close its source. */
+  /** Opens the current state as a snapshot. The caller must close its source. */
   openSnapshot(): OpenSnapshot {
     return this.#state.openSnapshot();
   }
@@ -451,7 +454,7 @@ export class Driver<Message, Result, Query, Answer> extends Archived {
     this.#nextToken = field(varint, this.#nextToken);
     this.#nextId = field(varint, this.#nextId);
     this.#persisted = field(varint, this.#persisted);
-    this.#malformed = field(varint, this.#malformed);
+    this.#malformedFrames = field(varint, this.#malformedFrames);
     this.#group = field(GROUP, this.#group);
     this.#writing = field(orNull(GROUP), this.#writing);
     archivePart(field, this.#sends);

@@ -12,7 +12,7 @@ it('a frame names the cluster of the sender, except to a peer that cannot read i
   );
 });
 
-it('a message to several peers is encoded once for those that read the same', () => {
+it('a message to several peers is encoded once for each frame format', () => {
   const writer = new FrameWriter(raftCodec, 9);
   const [first, brief] = [writer.frameOf(MESSAGE, 7), writer.frameOf(MESSAGE, undefined)];
   expect(writer.frameOf(MESSAGE, 7)).toBe(first);

@@ -7,7 +7,7 @@ import { ByteReader, ByteWriter } from '../base/bytes.ts';
 import { crc32c } from '../base/crc32c.ts';
 import type { Codec } from '../consensus/replica.ts';
 
-interface Encoded {
+interface EncodedFrame {
   readonly cluster: number | undefined;
   readonly frame: Uint8Array;
 }
@@ -17,7 +17,7 @@ export class FrameWriter<Message> {
   readonly #codec: Codec<Message>;
   readonly #directory: number;
   readonly #writer = new ByteWriter();
-  #newest: { readonly message: Message; readonly encoded: Encoded[] } | null = null;
+  #newest: { readonly message: Message; readonly encoded: EncodedFrame[] } | null = null;
 
   constructor(codec: Codec<Message>, directory: number) {
     this.#codec = codec;
@@ -76,26 +76,26 @@ export function wrapFrame(channel: number, payload: Uint8Array): Uint8Array {
 /** A payload of this size or more is sent without copying. For a smaller one, a copy is cheaper than a second write. */
 const LARGE_BYTES = 4 * 1024;
 
-interface Wrapped {
+interface WrappedFrame {
   readonly channel: number;
   readonly payload: Uint8Array;
   readonly pieces: readonly Uint8Array[];
 }
 
-let newest: Wrapped | null = null;
+let lastWrapped: WrappedFrame | null = null;
 
 /**
  * Returns a frame as pieces to be sent one after the other. A leader sends the same payload to each peer, so the newest frame is kept
  * for the next call. The payload must not change.
  */
 export function framePieces(channel: number, payload: Uint8Array): readonly Uint8Array[] {
-  if (newest?.payload !== payload || newest.channel !== channel) {
-    newest = { channel, payload, pieces: piecesOf(channel, payload) };
+  if (lastWrapped?.payload !== payload || lastWrapped.channel !== channel) {
+    lastWrapped = { channel, payload, pieces: toPieces(channel, payload) };
   }
-  return newest.pieces;
+  return lastWrapped.pieces;
 }
 
-function piecesOf(channel: number, payload: Uint8Array): readonly Uint8Array[] {
+function toPieces(channel: number, payload: Uint8Array): readonly Uint8Array[] {
   if (payload.length < LARGE_BYTES) return [wrapFrame(channel, payload)];
   const header = new Uint8Array(HEADER_BYTES + 1);
   writeHeader(header, channel, payload);

@@ -19,7 +19,9 @@ export interface HealthSample {
   readonly isRepairing: boolean;
 }
 
-/** Decides whether a member may lead and take requests, and tells its replica. */
+/**
+ * Decides whether a member is healthy enough to lead (its `Fitness`) and to accept requests, and informs its replica.
+ */
 export class Health extends Archived {
   readonly #options: HealthOptions;
   readonly #rules: StallRules;
@@ -29,7 +31,7 @@ export class Health extends Archived {
   isDiskStalled = false;
   /** Whether requests that need an entry applied are rejected, so that their clients try another member. */
   rejectsRequests = false;
-  /** Counts the log's completed disk operations, starting at 1. A change shows the stall detector progress. */
+  /** Counts the log's completed disk operations, starting at 1. The stall detector treats any change as progress. */
   logProgress = 1;
 
   constructor(options: HealthOptions) {
@@ -40,7 +42,7 @@ export class Health extends Archived {
     this.lag = new ApplyLagMeter(this.#rules);
   }
 
-  /** Called at the end of each turn. */
+  /** Called at the end of each driver iteration. */
   observe(nowUs: number, { waits, replica, appliedIndex, isStoreFull, isRepairing }: HealthSample): void {
     const { step, report } = this.#options;
     const stalls = this.#stalls;

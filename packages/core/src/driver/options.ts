@@ -21,7 +21,7 @@ export interface ClientPort<Result, Answer> {
   onWarning?(code: string, member: number, message: string): void;
   /**
    * This member waits to be added to a cluster. `told` is the peer that reported this, and `number` the lowest member
-   * number that can be added. 0 means unknown.
+   * ID that can be added. 0 means unknown.
    */
   onWaits?(told: number, number: number): void;
   /** Reports an event for the log and for metrics. */
@@ -32,7 +32,7 @@ export interface ClientPort<Result, Answer> {
 
 export type DriverEvent =
   | { readonly type: 'diskStalled' | 'diskResumed' }
-  /** This member has found its state damaged. A repair begins, or the member stops. */
+  /** This member has found its state damaged. `repairs` says whether a repair begins; otherwise the member stops. */
   | { readonly type: 'damageFound'; readonly code: string; readonly message: string; readonly repairs: boolean }
   | { readonly type: 'repaired'; readonly index: number }
   /** The store was missing at startup. The log is complete, so replaying it restores the state. */
@@ -72,9 +72,9 @@ export interface DriverOptions<Message, Result, Query, Answer> extends Retention
   readonly codec: Codec<Message>;
   readonly createReplica: (outbox: Outbox<Message>) => Replica<Message>;
   readonly stateMachine: StateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
-  /** The same machine again, if it keeps its state on disk. */
+  /** The same object as `stateMachine`, if it keeps its state on disk. */
   readonly durable?: DurableStateMachine<Result, Query, Answer> | DiskBackedStateMachine<Result, Query, Answer>;
-  /** Proposes commands as time passes, if the machine needs that. */
+  /** Proposes time-triggered commands, if the state machine has any. */
   readonly timekeeper?: Timekeeper<Result, Query, Answer>;
   /** Whether a damaged state is replaced by a snapshot of the leader. Default: false, so the member stops. */
   readonly repairs?: boolean;

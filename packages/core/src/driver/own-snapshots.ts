@@ -29,7 +29,7 @@ import {
 import type { SnapshotRules } from './snapshot-install.ts';
 
 export const PART_FILE = 'snapshot.part';
-/** Bytes between two syncs. Without them the last sync would be long and delay those of the log. */
+/** Maximum bytes between two syncs. One big sync at the end would delay the log's syncs. */
 const UNSYNCED_BYTES_MAX = 8 * 1024 * 1024;
 const STEPS = ['make', 'empty', 'append', 'sync', 'lastSync', 'rename', 'syncDirectory'] as const;
 
@@ -101,18 +101,18 @@ export class SnapshotWriter extends Archived {
     const { name } = job.encoder;
     switch (job.step) {
       case 'make':
-        return this.#do(job, 'empty', { type: 'truncate', file: PART_FILE, length: 0 });
+        return this.#runStep(job, 'empty', { type: 'truncate', file: PART_FILE, length: 0 });
       case 'empty':
       case 'sync':
         return this.#append(job);
       case 'append':
         if (job.unsyncedBytes < UNSYNCED_BYTES_MAX) return this.#append(job);
         job.unsyncedBytes = 0;
-        return this.#do(job, 'sync', { type: 'sync', file: PART_FILE });
+        return this.#runStep(job, 'sync', { type: 'sync', file: PART_FILE });
       case 'lastSync':
-        return this.#do(job, 'rename', { type: 'rename', file: PART_FILE, to: snapshotFile(name.index) });
+        return this.#runStep(job, 'rename', { type: 'rename', file: PART_FILE, to: snapshotFile(name.index) });
       case 'rename':
-        return this.#do(job, 'syncDirectory', { type: this.#rules.syncsName() ? 'syncDirectory' : 'list' });
+        return this.#runStep(job, 'syncDirectory', { type: this.#rules.syncsName() ? 'syncDirectory' : 'list' });
       case 'syncDirectory':
         this.#job = null;
         return { ...name, sizeBytes: job.sizeBytes, checksums: job.checksums, pieceBytes: this.#pieceBytes };
@@ -120,20 +120,20 @@ export class SnapshotWriter extends Archived {
   }
 
   #append(job: Job): null {
-    // An empty write ends the turn, so that other work continues between two parts of the preparation.
-    if (!job.encoder.prepare()) return this.#do(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
+    // An empty write yields to the driver, so that other work can run between two slices of the preparation.
+    if (!job.encoder.prepare()) return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
     const bytes = job.encoder.read(this.#pieceBytes);
     if (bytes.length === 0) {
       job.encoder.close();
-      return this.#do(job, 'lastSync', { type: 'sync', file: PART_FILE });
+      return this.#runStep(job, 'lastSync', { type: 'sync', file: PART_FILE });
     }
     job.sizeBytes += bytes.length;
     job.unsyncedBytes += bytes.length;
     job.checksums.push(crc32c(bytes));
-    return this.#do(job, 'append', { type: 'append', file: PART_FILE, bytes });
+    return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes });
   }
 
-  #do(job: Job, step: Job['step'], operation: DiskOperation): null {
+  #runStep(job: Job, step: Job['step'], operation: DiskOperation): null {
     job.step = step;
     job.token = this.#submit(operation);
     return null;
@@ -144,9 +144,9 @@ export class SnapshotWriter extends Archived {
   }
 }
 
-export interface WantedChunk {
+export interface ChunkRequest {
   readonly to: number;
-  /** 0 for the newest snapshot. */
+  /** The snapshot's index, or 0 for the newest one. */
   readonly index: number;
   readonly offset: number;
   readonly lengthMax: number;
@@ -166,10 +166,10 @@ interface Read {
 const SNAPSHOT = STORED_SNAPSHOT as Codec<StoredSnapshot>;
 const READ = record<Read>({ token: varint, to: varint, offset: varint, snapshot: SNAPSHOT });
 /** Peers wait only for the newest snapshot. */
-const WAITING = converted<WantedChunk, Omit<WantedChunk, 'index'>>(
+const WAITING = converted<ChunkRequest, Omit<ChunkRequest, 'index'>>(
   record({ to: varint, offset: varint, lengthMax: varint }),
-  (wanted) => wanted,
-  (wanted) => ({ ...wanted, index: 0 }),
+  (request) => request,
+  (request) => ({ ...request, index: 0 }),
 );
 
 /**
@@ -181,7 +181,7 @@ export class SnapshotReads extends Archived {
   /** For each peer, the snapshot that it reads. */
   #open = new Map<number, StoredSnapshot>();
   /** For each peer that waits for the newest snapshot, the chunk that it needs. */
-  #waiting = new Map<number, WantedChunk>();
+  #waiting = new Map<number, ChunkRequest>();
   /** Older snapshots that peers still read. */
   #retired: StoredSnapshot[] = [];
 
@@ -199,12 +199,12 @@ export class SnapshotReads extends Archived {
     return this.#reads.some(({ snapshot }) => snapshot.index === index);
   }
 
-  wait(wanted: WantedChunk): void {
-    this.#waiting.set(wanted.to, wanted);
+  wait(request: ChunkRequest): void {
+    this.#waiting.set(request.to, request);
   }
 
-  /** Ignores requests for snapshots that do not exist (any more). */
-  read({ to, index, offset, lengthMax }: WantedChunk, newest: StoredSnapshot | null): void {
+  /** Ignores requests for snapshots that do not exist. */
+  read({ to, index, offset, lengthMax }: ChunkRequest, newest: StoredSnapshot | null): void {
     if (index === 0 && newest !== null) this.#open.set(to, newest);
     const snapshot = this.#open.get(to);
     if (snapshot === undefined || (index > 0 && snapshot.index !== index)) return;
@@ -217,7 +217,7 @@ export class SnapshotReads extends Archived {
   serve(newest: StoredSnapshot | null): void {
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (const wanted of waiting) this.read(wanted, newest);
+    for (const request of waiting) this.read(request, newest);
   }
 
   /** Returns null if the token belongs to another component. Throws `CorruptSnapshot`. */
@@ -235,16 +235,16 @@ export class SnapshotReads extends Archived {
   /** Returns the snapshots that may be deleted. */
   retire(snapshot: StoredSnapshot): readonly StoredSnapshot[] {
     this.#retired.push(snapshot);
-    return this.#unused();
+    return this.#takeUnused();
   }
 
   close(peer: number): readonly StoredSnapshot[] {
     this.#open.delete(peer);
     this.#waiting.delete(peer);
-    return this.#unused();
+    return this.#takeUnused();
   }
 
-  #unused(): readonly StoredSnapshot[] {
+  #takeUnused(): readonly StoredSnapshot[] {
     const unused = this.#retired.filter(({ index }) => !this.uses(index));
     this.#retired = this.#retired.filter((snapshot) => !unused.includes(snapshot));
     return unused;

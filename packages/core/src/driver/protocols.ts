@@ -18,7 +18,7 @@ export type AnyDriver<Result, Query, Answer> = Omit<
   Pick<Driver<never, Result, Query, Answer>, keyof Driver<never, Result, Query, Answer>>,
   'save' | 'load' | 'snapshotSoon'
 > & {
-  /** PBFT's members agree on their checkpoints, and have none on demand. */
+  /** Absent for PBFT, whose checkpoints are at agreed sequence numbers. */
   readonly snapshotSoon?: () => void;
 };
 
@@ -28,13 +28,13 @@ export interface MemberProtocol {
    * cluster has fixed membership, and no leadership transfer or leader lease.
    */
   readonly signs: boolean;
-  /** Whether the cluster's members can change under these rules. */
+  /** Whether membership changes are allowed at this rules version. */
   readonly changesMembers: (version: Partial<Rules>) => boolean;
   /** Creates a driver. `seals` signs and verifies messages, and is needed only if `signs` is true. */
   readonly newDriver: <Result, Query, Answer>(
     common: Omit<DriverOptions<unknown, Result, Query, Answer>, 'codec' | 'createReplica'>,
     replica: Omit<ReplicaOptions<never>, 'rules'>,
-    seals: Signer | null,
+    signer: Signer | null,
   ) => AnyDriver<Result, Query, Answer>;
   /** Describes a frame in a few words, for event logs. Throws a `PolderError` if another protocol sent it. */
   readonly wordsOf: (frame: Uint8Array) => string;
@@ -55,17 +55,17 @@ function crashTolerant<Message, Rules>(
 
 export const PROTOCOLS = {
   raft: crashTolerant(RAFT),
-  // Paxos had fixed membership in the first release. An agreed later rules version proves that no member still runs
-  // that.
+  // Paxos had fixed membership in the first release. A later agreed rules version proves that no member still runs that
+  // release.
   paxos: crashTolerant(PAXOS, ({ agreed = 0, first = 0 }) => agreed > first),
   pbft: {
     signs: true,
     changesMembers: () => true,
-    newDriver: (common, { members, contextOf, timing }, seals) => {
+    newDriver: (common, { members, contextOf, timing }, signer) => {
       const { stateMachine } = common;
-      assert(seals !== null && 'stageSnapshot' in stateMachine, 'the options were checked');
+      assert(signer !== null && 'stageSnapshot' in stateMachine, 'the options were checked');
       const replica = { members, ...(contextOf && { contextOf }), ...(timing && { timing }) };
-      return new PbftDriver({ ...common, ...replica, stateMachine, seals });
+      return new PbftDriver({ ...common, ...replica, stateMachine, seals: signer });
     },
     wordsOf: (frame) => readPbftMessage(new ByteReader(frame)).type,
   },
@@ -83,8 +83,8 @@ export function protocolOf(name: ProtocolName = 'raft'): MemberProtocol {
 }
 
 /** Injects a Byzantine fault into a member, or removes it with null. Throws `NeedsPbft`. */
-export function corrupt(driver: object, lie: ByzantineFault | null): void {
-  if (driver instanceof PbftDriver) return driver.corrupt(lie);
+export function corrupt(driver: object, fault: ByzantineFault | null): void {
+  if (driver instanceof PbftDriver) return driver.corrupt(fault);
   const why = 'Raft and Paxos trust every member, so a lie would simply destroy the data';
   throw new PolderError('NeedsPbft', `${why}. Start a cluster with --consensus pbft for this.`);
 }

@@ -22,7 +22,7 @@ const STORE_ENTRIES = 10_000;
 const SNAPSHOT_BYTES = 64 * 1024 * 1024;
 const TRAILING_ENTRIES = 1_000;
 const TRAILING_BYTES = 64 * 1024 * 1024;
-/** Number of samples per smaller byte limit. It determines how precisely sizes are tracked. */
+/** Number of size samples within the smaller of the two byte limits. It determines how precisely sizes are tracked. */
 const SAMPLES = 64;
 
 /** Size of all commands applied up to `index`. */
@@ -31,16 +31,16 @@ interface Sample {
   readonly totalBytes: number;
 }
 
-const MARK = record<Sample>({ index: varint, totalBytes: varint });
+const SAMPLE = record<Sample>({ index: varint, totalBytes: varint });
 
-/** Must be told of every applied entry, in order. */
+/** `onApplied` must be called for every applied entry, in order. */
 export class Retention extends Archived {
   readonly #snapshotEntries: number;
   readonly #snapshotBytes: number;
   readonly #trailingEntries: number;
   readonly #trailingBytes: number;
   readonly #sampleBytes: number;
-  /** A snapshot that contains this entry is due, whatever the sizes say. */
+  /** Forces a snapshot once this index is applied, regardless of the limits. */
   wantedIndex = 0;
   #totalBytes = 0;
   /** Samples in ascending order of index. */
@@ -77,10 +77,10 @@ export class Retention extends Archived {
 
   /** Returns the last index that may be dropped from memory, now that there is a snapshot at `snapshotIndex`. */
   through(snapshotIndex: number): number {
-    const light = this.#samples.findLast(({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes);
-    const through = Math.max(0, snapshotIndex - this.#trailingEntries, Math.min(snapshotIndex, light?.index ?? 0));
-    const kept = this.#samples.indexOf(this.#sampleAt(through));
-    this.#samples = this.#samples.slice(Math.max(0, kept));
+    const sizeLimitSample = this.#samples.findLast(({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes);
+    const through = Math.max(0, snapshotIndex - this.#trailingEntries, Math.min(snapshotIndex, sizeLimitSample?.index ?? 0));
+    const firstKept = this.#samples.indexOf(this.#sampleAt(through));
+    this.#samples = this.#samples.slice(Math.max(0, firstKept));
     return through;
   }
 
@@ -92,6 +92,6 @@ export class Retention extends Archived {
   archive(field: Archive): void {
     this.wantedIndex = field(varint, this.wantedIndex);
     this.#totalBytes = field(varint, this.#totalBytes);
-    this.#samples = field(list(MARK), this.#samples);
+    this.#samples = field(list(SAMPLE), this.#samples);
   }
 }

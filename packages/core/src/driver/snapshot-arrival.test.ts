@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { SnapshotTransfer } from '../consensus/snapshot-transfer.ts';
-import { SNAPSHOT_RULES, SnapshotArrival, type Stored } from './snapshot-install.ts';
+import { SNAPSHOT_RULES, SnapshotArrival, type StoreProgress } from './snapshot-install.ts';
 
 const CHUNKS = 200;
 const WINDOW = 4;
 const STALL_US = 1_000_000;
 
-/** A leader's transfer of one-byte chunks and its receiver, joined by a link that keeps the order, as TCP does. */
+/** A sender of one-byte chunks and its receiver, joined by an ordered link like TCP. */
 class Link {
   sent = 0;
   losesReplies = false;
@@ -52,7 +52,7 @@ class Link {
     this.#send();
   }
 
-  #reply(stored: Stored | null): void {
+  #reply(stored: StoreProgress | null): void {
     if (stored === null || this.losesReplies) return;
     this.#transfer.onReply(stored.index, stored.nextOffset, this.#nowUs);
     this.#send();
@@ -66,7 +66,7 @@ class Link {
 }
 
 describe('a snapshot transfer', () => {
-  it.each([1, 2, 10])('repeats only a few windows after its receiver has paused for %i time-outs (RI31)', (stalls) => {
+  it.each([1, 2, 10])('retransmits only a few windows after its receiver has paused for %i time-outs (RI31)', (stalls) => {
     const link = new Link();
     link.deliver(3);
     for (let i = 0; i < stalls; i++) link.stall();

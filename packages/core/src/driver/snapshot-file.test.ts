@@ -6,14 +6,14 @@ const NAME = { index: 2 ** 40 + 7, term: 3 };
 const BODY = utf8('the state of a machine, of which there is only one at an index');
 const malformed = expect.objectContaining({ code: 'MalformedBytes' });
 
-function sealed(sizeMax: number): Uint8Array {
-  const sealer = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
+function encodeSnapshot(sizeMax: number): Uint8Array {
+  const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
   const writer = new ByteWriter();
-  for (let piece = sealer.read(sizeMax); piece.length > 0; piece = sealer.read(sizeMax)) writer.raw(piece);
+  for (let piece = encoder.read(sizeMax); piece.length > 0; piece = encoder.read(sizeMax)) writer.raw(piece);
   return writer.finish();
 }
 
-/** Accepts everything. */
+/** A sink that accepts any bytes. */
 class Stage {
   readonly taken = new ByteWriter();
   get whole(): boolean {
@@ -24,42 +24,42 @@ class Stage {
   }
 }
 
-function open(bytes: Uint8Array, sizeMax = bytes.length): Stage {
+function decodeSnapshot(bytes: Uint8Array, sizeMax = bytes.length): Stage {
   const stage = new Stage();
-  const opener = new SnapshotDecoder(stage);
-  for (let at = 0; at < bytes.length; at += sizeMax) opener.write(bytes.subarray(at, at + sizeMax));
-  opener.end();
-  expect(opener.name).toEqual(NAME);
+  const decoder = new SnapshotDecoder(stage);
+  for (let at = 0; at < bytes.length; at += sizeMax) decoder.write(bytes.subarray(at, at + sizeMax));
+  decoder.end();
+  expect(decoder.name).toEqual(NAME);
   return stage;
 }
 
 describe('a snapshot’s file', () => {
   it('is the same in pieces of any size, written or read (DS5)', () => {
-    const bytes = sealed(1_000);
+    const bytes = encodeSnapshot(1_000);
     for (let size = 1; size <= bytes.length + 1; size++) {
-      expect(sealed(size)).toEqual(bytes);
-      expect(open(bytes, size).taken.finish()).toEqual(BODY);
+      expect(encodeSnapshot(size)).toEqual(bytes);
+      expect(decodeSnapshot(bytes, size).taken.finish()).toEqual(BODY);
     }
   });
 
-  it('is refused if it is cut anywhere, or if one bit is wrong (R20, DS5)', () => {
-    const bytes = sealed(1_000);
+  it('is rejected if it is truncated anywhere, or if one bit is wrong (R20, DS5)', () => {
+    const bytes = encodeSnapshot(1_000);
     for (let at = 0; at < bytes.length; at++) {
-      expect(() => open(bytes.subarray(0, at))).toThrow(malformed);
+      expect(() => decodeSnapshot(bytes.subarray(0, at))).toThrow(malformed);
       const damaged = bytes.slice();
       damaged[at] = (damaged[at] as number) ^ 4;
-      expect(() => open(damaged)).toThrow(malformed);
+      expect(() => decodeSnapshot(damaged)).toThrow(malformed);
     }
-    expect(() => open(new Uint8Array([...bytes, 0]))).toThrow(malformed);
+    expect(() => decodeSnapshot(new Uint8Array([...bytes, 0]))).toThrow(malformed);
   });
 
   it('can be saved and continued between two pieces', () => {
-    const bytes = sealed(1_000);
+    const bytes = encodeSnapshot(1_000);
     for (let at = 1; at < bytes.length; at += 7) {
-      const sealer = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
-      sealer.read(at);
+      const encoder = new SnapshotEncoder(NAME, new BytesSource(NAME.index, BODY));
+      encoder.read(at);
       const writer = new ByteWriter();
-      sealer.save(writer);
+      encoder.save(writer);
       const again = SnapshotEncoder.load(new ByteReader(writer.finish()));
       expect(again.read(1_000)).toEqual(bytes.subarray(at));
       expect(again.read(1_000).length).toBe(0);

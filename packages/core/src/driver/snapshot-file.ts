@@ -33,7 +33,7 @@ export interface SnapshotName {
 }
 
 export const SNAPSHOT_NAME = record<SnapshotName>({ index: varint, term: varint });
-/** No snapshot has index 0. */
+/** Encodes null as index 0, which no snapshot has. */
 export const SNAPSHOT_NAME_OR_NULL = converted<SnapshotName | null, SnapshotName>(
   SNAPSHOT_NAME,
   (name) => name ?? { index: 0, term: 0 },
@@ -47,7 +47,7 @@ const MAGIC = 0x53444c50;
 const FORMAT = 1;
 const HEADER_BYTES = 28;
 const TRAILER_BYTES = 4;
-const HIGH = 0x1_0000_0000;
+const UINT32_RANGE = 0x1_0000_0000;
 
 export function snapshotFile(index: number): string {
   return `snapshot-${String(index).padStart(16, '0')}`;
@@ -75,7 +75,7 @@ export class SnapshotEncoder {
     return this.#source.prepare?.() ?? true;
   }
 
-  /** Returns exactly `sizeMax` bytes, fewer at the end, then none. */
+  /** Returns exactly `sizeMax` bytes: fewer at the end, and an empty array after that. */
   read(sizeMax: number): Uint8Array {
     let body: Uint8Array = EMPTY_BYTES;
     if (!this.#ended && this.#framing.length < sizeMax) {
@@ -114,20 +114,20 @@ export class SnapshotEncoder {
 
   save(writer: ByteWriter): void {
     const rest = this.#ended ? EMPTY_BYTES : this.#source.rest();
-    SEALED.encode(writer, { name: this.name, rest, crc: this.#crc, framing: this.#framing, ended: this.#ended });
+    SAVED_ENCODER.encode(writer, { name: this.name, rest, crc: this.#crc, framing: this.#framing, ended: this.#ended });
   }
 
   static load(reader: ByteReader): SnapshotEncoder {
-    const { name, rest, crc, framing, ended } = SEALED.decode(reader);
-    const sealer = new SnapshotEncoder(name, new BytesSource(name.index, rest));
-    sealer.#crc = crc;
-    sealer.#framing = framing;
-    sealer.#ended = ended;
-    return sealer;
+    const { name, rest, crc, framing, ended } = SAVED_ENCODER.decode(reader);
+    const encoder = new SnapshotEncoder(name, new BytesSource(name.index, rest));
+    encoder.#crc = crc;
+    encoder.#framing = framing;
+    encoder.#ended = ended;
+    return encoder;
   }
 }
 
-const SEALED = record({ name: SNAPSHOT_NAME, rest: bytes, crc: u32, framing: bytes, ended: bool });
+const SAVED_ENCODER = record({ name: SNAPSHOT_NAME, rest: bytes, crc: u32, framing: bytes, ended: bool });
 
 /**
  * Decodes a snapshot file as it arrives: verifies it and passes the body to the sink. `end` checks that the file is
@@ -138,7 +138,7 @@ export class SnapshotDecoder extends Archived {
   #name: SnapshotName | null = null;
   #crc = 0;
   /** Bytes that may belong to the trailer, or an incomplete header. */
-  #kept: Uint8Array = EMPTY_BYTES;
+  #buffered: Uint8Array = EMPTY_BYTES;
 
   constructor(sink: SnapshotSink) {
     super();
@@ -152,7 +152,7 @@ export class SnapshotDecoder extends Archived {
 
   /** Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
-    let rest = concat(this.#kept, bytes);
+    let rest = concat(this.#buffered, bytes);
     if (this.#name === null && rest.length >= HEADER_BYTES) {
       this.#name = decodeHeader(rest);
       this.#crc = crc32c(rest, 0, HEADER_BYTES);
@@ -163,13 +163,13 @@ export class SnapshotDecoder extends Archived {
       this.#crc = crc32c(rest, 0, bodyBytes, this.#crc);
       this.sink.write(rest.subarray(0, bodyBytes));
     }
-    this.#kept = rest.slice(bodyBytes);
+    this.#buffered = rest.slice(bodyBytes);
   }
 
   /** Throws `MalformedBytes` if the file was not complete. */
   end(): void {
-    const ends = this.#name !== null && this.#kept.length === TRAILER_BYTES;
-    if (!ends || new ByteReader(this.#kept).u32() !== this.#crc || !this.sink.whole) {
+    const hasTrailer = this.#name !== null && this.#buffered.length === TRAILER_BYTES;
+    if (!hasTrailer || new ByteReader(this.#buffered).u32() !== this.#crc || !this.sink.whole) {
       throw malformed('it is cut short or damaged');
     }
   }
@@ -179,7 +179,7 @@ export class SnapshotDecoder extends Archived {
     const name = field(SNAPSHOT_NAME, this.#name ?? { index: 0, term: 0 });
     this.#name = isKnown ? name : null;
     this.#crc = field(u32, this.#crc);
-    this.#kept = field(bytes, this.#kept);
+    this.#buffered = field(bytes, this.#buffered);
   }
 }
 
@@ -213,8 +213,8 @@ function encodeHeader({ index, term }: SnapshotName): Uint8Array {
   writer.u32(MAGIC);
   writer.u32(FORMAT);
   for (const value of [index, term]) {
-    writer.u32(value % HIGH);
-    writer.u32(Math.floor(value / HIGH));
+    writer.u32(value % UINT32_RANGE);
+    writer.u32(Math.floor(value / UINT32_RANGE));
   }
   writer.u32(crc32c(writer.finish()));
   return writer.finish();
@@ -232,7 +232,7 @@ function decodeHeader(bytes: Uint8Array): SnapshotName {
   if (reader.u32() !== FORMAT) throw malformed('it has the format of another version of Polder', 'Use that version.');
   const [indexLow, indexHigh, termLow, termHigh] = [reader.u32(), reader.u32(), reader.u32(), reader.u32()];
   if (reader.u32() !== crc32c(bytes, 0, HEADER_BYTES - 4)) throw malformed('its header is damaged');
-  return { index: indexHigh * HIGH + indexLow, term: termHigh * HIGH + termLow };
+  return { index: indexHigh * UINT32_RANGE + indexLow, term: termHigh * UINT32_RANGE + termLow };
 }
 
 function concat(a: Uint8Array, b: Uint8Array): Uint8Array {

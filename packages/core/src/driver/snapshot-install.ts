@@ -62,7 +62,7 @@ export interface Chunk {
   readonly done: boolean;
 }
 
-interface Arriving extends SnapshotName {
+interface IncomingSnapshot extends SnapshotName {
   /** Bytes submitted to the disk, and bytes written. */
   submittedBytes: number;
   writtenBytes: number;
@@ -73,7 +73,7 @@ interface Arriving extends SnapshotName {
   appends: { readonly token: number; readonly end: number }[];
 }
 
-const ARRIVING = record<Arriving>({
+const INCOMING_SNAPSHOT = record<IncomingSnapshot>({
   index: varint,
   term: varint,
   submittedBytes: varint,
@@ -84,13 +84,13 @@ const ARRIVING = record<Arriving>({
 });
 
 /** How much of the snapshot is stored. */
-export interface Stored extends SnapshotName {
+export interface StoreProgress extends SnapshotName {
   readonly nextOffset: number;
   readonly whole: boolean;
 }
 
 /** Tells the leader that nothing is stored, so that it starts again. */
-export function notStored({ index, term }: SnapshotName): Stored {
+export function notStored({ index, term }: SnapshotName): StoreProgress {
   return { index, term, nextOffset: 0, whole: false };
 }
 
@@ -101,7 +101,7 @@ export function notStored({ index, term }: SnapshotName): Stored {
 export class SnapshotArrival extends Archived {
   readonly #submit: (operation: DiskOperation) => number;
   readonly #rules: SnapshotRules;
-  #arriving: Arriving | null = null;
+  #arriving: IncomingSnapshot | null = null;
 
   constructor(submit: (operation: DiskOperation) => number, rules: SnapshotRules) {
     super();
@@ -129,14 +129,14 @@ export class SnapshotArrival extends Archived {
    * Writes a chunk. Returns null if the reply must wait for the disk, or none is due. A chunk out of order is dropped, and the reply says
    * where to continue.
    */
-  store(chunk: Chunk): Stored | null {
+  store(chunk: Chunk): StoreProgress | null {
     const { index, term, offset, data, done } = chunk;
     if (this.whole !== null) return null;
     const same = this.#arriving !== null && this.#rules.continues(this.#arriving, chunk);
     if (!same && offset > 0) return { index, term, nextOffset: 0, whole: false };
     const arriving = same && this.#arriving !== null ? this.#arriving : this.#begin(index, term);
     const fits = this.#rules.fits(offset, arriving.submittedBytes) && arriving.sizeBytes === 0;
-    if (!fits && offset < arriving.submittedBytes && !this.#answersDuplicate(arriving, offset)) return null;
+    if (!fits && offset < arriving.submittedBytes && !this.#shouldAckDuplicate(arriving, offset)) return null;
     if (!fits || arriving.appends.length >= APPENDS_MAX) {
       return { index, term, nextOffset: arriving.writtenBytes, whole: false };
     }
@@ -148,17 +148,18 @@ export class SnapshotArrival extends Archived {
   }
 
   /**
-   * The leader takes a repeated acknowledgement for a gap and retransmits its window, so answering every duplicate would cause new ones
-   * until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123 §4.2.3.1). The leader needs an answer only if it starts from 0, or
-   * retransmits the same chunks again because acknowledgements were lost, and only if no write is about to be acknowledged.
+   * The leader treats a duplicate acknowledgement as a gap and retransmits its window, so acknowledging every duplicate
+   * chunk would cause new ones until the transfer ends (Sorcerer's Apprentice syndrome, RFC 1123 §4.2.3.1). The leader
+   * needs a reply only if it restarts from 0 or retransmits the same chunks again, and only if no write is about to be
+   * acknowledged.
    */
-  #answersDuplicate(arriving: Arriving, offset: number): boolean {
+  #shouldAckDuplicate(arriving: IncomingSnapshot, offset: number): boolean {
     const hasGoneBack = offset <= arriving.duplicateOffset;
     arriving.duplicateOffset = offset;
     return hasGoneBack && arriving.appends.length === 0;
   }
 
-  #begin(index: number, term: number): Arriving {
+  #begin(index: number, term: number): IncomingSnapshot {
     this.#submit({ type: 'append', file: ARRIVING_FILE, bytes: EMPTY_BYTES });
     this.#submit({ type: 'truncate', file: ARRIVING_FILE, length: 0 });
     this.#arriving = { index, term, submittedBytes: 0, writtenBytes: 0, sizeBytes: 0, duplicateOffset: 0, appends: [] };
@@ -166,7 +167,7 @@ export class SnapshotArrival extends Archived {
   }
 
   /** Returns null if the token belongs to another component. */
-  onDisk(token: number): Stored | null {
+  onDisk(token: number): StoreProgress | null {
     const arriving = this.#arriving;
     const append = arriving?.appends.find((each) => each.token === token);
     if (arriving === null || append === undefined) return null;
@@ -182,7 +183,7 @@ export class SnapshotArrival extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#arriving = field(orNull(ARRIVING), this.#arriving);
+    this.#arriving = field(orNull(INCOMING_SNAPSHOT), this.#arriving);
   }
 }
 
@@ -224,7 +225,7 @@ export class SnapshotLoader extends Archived {
     return this.#job !== null;
   }
 
-  /** The loader waits for `resume`. */
+  /** Whether the loader is paused until `resume`. */
   get pauses(): boolean {
     return this.#job?.token === 0;
   }
@@ -284,8 +285,8 @@ export class SnapshotLoader extends Archived {
     }
     job.opener.end();
     const found = job.opener.name;
-    const isIt = found?.index === name.index && found.term === name.term && job.offset === sizeBytes;
-    if (!isIt) throw new PolderError('MalformedBytes', 'the file holds another snapshot than its name says');
+    const isExpected = found?.index === name.index && found.term === name.term && job.offset === sizeBytes;
+    if (!isExpected) throw new PolderError('MalformedBytes', 'the file holds another snapshot than its name says');
     this.#job = null;
     return { type: 'loaded', snapshot: { ...name, sizeBytes, checksums, pieceBytes: this.#pieceBytes } };
   }
@@ -312,8 +313,8 @@ export class SnapshotLoader extends Archived {
 }
 
 const STEPS = ['idle', 'sync', 'load', 'rename', 'syncDirectory', 'named'] as const;
-/** A harmless disk operation in place of a step that a test leaves out. */
-const NOTHING: DiskOperation = { type: 'list' };
+/** A no-op disk operation, used in place of a step that a test omits. */
+const NO_OP: DiskOperation = { type: 'list' };
 
 /**
  * Replaces a state in memory by a peer's snapshot. The snapshot is durable and checked before the log
@@ -366,7 +367,7 @@ export class SnapshotInstall extends Archived {
   }
 
   begin(): void {
-    this.#do('sync', this.#rules.syncsArrived() ? { type: 'sync', file: ARRIVING_FILE } : NOTHING);
+    this.#runStep('sync', this.#rules.syncsArrived() ? { type: 'sync', file: ARRIVING_FILE } : NO_OP);
   }
 
   onDisk(name: SnapshotName): 'working' | 'synced' | 'named' {
@@ -376,7 +377,7 @@ export class SnapshotInstall extends Archived {
       return 'synced';
     }
     if (this.#step === 'rename') {
-      this.#do('syncDirectory', this.#rules.syncsName() ? { type: 'syncDirectory' } : NOTHING);
+      this.#runStep('syncDirectory', this.#rules.syncsName() ? { type: 'syncDirectory' } : NO_OP);
       return 'working';
     }
     assert(this.#step === 'syncDirectory' && this.#loaded?.index === name.index, 'a name is made durable');
@@ -386,7 +387,7 @@ export class SnapshotInstall extends Archived {
 
   onLoaded(snapshot: StoredSnapshot): void {
     this.#loaded = snapshot;
-    this.#do('rename', { type: 'rename', file: ARRIVING_FILE, to: snapshotFile(snapshot.index) });
+    this.#runStep('rename', { type: 'rename', file: ARRIVING_FILE, to: snapshotFile(snapshot.index) });
   }
 
   finish(): void {
@@ -406,7 +407,7 @@ export class SnapshotInstall extends Archived {
     this.#token = 0;
   }
 
-  #do(step: (typeof STEPS)[number], operation: DiskOperation): void {
+  #runStep(step: (typeof STEPS)[number], operation: DiskOperation): void {
     this.#step = step;
     this.#token = this.#submit(operation);
   }

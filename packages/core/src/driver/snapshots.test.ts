@@ -9,15 +9,15 @@ import { Driver } from './driver.ts';
 import { SNAPSHOT_RULES } from './snapshot-install.ts';
 import { type SnapshotProgress, Snapshots } from './snapshots.ts';
 
-type Asked = { readonly token: number; readonly operation: DiskOperation };
+type PendingOperation = { readonly token: number; readonly operation: DiskOperation };
 
-/** A member whose replica does what the test says, and whose disk works when the test lets it. */
+/** A driver with a scripted replica and a disk that the test steps by hand. */
 class Member {
   readonly disk: SimulatedDisk;
   readonly events: ReplicaEvent<never>[] = [];
   readonly #driver: Driver<never, unknown, never, unknown>;
   #put: (effect: Effect<never>) => void = () => undefined;
-  #waiting: Asked[] = [];
+  #waiting: PendingOperation[] = [];
 
   constructor(disk = new SimulatedDisk()) {
     this.disk = disk;
@@ -66,13 +66,13 @@ class Member {
   }
 
   /**
-   * Lets the disk finish what it has been asked, and what follows from that. `only`: on files whose names begin so.
-   * `until`: no more than this.
+   * Completes pending disk operations and those that they trigger. `prefix` limits this to matching files, and `until`
+   * stops after an operation of that type.
    */
-  work(only = '', until: DiskOperation['type'] | null = null): void {
-    const isNext = ({ operation }: Asked) => ('file' in operation ? operation.file.startsWith(only) : only !== 'log');
+  work(prefix = '', until: DiskOperation['type'] | null = null): void {
+    const isNext = ({ operation }: PendingOperation) => ('file' in operation ? operation.file.startsWith(prefix) : prefix !== 'log');
     for (let at = this.#waiting.findIndex(isNext); at >= 0; at = this.#waiting.findIndex(isNext)) {
-      const [next] = this.#waiting.splice(at, 1) as [Asked];
+      const [next] = this.#waiting.splice(at, 1) as [PendingOperation];
       this.#driver.onDisk(next.token, this.disk.execute(next.operation));
       this.#driver.turn();
       if (next.operation.type === until) return;
@@ -93,8 +93,11 @@ const entries = (count: number): Entry[] =>
 const persisted = (entry: Entry) => ({ type: 'persist', mark: entry.index, record: { type: 'entry', entry } }) as const;
 const committed = (entry: Entry) => ({ type: 'apply', entry, after: entry.index }) as const;
 
-/** The log names them in the order of their writing. At the next start, the entries between the two would be gone. */
-it("begins no snapshot of its own before the log names the leader's, which is newer (R17)", () => {
+/**
+ * The log records snapshots in write order. With the older one last, the entries between the two would be missing at
+ * the next start.
+ */
+it("starts no local snapshot until the log has recorded the leader's newer one (R17)", () => {
   const leader = new Member();
   leader.do(...entries(5).map(persisted), ...entries(5).map(committed));
   leader.work();
@@ -110,20 +113,20 @@ it("begins no snapshot of its own before the log names the leader's, which is ne
   member.work('snapshot');
   expect(member.last('snapshotStored').whole).toBe(true);
   member.work('log', 'sync');
-  // Now the entries are applied, which makes a snapshot of its own due, while the log names the leader's.
+  // Applying the entries makes a local snapshot due while the log is still recording the leader's.
   member.work('snapshot');
   member.work();
   expect(member.last('snapshotInstalled').index).toBe(5);
   expect(new Member(member.disk).last('start').recovered.snapshotIndex).toBe(5);
 });
 
-it('begins no second snapshot before the log names the first, so that each is named with its own file (R17)', () => {
+it('begins no second snapshot until the log has recorded the first, so that each record has its own file (R17)', () => {
   const member = new Member();
   member.do(...entries(3).map(persisted), ...entries(3).map(committed));
   member.work('log', 'sync');
   const later = entries(9).slice(3);
   member.do(...later.map(persisted), ...later.map(committed));
-  // The first snapshot is written while the log writes the later entries. Then these make the second one due.
+  // The first snapshot is written while the log writes the later entries, which then make the second one due.
   member.work('snapshot');
   member.work('log', 'sync');
   member.work('snapshot');

@@ -14,7 +14,7 @@ import { type Archive, Archived, archivePart, varint } from '../consensus/codecs
 import type { Recovered } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
-import { type ReadChunk, SnapshotReads, SnapshotWriter, type WantedChunk } from './own-snapshots.ts';
+import { type ReadChunk, SnapshotReads, SnapshotWriter, type ChunkRequest } from './own-snapshots.ts';
 import {
   corruptSnapshot,
   diskError,
@@ -31,11 +31,11 @@ import {
   SnapshotInstall,
   SnapshotLoader,
   type SnapshotRules,
-  type Stored,
+  type StoreProgress,
 } from './snapshot-install.ts';
 
 /** `own` for a snapshot of this member's state, `peer` for one from the leader that will be installed. */
-export type Purpose = 'own' | 'peer';
+export type SnapshotOrigin = 'own' | 'peer';
 
 export interface SnapshotsOptions {
   readonly submit: (operation: DiskOperation) => number;
@@ -61,7 +61,7 @@ export type SnapshotProgress =
   /** This member's own snapshot is durable, but not recorded in the log yet. */
   | { readonly type: 'written'; readonly snapshot: SnapshotName }
   | { readonly type: 'chunk'; readonly chunk: ReadChunk }
-  | { readonly type: 'stored'; readonly stored: Stored }
+  | { readonly type: 'stored'; readonly stored: StoreProgress }
   /** A peer's snapshot is complete in the stage or the sink. */
   | { readonly type: 'arrived'; readonly snapshot: SnapshotName }
   /**
@@ -90,7 +90,7 @@ export class Snapshots extends Archived {
   /** This member's own snapshot, while it is durable but not recorded in the log yet. */
   #unrecorded: StoredSnapshot | null = null;
   #listing = 0;
-  /** Index of the last peer's snapshot that could not be used. It only prevents repeated warnings. */
+  /** Index of the last unusable snapshot from a peer, to avoid repeated warnings. */
   #rejectedIndex = 0;
 
   constructor(options: SnapshotsOptions) {
@@ -114,7 +114,7 @@ export class Snapshots extends Archived {
     return this.#newest?.index ?? 0;
   }
 
-  /** A snapshot is being written, or a peer's is being installed. */
+  /** Whether a snapshot is being written, or a peer's is being installed. */
   get busy(): boolean {
     return this.#writer.busy || this.#arrival.whole !== null;
   }
@@ -126,12 +126,12 @@ export class Snapshots extends Archived {
   // ── at the start ──────────────────────────────────────────────────────────────────────────────────────────
 
   /** Loads the snapshot that the log refers to. Throws `WrongStorage`. */
-  start({ snapshotIndex: index, snapshotTerm: term, snapshotFile: named }: Recovered): void {
-    if (named !== snapshotFile(index)) {
-      const message = `The log names ${named}, which belongs to a member that keeps its data on disk. Start it with storage "lmdb".`;
+  start({ snapshotIndex: index, snapshotTerm: term, snapshotFile: recordedFile }: Recovered): void {
+    if (recordedFile !== snapshotFile(index)) {
+      const message = `The log names ${recordedFile}, which belongs to a member that keeps its data on disk. Start it with storage "lmdb".`;
       throw new PolderError('WrongStorage', message);
     }
-    this.#loader.begin({ index, term }, named, this.#install.openStage());
+    this.#loader.begin({ index, term }, recordedFile, this.#install.openStage());
   }
 
   /**
@@ -146,14 +146,14 @@ export class Snapshots extends Archived {
     this.#submit({ type: 'rename', file, to: DAMAGED_SNAPSHOT });
   }
 
-  /** Deletes files that earlier runs of this member left behind. */
+  /** Deletes files that earlier incarnations of this member left behind. */
   removeLeftovers(): void {
     this.#listing = this.#submit({ type: 'list' });
   }
 
   #onListed(names: readonly string[]): void {
     this.#listing = 0;
-    // Some of the files may belong to this run, so they are deleted after the next start.
+    // Some files may belong to this incarnation, so cleanup waits until the next start.
     if (this.#writer.busy || this.#unrecorded !== null || this.#arrival.busy) return;
     const kept = this.#newest === null ? '' : snapshotFile(this.#newest.index);
     for (const file of names) {
@@ -171,7 +171,7 @@ export class Snapshots extends Archived {
    * Makes this the newest snapshot and deletes the previous one. Either the log records it now, or it exists only for
    * peers.
    */
-  adopt({ index }: SnapshotName, purpose: Purpose): void {
+  adopt({ index }: SnapshotName, purpose: SnapshotOrigin): void {
     const snapshot = purpose === 'own' ? this.#unrecorded : this.#install.loaded;
     assert(snapshot?.index === index, 'what is adopted is durable');
     if (purpose === 'own') this.#unrecorded = null;
@@ -191,12 +191,12 @@ export class Snapshots extends Archived {
   // ── for peers ─────────────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Reads a chunk for a peer. A member whose state is in a store has no snapshot ready, so it writes one first. The last one can be used
-   * again if the log, which begins after `logBase`, has all entries that follow it.
+   * Reads a chunk for a peer. A member whose state is in a store has no snapshot file, so it writes one first. The last
+   * file is reused if it reaches `logBase`, the index after which the log begins.
    */
-  read(wanted: WantedChunk, logBase: number, open: () => OpenSnapshot): void {
-    const serves = !this.#isForPeers || (this.#newest !== null && this.#newest.index >= logBase);
-    if (wanted.index > 0 || serves) return this.#reads.read(wanted, this.#newest);
+  read(wanted: ChunkRequest, logBase: number, open: () => OpenSnapshot): void {
+    const isUsable = !this.#isForPeers || (this.#newest !== null && this.#newest.index >= logBase);
+    if (wanted.index > 0 || isUsable) return this.#reads.read(wanted, this.#newest);
     this.#reads.wait(wanted);
     if (!this.busy) this.write(open());
   }
@@ -218,14 +218,11 @@ export class Snapshots extends Archived {
   // ── snapshots from the leader ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Returns null if the reply must wait for the disk. */
-  store(chunk: Chunk): Stored | null {
+  store(chunk: Chunk): StoreProgress | null {
     return this.#arrival.store(chunk);
   }
 
-  /**
-   * Installs the complete snapshot. If this member is writing a snapshot of its own, that one is older and is
-   * abandoned.
-   */
+  /** Installs the complete snapshot. A local snapshot in progress is older, so it is cancelled. */
   install(): void {
     assert(this.#arrival.whole !== null, 'what is installed is whole');
     this.#writer.cancel();
@@ -252,7 +249,7 @@ export class Snapshots extends Archived {
     if (this.#isForPeers) this.#submit({ type: 'remove', file: ARRIVING_FILE });
   }
 
-  /** A peer's snapshot is replacing a state in memory. */
+  /** Whether a peer's snapshot is replacing an in-memory state. */
   get installs(): boolean {
     return this.#install.busy;
   }

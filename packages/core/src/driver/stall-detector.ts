@@ -6,15 +6,15 @@ import type { Fitness } from '../consensus/replica.ts';
 const LOG_TIMEOUTS = 3;
 const APPLY_TIMEOUTS = 3;
 const CHECKPOINT_TIMEOUTS = 5;
-/** A leader that applies an entry within this time counts as serving renewals of leases. */
+/** A leader that applies entries within this time counts as able to serve lease renewals. */
 const SERVING_US = 250_000;
 
 export interface Stalls {
-  /** An operation of the log does not complete. */
+  /** Whether a log operation is overdue. */
   readonly log: boolean;
-  /** A checkpoint of the store does not complete. */
+  /** Whether a store checkpoint is overdue. */
   readonly checkpoint: boolean;
-  /** Committed entries wait for the store, because it hangs or is full. */
+  /** Whether committed entries have waited too long for a hanging or full store. */
   readonly apply: boolean;
 }
 
@@ -37,7 +37,7 @@ export const STALL_RULES: StallRules = {
 /** Times one kind of wait. The limit is at least twice the previous wait, so a disk that is steadily slow counts as stalled only once. */
 class Watchdog extends Archived {
   readonly #limitUs: number;
-  /** Identifies the present wait. 0: there is none. */
+  /** Identifies the current wait; 0 if there is none. */
   #id = 0;
   #waitedUs = 0;
   #previousUs = 0;
@@ -66,10 +66,13 @@ class Watchdog extends Archived {
   }
 }
 
-/** For each kind of wait, a number that changes with every step of progress. 0: the member does not wait. */
+/** For each kind of wait, a number that changes with every step of progress; 0 if the member is not waiting. */
 export type Waits = Readonly<Record<keyof Stalls, number>>;
 
-/** The driver calls `observe` at the end of each turn. It needs no wake-up of its own, because every replica has a deadline. */
+/**
+ * The driver calls `observe` at the end of each iteration. It needs no timer of its own, because every replica has a
+ * deadline.
+ */
 export class StallDetector extends Archived implements Stalls {
   readonly #electionTimeoutUs: number;
   readonly #log: Watchdog;
@@ -115,12 +118,12 @@ export class StallDetector extends Archived implements Stalls {
 }
 
 /**
- * Measures the time in which a leader cannot serve renewals of leases. A renewal is a linearizable read, so it waits for the entries
- * before it. The meter follows one entry at a time from the end of the log until it is applied.
+ * Measures the time in which a leader cannot serve lease renewals. A renewal is a linearizable read, so it waits for
+ * the entries before it. The meter samples one entry at a time, from its append until it is applied.
  */
 export class ApplyLagMeter extends Archived {
   readonly #rules: StallRules;
-  /** The entry that is followed. 0: none. */
+  /** Index of the sampled entry, or 0. */
   #index = 0;
   #sinceUs = 0;
   #reportedUs = 0;
@@ -130,7 +133,7 @@ export class ApplyLagMeter extends Archived {
     this.#rules = rules;
   }
 
-  /** Called at the end of each turn. `lastIndex` is 0 unless this member leads. */
+  /** Called at the end of each driver iteration. `lastIndex` is 0 unless this member leads. */
   observe(nowUs: number, lastIndex: number, appliedIndex: number): void {
     if (this.#index > appliedIndex && lastIndex > 0) return;
     this.#index = lastIndex > appliedIndex ? lastIndex : 0;

@@ -20,7 +20,7 @@ describe.each([
     return { cluster, leader, follower: (leader % members) + 1 };
   }
 
-  it.each([1, 2, 3, 4])('costs a leader its role, but no lease that is being renewed (seed %i)', (seed) => {
+  it.each([1, 2, 3, 4])('deposes the leader without expiring a lease that is being renewed (seed %i)', (seed) => {
     const { cluster, leader, follower } = start(seed);
     cluster.propose(follower, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
@@ -45,7 +45,7 @@ describe.each([
     expect(cluster.outcome(id).type).toBe('applied');
   });
 
-  it('stops the clock of leases at a single member, which keeps leading', () => {
+  it('pauses lease expiry in a single-member cluster, which keeps leading', () => {
     const { cluster } = start(1, 1);
     cluster.propose(1, { type: 'leaseGrant', id: 7n, ttlSeconds: 1 });
     cluster.run(100_000);
@@ -87,7 +87,7 @@ describe('the stall detector', () => {
       detector.observe(at * SECOND_US, { log: 0, checkpoint, apply: 0 });
   };
 
-  it('does not take a pause of the process for a stall', () => {
+  it('does not mistake a process pause for a stall', () => {
     const detector = new StallDetector(SECOND_US);
     for (const nowUs of [0, 60 * SECOND_US]) detector.observe(nowUs, { log: 1, checkpoint: 0, apply: 0 });
     expect(detector.log).toBe(false);

@@ -10,9 +10,9 @@ import type { DriverEvent, DriverOptions } from './options.ts';
 import type { ReadChunk } from './own-snapshots.ts';
 import { Retention } from './retention.ts';
 import { type SnapshotName, snapshotFile } from './snapshot-file.ts';
-import { notStored, SNAPSHOT_RULES, type Stored } from './snapshot-install.ts';
-import { type OpenSnapshot, type Purpose, type SnapshotProgress, Snapshots } from './snapshots.ts';
-import { membersIn, REPAIR_RULES, type RepairRules, StoreRepair, unrepairable } from './store-repair.ts';
+import { notStored, SNAPSHOT_RULES, type StoreProgress } from './snapshot-install.ts';
+import { type OpenSnapshot, type SnapshotOrigin, type SnapshotProgress, Snapshots } from './snapshots.ts';
+import { countMembers, REPAIR_RULES, type RepairRules, StoreRepair, unrepairableError } from './store-repair.ts';
 import type { Applier, Group } from './waiting.ts';
 
 /** Size of the pieces in which snapshots are read and written. */
@@ -41,7 +41,7 @@ export interface DriverPort {
   startReplica(event: Extract<ReplicaEvent<never>, { type: 'start' }>): void;
   /** Appends the snapshot's record to the log. `onRecordedInLog` follows once it is durable. */
   recordInLog(named: NonNullable<Group['snapshot']>, file: string): void;
-  /** Whether such a record is not durable yet. */
+  /** Whether a snapshot record is waiting to become durable. */
   isRecording(): boolean;
   compactLog(through: number): void;
 }
@@ -51,12 +51,12 @@ export class StateKeeper extends Archived {
   readonly #options: Options;
   readonly #port: DriverPort;
   readonly #snapshots: Snapshots;
-  /** null if the state machine keeps its state in memory. Its snapshots are then files. */
+  /** Null if the state machine keeps its state in memory. Its snapshots are then files. */
   readonly #checkpoints: Checkpoints | null;
   readonly #retention: Retention;
   readonly #repair: StoreRepair;
   readonly #repairRules: RepairRules;
-  /** How often this member has started. 0 until its replica has. */
+  /** The member's incarnation number. 0 until its replica has started. */
   boot = 0;
   appliedTerm = 0;
   /** The log begins after this index, or is about to. */
@@ -141,11 +141,11 @@ export class StateKeeper extends Archived {
     if (this.isRepairing) return;
     const { repairs: isOn = false, durable, stateMachine } = this.#options;
     const log = this.#port.recovered();
-    const members = (log && membersIn(log)) ?? this.#port.status().configuration.members.length;
+    const members = (log && countMembers(log)) ?? this.#port.status().configuration.members.length;
     const isReplaceable = durable === undefined ? log !== null : durable.setAside !== undefined;
-    const repairs = isOn && isReplaceable && this.#repairRules.canRepair(members);
-    this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs });
-    if (!repairs) throw unrepairable(damage);
+    const willRepair = isOn && isReplaceable && this.#repairRules.canRepair(members);
+    this.#report({ type: 'damageFound', code: damage.code, message: damage.message, repairs: willRepair });
+    if (!willRepair) throw unrepairableError(damage);
     const minIndex = this.#repairRules.minIndex(log?.snapshotIndex ?? this.snapshotIndex, stateMachine.appliedIndex());
     this.#repair.begin(this.#nowUs, minIndex, damage.code, members === 0 && this.#options.isListedAlone === true);
     this.#snapshots.onDamage(durable === undefined && log !== null ? log.snapshotFile : null);
@@ -160,7 +160,10 @@ export class StateKeeper extends Archived {
     this.#port.step({ type: 'needsSnapshot', minIndex: this.#repair.minIndex });
   }
 
-  /** Called in each turn. Begins a repair if a reader outside the driver has found damage. Throws `CorruptStore` if a repair fails. */
+  /**
+   * Called in each driver iteration. Begins a repair if a reader outside the driver has found damage. Throws
+   * `CorruptStore` if a repair fails.
+   */
   superviseRepair(): void {
     if (!this.isRepairing) {
       const damage = this.#options.durable?.damage ?? null;
@@ -210,7 +213,7 @@ export class StateKeeper extends Archived {
     }
   }
 
-  /** Ignores a request that cannot be served yet. The replica repeats it after an election timeout. */
+  /** Ignores a request that cannot be served yet. The replica retries after an election timeout. */
   #readForPeer(wanted: Extract<SnapshotEffect, { type: 'readSnapshot' }>): void {
     const { minIndex = 0 } = wanted;
     if (this.isRepairing || this.#options.stateMachine.appliedIndex() < minIndex) return;
@@ -330,7 +333,7 @@ export class StateKeeper extends Archived {
     if (arrived !== null && !this.#port.isRecording() && !this.#snapshots.isWriting) this.#recordInLog(arrived, 'peer');
   }
 
-  #onStored(stored: Stored | null): void {
+  #onStored(stored: StoreProgress | null): void {
     if (stored === null) return;
     this.#port.step({ type: 'snapshotStored', ...stored });
     this.#port.drain();
@@ -338,12 +341,12 @@ export class StateKeeper extends Archived {
     if (stored.whole && !this.#snapshots.installs && this.#checkpoints?.hasPeer !== true) this.#snapshots.drop();
   }
 
-  #recordInLog(snapshot: SnapshotName, purpose: Purpose, file = snapshotFile(snapshot.index)): void {
+  #recordInLog(snapshot: SnapshotName, purpose: SnapshotOrigin, file = snapshotFile(snapshot.index)): void {
     this.#port.recordInLog({ snapshot, purpose }, file);
   }
 
   /** The snapshot's record is durable, so everything that it replaces may be deleted. */
-  onRecordedInLog(snapshot: SnapshotName, purpose: Purpose): void {
+  onRecordedInLog(snapshot: SnapshotName, purpose: SnapshotOrigin): void {
     const { index, term } = snapshot;
     if (this.#checkpoints === null) this.#snapshots.adopt(snapshot, purpose);
     this.#port.compactLog(index);
@@ -379,7 +382,7 @@ export class StateKeeper extends Archived {
     this.#repair.end();
   }
 
-  /** Opens the present state as a snapshot. The caller must close its source. */
+  /** Opens the current state as a snapshot. The caller must close its source. */
   openSnapshot(): OpenSnapshot {
     const { stateMachine } = this.#options;
     const name = { index: stateMachine.appliedIndex(), term: this.appliedTerm };

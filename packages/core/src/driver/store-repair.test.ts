@@ -23,7 +23,7 @@ function write(cluster: Cluster, count: number): void {
   }
 }
 
-function filesOf(cluster: Cluster, member: number): readonly string[] {
+function listFiles(cluster: Cluster, member: number): readonly string[] {
   const listed = cluster.member(member).world.files.execute({ type: 'list' });
   return listed.type === 'names' ? listed.names.filter((name) => !name.endsWith('.wal')).sort() : [];
 }
@@ -33,8 +33,8 @@ function damage(cluster: Cluster, member: number): void {
   cluster.run(1);
 }
 
-/** Expects that these members are sound and have the same state. */
-function expectWhole(cluster: Cluster, members = cluster.ids): void {
+/** Asserts that these members finish repairing and converge to the same state. */
+function expectConverged(cluster: Cluster, members = cluster.ids): void {
   const isCurrent = (id: number): boolean => {
     const status = cluster.member(id).status();
     return status?.isRepairing === false && status.appliedIndex === cluster.invariants.appliedIndex;
@@ -59,16 +59,16 @@ describe.each([
     return { cluster, leader, follower: (leader % 3) + 1, third: ((leader + 1) % 3) + 1 };
   }
 
-  it('is not served, and is replaced again and again in an idle cluster', () => {
+  it('is not served, and can be repaired repeatedly in an idle cluster', () => {
     const { cluster, follower } = start(1);
     for (let round = 0; round < 3; round++) {
       damage(cluster, follower);
       const requests = [cluster.read(follower, { type: 'range', key: utf8('1') }), cluster.propose(follower, put(1))];
       expect(cluster.member(follower).status()?.isRepairing).toBe(true);
-      expectWhole(cluster);
+      expectConverged(cluster);
       expect(requests.map((id) => cluster.outcome(id))).toMatchObject([{ reason: 'NoLeader' }, { reason: 'NoLeader' }]);
       cluster.run(100_000);
-      expect(filesOf(cluster, follower)).toEqual(['damaged-store', expect.stringMatching(/^store-/)]);
+      expect(listFiles(cluster, follower)).toEqual(['damaged-store', expect.stringMatching(/^store-/)]);
     }
   });
 
@@ -81,7 +81,7 @@ describe.each([
     cluster.run(300_000);
     expect([cluster.outcome(id).type, cluster.member(follower).status()?.isRepairing]).toEqual(['applied', true]);
     cluster.network.filter = null;
-    expectWhole(cluster, [leader, follower]);
+    expectConverged(cluster, [leader, follower]);
   });
 
   it('is repaired at the only member with the longest log while the leader is down', () => {
@@ -91,18 +91,18 @@ describe.each([
     cluster.crash(leader);
     damage(cluster, follower);
     cluster.heal();
-    expectWhole(cluster, [follower, third]);
+    expectConverged(cluster, [follower, third]);
   });
 
-  it.each([true, false])('is repaired if its file is missing or cut short at a start (durable: %s)', (durable) => {
+  it.each([true, false])('is repaired if its file is missing or truncated at startup (durable: %s)', (durable) => {
     const { cluster, follower } = start(4, { durable });
     for (const type of ['remove', 'truncate'] as const) {
       cluster.crash(follower);
-      const file = filesOf(cluster, follower).findLast((name) => /^(store|snapshot)-/.test(name)) ?? '';
+      const file = listFiles(cluster, follower).findLast((name) => /^(store|snapshot)-/.test(name)) ?? '';
       cluster.member(follower).world.files.execute({ type, file, length: 40 });
       cluster.restart(follower);
       expect(cluster.runUntil(() => cluster.member(follower).status()?.isRepairing === true, SECOND_US)).toBe(true);
-      expectWhole(cluster);
+      expectConverged(cluster);
       write(cluster, 15);
     }
     cluster.transferLeadership(cluster.leader(), follower);
@@ -122,7 +122,7 @@ describe.each([
         cluster.restart(crashed);
       }
       write(cluster, 30);
-      expectWhole(cluster);
+      expectConverged(cluster);
     }
   });
 
@@ -130,12 +130,12 @@ describe.each([
     const { cluster, leader, follower } = start(5);
     damage(cluster, follower);
     damage(cluster, leader);
-    expectWhole(cluster);
+    expectConverged(cluster);
   });
 
-  it('is repaired at a start although only the lost store knew the members', () => {
+  it('is repaired at startup although only the lost store knew the members', () => {
     const { cluster, leader, follower } = start(6, { members: 4, initial: 3 });
-    // Multi-Paxos rejects the first change, while its leader takes another ballot.
+    // Multi-Paxos rejects the first change while its leader moves to a stable ballot.
     for (const change of ['add 4', 'add 4', 'promote 4']) {
       cluster.changeMembership(leader, change);
       cluster.run(500_000);
@@ -143,20 +143,20 @@ describe.each([
     for (const member of [4, follower]) {
       write(cluster, 40);
       cluster.crash(member);
-      const file = filesOf(cluster, member).find((name) => name.startsWith('store-')) ?? '';
+      const file = listFiles(cluster, member).find((name) => name.startsWith('store-')) ?? '';
       cluster.member(member).world.files.execute({ type: 'remove', file });
       cluster.restart(member);
       expect(cluster.runUntil(() => cluster.member(member).status()?.isRepairing === true, SECOND_US)).toBe(true);
-      expectWhole(cluster);
+      expectConverged(cluster);
       expect(cluster.voters(member)).toEqual([1, 2, 3, 4]);
     }
   });
 
-  it('soon stops a single member that starts without its store, although its log no longer shows that it is alone', () => {
+  it('soon stops a single member without its store, even if its log has no configuration', () => {
     const { cluster } = start(1, { members: 1, mayStop: true });
     write(cluster, 200);
     cluster.crash(1);
-    const file = filesOf(cluster, 1).find((name) => name.startsWith('store-')) ?? '';
+    const file = listFiles(cluster, 1).find((name) => name.startsWith('store-')) ?? '';
     cluster.member(1).world.files.execute({ type: 'remove', file });
     cluster.restart(1);
     cluster.run(2 * SECOND_US);
@@ -178,6 +178,6 @@ describe.each([
     cluster.run(31 * SECOND_US);
     expect(cluster.stopped.get(follower)).toMatchObject({ code: 'CorruptStore' });
     for (const id of cluster.ids) cluster.restart(id);
-    expectWhole(cluster);
+    expectConverged(cluster);
   });
 });

@@ -6,14 +6,17 @@ import { decodeConfiguration, isConfiguration } from '../consensus/configuration
 import type { Recovered } from '../consensus/replica.ts';
 import { REPLACE_MEMBER } from '../log/index.ts';
 
-/** Election timeouts without a piece of a snapshot after which a repair fails. The leader first writes the whole snapshot to a file. */
+/**
+ * A repair fails after this many election timeouts without a snapshot chunk. It is long because the leader first writes
+ * the whole snapshot to a file.
+ */
 const REPAIR_TIMEOUTS = 300;
-/** Election timeouts for which a member that may be alone waits for a leader to contact it. */
+/** Election timeouts for which a member that may have no peers waits for a leader to contact it. */
 const ALONE_TIMEOUTS = 10;
 
 /** Only tests replace these rules, one at a time. */
 export interface RepairRules {
-  /** Whether a member of a cluster of this size can be repaired. 0: it does not know its cluster. */
+  /** Whether a member of a cluster of this size can be repaired. The size is 0 if it is unknown. */
   readonly canRepair: (members: number) => boolean;
   /** Returns the lowest index of a snapshot that may replace the state. The log begins after `logStart`. */
   readonly minIndex: (logStart: number, applied: number) => number;
@@ -30,13 +33,13 @@ export function isDamage(error: unknown, isStarting: boolean): error is PolderEr
 }
 
 /** Returns the size of the newest configuration in the log, or null if it has none. */
-export function membersIn({ entries, accepted = [] }: Recovered): number | null {
+export function countMembers({ entries, accepted = [] }: Recovered): number | null {
   const newest = [...entries, ...accepted.map(({ entry }) => entry)].findLast(isConfiguration);
   return newest === undefined ? null : decodeConfiguration(newest.command).members.length;
 }
 
-/** Returns the error with which a member stops that cannot be repaired. */
-export function unrepairable(damage: PolderError): PolderError {
+/** Returns the error that stops a member whose state cannot be repaired. */
+export function unrepairableError(damage: PolderError): PolderError {
   if (damage.code !== 'CorruptStore') return damage;
   const message = `${damage.message} No other member can provide the data, so this member stops. ${REPLACE_MEMBER}`;
   return new PolderError('CorruptStore', message, { cause: damage });
@@ -46,7 +49,7 @@ export function unrepairable(damage: PolderError): PolderError {
 export class StoreRepair extends Archived {
   readonly #timeoutUs: number;
   readonly #aloneUs: number;
-  /** The lowest index of a usable snapshot. 0: no repair is in progress. */
+  /** The lowest index of a usable snapshot; 0 if no repair is in progress. */
   minIndex = 0;
   /** Whether the damaged state has been quarantined, so that a snapshot may take its name. */
   isSetAside = false;
@@ -82,7 +85,7 @@ export class StoreRepair extends Archived {
     if (hasLeader) this.#mayBeAlone = false;
     if (this.#mayBeAlone && nowUs - this.#progressUs >= this.#aloneUs) {
       const why = `This member's data is damaged (${this.#reason}). Its list names no other member, and no leader has contacted it.`;
-      throw unrepairable(new PolderError('CorruptStore', why));
+      throw unrepairableError(new PolderError('CorruptStore', why));
     }
     if (nowUs - this.#progressUs < this.#timeoutUs) return;
     const message =

@@ -1,4 +1,4 @@
-/** What waits in a driver: inputs for the next turn, records for the disk, and entries that will be applied. */
+/** The driver's queues: inputs for the next iteration, records for the disk, and entries to apply. */
 import { assert } from '../base/assert.ts';
 import { type Archive, Archived, converted, list, oneOf, pair, record, varint } from '../consensus/codecs.ts';
 import { entryCodec } from '../consensus/entry-codec.ts';
@@ -8,9 +8,9 @@ import { logRecordCodec } from '../log/index.ts';
 import type { DiskResult } from '../world/world.ts';
 import type { ClientPort } from './options.ts';
 import { SNAPSHOT_NAME_OR_NULL, type SnapshotName } from './snapshot-file.ts';
-import type { Purpose } from './snapshots.ts';
+import type { SnapshotOrigin } from './snapshots.ts';
 
-/** The inputs of a driver, which wait for its next turn. */
+/** An input that is queued for the driver's next iteration. */
 export type Input<Query> =
   | { readonly type: 'frame'; readonly from: number; readonly frame: Uint8Array }
   | { readonly type: 'disk'; readonly token: number; readonly result: DiskResult }
@@ -34,22 +34,22 @@ export function rejectEarly<Query>(input: Input<Query>, clients: ClientPort<neve
 export interface Group {
   records: LogRecord[];
   mark: Mark;
-  snapshot: { readonly snapshot: SnapshotName; readonly purpose: Purpose } | null;
+  snapshot: { readonly snapshot: SnapshotName; readonly purpose: SnapshotOrigin } | null;
 }
 
 /** Encoded as a name and a purpose. The purpose is ignored if the name is null. */
-const NAMED = converted<Group['snapshot'], [SnapshotName | null, Purpose]>(
+const RECORDED_SNAPSHOT = converted<Group['snapshot'], [SnapshotName | null, SnapshotOrigin]>(
   pair(SNAPSHOT_NAME_OR_NULL, oneOf(['peer', 'own'])),
   (named) => [named?.snapshot ?? null, named?.purpose ?? 'peer'],
   ([snapshot, purpose]) => (snapshot === null ? null : { snapshot, purpose }),
 );
-export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: NAMED });
+export const GROUP = record<Group>({ records: list(logRecordCodec), mark: varint, snapshot: RECORDED_SNAPSHOT });
 
 /**
- * Maximum size of the commands that one turn applies, counting `ENTRY_BYTES` of overhead for each. That many small puts
- * take about 20 ms.
+ * Maximum size of the commands that one iteration applies, counting `ENTRY_BYTES` of overhead for each. That many small
+ * puts take about 20 ms.
  */
-const TURN_BYTES = 128 * 1024;
+const MAX_BYTES_PER_ITERATION = 128 * 1024;
 const ENTRY_BYTES = 128;
 
 interface HeldApply {
@@ -60,14 +60,14 @@ interface HeldApply {
 const APPLY = record<HeldApply>({ entry: entryCodec, after: varint });
 
 /**
- * Applies committed entries in order, once their durability barriers have passed. A turn applies only some of them,
- * because a member that is catching up may have a hundred thousand.
+ * Applies committed entries in order, once their durability barriers have passed. An iteration applies only some of
+ * them, because a member that is catching up may have a hundred thousand.
  */
 export class Applier<Result> extends Archived {
   readonly #machine: Pick<BaseStateMachine<Result, unknown, unknown>, 'appliedIndex' | 'apply' | 'prepare'>;
   readonly #mayApply: () => boolean;
   #held: HeldApply[] = [];
-  /** Whether entries are left that the next turn can apply. */
+  /** Whether entries are left that the next iteration can apply. */
   hasMore = false;
 
   constructor(machine: BaseStateMachine<Result, never, unknown>, mayApply: () => boolean) {
@@ -80,7 +80,7 @@ export class Applier<Result> extends Archived {
     return this.#held.length === 0;
   }
 
-  /** The index of the last entry that waits; 0: there is none. */
+  /** The index of the last queued entry, or 0. */
   get lastIndex(): number {
     return this.#held.at(-1)?.entry.index ?? 0;
   }
@@ -95,7 +95,7 @@ export class Applier<Result> extends Archived {
    */
   run(persisted: Mark, isLate: () => boolean, onApplied: (entry: Entry, result: Result | null) => void): number {
     let done = 0;
-    let left = TURN_BYTES;
+    let left = MAX_BYTES_PER_ITERATION;
     this.hasMore = false;
     for (const { entry, after } of this.#held) {
       if (after > persisted || !this.#mayApply()) break;

@@ -8,7 +8,7 @@ import type { RaftLog } from './raft-log.ts';
 import type { RaftRules } from './rules.ts';
 
 /** The round number of a message that needs no reply: it only announces a new commit index. */
-export const NO_ANSWER = 0;
+export const NO_REPLY = 0;
 
 export interface AppendEntriesOptions {
   readonly context: ReplicaContext<RaftMessage>;
@@ -31,7 +31,7 @@ export class AppendEntries {
     this.#options = options;
   }
 
-  /** `cluster` is the leader's. */
+  /** `cluster` is the leader's cluster id. */
   onAppend(from: number, message: MessageOf<'append'>, cluster: number | undefined): void {
     const { context, clusterIdentity, election, log, membership, rules, isInstalling, commit } = this.#options;
     const { previousIndex, previousTerm, entries, round } = message;
@@ -52,7 +52,7 @@ export class AppendEntries {
 
     if (previousIndex > 0 || entries.length > 0) clusterIdentity.follow(cluster);
     for (const entry of entries) {
-      if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffers();
+      if (entry.index === log.firstIndex - 1 && entry.term !== log.termAt(entry.index)) throw dataDiffersError();
       if (entry.index < log.firstIndex) continue; // It is compacted, so it was committed.
       // 3. If an existing entry conflicts with a new one (same index but different terms), delete the existing entry and all that
       //    follow it (§5.3).
@@ -69,7 +69,7 @@ export class AppendEntries {
     const commitIndex = rules.followerCommit(message.commitIndex, matchIndex);
     if (commitIndex > context.commitIndex) commit(commitIndex);
 
-    if (round === NO_ANSWER && entries.length === 0) return;
+    if (round === NO_REPLY && entries.length === 0) return;
     context.sendOnceDurable(from, { type: 'appended', term: election.term, round, matchIndex });
   }
 
@@ -80,8 +80,8 @@ export class AppendEntries {
   rejectsTerm(from: number, term: number): boolean {
     const { context, election } = this.#options;
     if (term >= election.term) return false;
-    const nothing = { round: 0, previousIndex: 0, hintTerm: 0, hintIndex: 0 };
-    context.sendOnceDurable(from, { type: 'conflict', term: election.term, ...nothing });
+    const noHint = { round: 0, previousIndex: 0, hintTerm: 0, hintIndex: 0 };
+    context.sendOnceDurable(from, { type: 'conflict', term: election.term, ...noHint });
     return true;
   }
 
@@ -95,21 +95,21 @@ export class AppendEntries {
     const existing = log.termAt(index);
     if (existing === undefined) return { hintTerm: 0, hintIndex: log.lastIndex + 1 };
     if (!rules.conflicts(existing, term)) return null;
-    if (index === compactedIndex) throw dataDiffers();
+    if (index === compactedIndex) throw dataDiffersError();
     return { hintTerm: existing, hintIndex: log.firstIndexOfTerm(index) };
   }
 
   /** Step 3. Committed entries never conflict as long as all members work. */
   #truncateFrom(index: number): void {
     const { context, log, membership } = this.#options;
-    if (index <= context.commitIndex) throw dataDiffers();
+    if (index <= context.commitIndex) throw dataDiffersError();
     log.truncateFrom(index);
     membership.truncateFrom(index);
   }
 }
 
 /** Reports that members hold different committed data. No member causes that by itself, so the checkers treat it as a bug. */
-function dataDiffers(): AssertionError {
+function dataDiffersError(): AssertionError {
   const message =
     'The leader has another entry where this member has a committed one, so their data differ. Either the members were restored ' +
     'from different backups, or some from none. Then restore all of them from one file, with the same options. Or disks of other members have lost ' +

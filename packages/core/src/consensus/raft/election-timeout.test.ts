@@ -3,9 +3,9 @@ import { directoryOf, ELECTION_US, HEARTBEAT_US, sends } from '../bench.test-sup
 import { Raft, type RaftTiming } from './index.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-/** Whether a follower that hears nobody campaigns exactly at `atUs`, if the random draw returns `part` of its maximum. */
-function beginsAt(atUs: number, timing: Partial<RaftTiming>, part: number): boolean {
-  const random = { below: (_: number, bound: number) => Math.floor(bound * part) };
+/** Whether an isolated follower campaigns exactly at `atUs`, if the random source returns `fraction` of its maximum. */
+function campaignsAt(atUs: number, timing: Partial<RaftTiming>, fraction: number): boolean {
+  const random = { below: (_: number, bound: number) => Math.floor(bound * fraction) };
   const options = { member: 1, directory: directoryOf(1), members: [1, 2, 3], random, timing };
   const raft = new Raft(options, { put: () => {} });
   const log = { boot: 1, term: 0, votedFor: 0, snapshotIndex: 0, snapshotTerm: 0, snapshotFile: '', entries: [] };
@@ -23,26 +23,26 @@ function beginsAt(atUs: number, timing: Partial<RaftTiming>, part: number): bool
 
 describe('an election timeout', () => {
   it('is drawn from one to two times the configured minimum by default', () => {
-    expect(beginsAt(1_000, { electionTimeoutUs: 1_000 }, 0)).toBe(true);
-    expect(beginsAt(1_999, { electionTimeoutUs: 1_000 }, 0.999)).toBe(true);
+    expect(campaignsAt(1_000, { electionTimeoutUs: 1_000 }, 0)).toBe(true);
+    expect(campaignsAt(1_999, { electionTimeoutUs: 1_000 }, 0.999)).toBe(true);
   });
 
   it('is drawn from the configured spread, and is constant with a spread of 0', () => {
     const spread = { electionTimeoutUs: 150_000, electionSpreadUs: 5_000 };
-    expect(beginsAt(150_000, spread, 0)).toBe(true);
-    expect(beginsAt(152_500, spread, 0.5)).toBe(true);
-    expect(beginsAt(150_000, { electionTimeoutUs: 150_000, electionSpreadUs: 0 }, 0.5)).toBe(true);
+    expect(campaignsAt(150_000, spread, 0)).toBe(true);
+    expect(campaignsAt(152_500, spread, 0.5)).toBe(true);
+    expect(campaignsAt(150_000, { electionTimeoutUs: 150_000, electionSpreadUs: 0 }, 0.5)).toBe(true);
   });
 });
 
 describe('a member whose election timeout has run out', () => {
-  it('asks for pre-votes first, or raises its term at once if the rule is off, as in §5.2', () => {
-    const asks = (member: RaftBench): [boolean | undefined, string, number] => {
+  it('asks for pre-votes first, or raises its term immediately if the rule is off, as in §5.2', () => {
+    const timeOut = (member: RaftBench): [boolean | undefined, string, number] => {
       const [request] = sends(member.pass(ELECTION_US), 'requestVote', 2);
       return [request?.message.preVote, member.role, member.term];
     };
-    expect(asks(new RaftBench())).toEqual([true, 'precandidate', 0]);
-    expect(asks(new RaftBench({ rules: { asksFirst: () => false } }))).toEqual([false, 'candidate', 1]);
+    expect(timeOut(new RaftBench())).toEqual([true, 'precandidate', 0]);
+    expect(timeOut(new RaftBench({ rules: { asksFirst: () => false } }))).toEqual([false, 'candidate', 1]);
   });
 });
 

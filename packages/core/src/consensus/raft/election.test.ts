@@ -4,14 +4,14 @@ import type { RaftRules } from './index.ts';
 import type { MessageOf } from './message.ts';
 import { RaftBench, type RaftBenchOptions } from './raft-bench.test-support.ts';
 
-function ask(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<'requestVote'> {
+function voteRequest(fields: Partial<MessageOf<'requestVote'>> = {}): MessageOf<'requestVote'> {
   return { type: 'requestVote', term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4, ...fields };
 }
 
 describe('a vote', () => {
   it('is sent only once it is durable (R2, RI1)', () => {
     const member = new RaftBench({ term: 4 });
-    const effects = member.receive(2, ask());
+    const effects = member.receive(2, voteRequest());
     const [reply] = sends(effects, 'voteReply', 2);
     const vote = persists(effects, 'vote').at(-1);
     expect(vote?.record).toEqual({ type: 'vote', term: 5, votedFor: 2 });
@@ -19,10 +19,10 @@ describe('a vote', () => {
     expect(reply?.after).toBe(vote?.mark);
   });
 
-  it('of a candidate for itself counts, and lets it ask the others, only once it is durable (R2, RI1)', () => {
+  it('for itself must be durable before a candidate counts it or requests others (R2, RI1)', () => {
     const member = new RaftBench();
-    const asked = sends(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
-    expect(asked.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
+    const requests = sends(member.campaign([2]), 'requestVote').filter((send) => !send.message.preVote);
+    expect(requests.map((send) => send.after)).toEqual([member.lastMark, member.lastMark]);
     member.vote(2);
     expect(member.role).toBe('candidate');
     member.persisted(member.lastMark - 1);
@@ -34,12 +34,12 @@ describe('a vote', () => {
   it('is given to one candidate per term, also after a restart (R2, RI1)', () => {
     const grantedToThird = (rules: Partial<RaftRules>): boolean | undefined => {
       const restarted = new RaftBench({ term: 5, votedFor: 2, rules });
-      return sends(restarted.receive(3, ask()), 'voteReply')[0]?.message.granted;
+      return sends(restarted.receive(3, voteRequest()), 'voteReply')[0]?.message.granted;
     };
     expect(grantedToThird({})).toBe(false);
     expect(grantedToThird({ mayGrantVote: () => true })).toBe(true);
     const again = new RaftBench({ term: 5, votedFor: 2 });
-    expect(sends(again.receive(2, ask()), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sends(again.receive(2, voteRequest()), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it.each([
@@ -50,7 +50,7 @@ describe('a vote', () => {
   ])('goes by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
     const answer = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
       const voter = new RaftBench({ log: [1, 2, 2], rules });
-      return sends(voter.receive(2, ask({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message.granted;
+      return sends(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message.granted;
     };
     expect([answer(false), answer(true)]).toEqual([granted, granted]);
     // Voters that compared only the term or only the index would decide otherwise.
@@ -101,7 +101,7 @@ describe('a vote', () => {
 describe('a pre-vote', () => {
   it("changes neither the voter's term or vote nor the candidate's term (RI23)", () => {
     const voter = new RaftBench({ term: 4 });
-    const effects = voter.receive(2, ask({ preVote: true }));
+    const effects = voter.receive(2, voteRequest({ preVote: true }));
     expect(sends(effects, 'voteReply')[0]?.message).toMatchObject({ term: 5, granted: true });
     expect(of(effects, 'persist')).toEqual([]);
     expect(voter.term).toBe(4);
@@ -126,23 +126,23 @@ describe('a restarted member', () => {
 });
 
 describe('disruption', () => {
-  it('a member ignores a RequestVote of a higher term as long as it hears a leader (R12, RI4)', () => {
+  it('a member ignores a RequestVote of a higher term while it has a live leader (R12, RI4)', () => {
     const follower = new RaftBench({ term: 4 });
     follower.append(2);
     follower.nowUs += ELECTION_US - 1;
-    expect(follower.receive(3, ask({ term: 9 }))).toEqual([]);
+    expect(follower.receive(3, voteRequest({ term: 9 }))).toEqual([]);
     expect(follower.status()).toMatchObject({ term: 4, leader: 2 });
-    const preVote = sends(follower.receive(3, ask({ term: 5, preVote: true })), 'voteReply')[0];
+    const preVote = sends(follower.receive(3, voteRequest({ term: 5, preVote: true })), 'voteReply')[0];
     expect(preVote?.message).toMatchObject({ term: 4, granted: false });
     follower.nowUs += 1;
-    expect(sends(follower.receive(3, ask({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sends(follower.receive(3, voteRequest({ term: 9 })), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('a leader steps down for a RequestVote of a higher term only if it asked for that election (R12, RI4)', () => {
     const leader = new RaftBench().leadCommitted();
-    leader.receive(3, ask({ term: 9 }));
+    leader.receive(3, voteRequest({ term: 9 }));
     expect(leader.role).toBe('leader');
-    leader.receive(3, ask({ term: 9, transfer: true }));
+    leader.receive(3, voteRequest({ term: 9, transfer: true }));
     expect(leader.status()).toMatchObject({ role: 'follower', term: 9 });
   });
 
@@ -155,7 +155,7 @@ describe('disruption', () => {
     expect(leader.status()).toMatchObject({ role: 'follower', term: 7 });
   });
 
-  it('a leader that hears no majority for a whole time-out steps down (R11, RI5)', () => {
+  it('a leader that hears from no majority for a whole time-out steps down (R11, RI5)', () => {
     const leader = new RaftBench({ members: 5 }).leadCommitted();
     leader.pass(ELECTION_US);
     leader.appended(2);

@@ -119,9 +119,9 @@ export class Election extends Archived {
       this.#votedFor = 0;
       this.#context.persist({ type: 'vote', term, votedFor: 0 });
     }
-    const led = this.#role === 'leader';
+    const wasLeader = this.#role === 'leader';
     this.#role = 'follower';
-    if (led) {
+    if (wasLeader) {
       this.#resetDeadline();
       this.#callbacks.onDeposed();
     }
@@ -163,7 +163,7 @@ export class Election extends Archived {
     this.#context.sendOnceDurable(to, { type: 'voteReply', term: this.#term, preVote, granted });
   }
 
-  /** A member that hears a leader neither votes for others nor adopts their term (zoo rule R12). */
+  /** A member with a live leader neither votes for others nor adopts their term (zoo rule R12). */
   #disregardsVoteRequest(message: MessageOf<'requestVote'>): boolean {
     const { nowUs, timing } = this.#context;
     if (message.transfer || !this.#rules.sticksToLeader()) return false;
@@ -202,14 +202,14 @@ export class Election extends Archived {
   }
 
   /**
-   * A wrong guess does no harm, because members that hear a leader reject the pre-vote. With leases, members must wait a whole
-   * timeout: leaders count on it.
+   * A false alarm does no harm, because members with a live leader reject the pre-vote. With leases the full timeout
+   * must pass, because leaders rely on it.
    */
   #campaignSoon(): void {
     if (this.#leaseReads) return;
     const { nowUs, timing } = this.#context;
-    const campaignsUs = nowUs + drawHintDelayUs(timing, this.#options.random, this.#options.reluctance);
-    if (campaignsUs < this.#deadlineUs) this.#deadlineUs = campaignsUs;
+    const campaignAtUs = nowUs + drawHintDelayUs(timing, this.#options.random, this.#options.reluctance);
+    if (campaignAtUs < this.#deadlineUs) this.#deadlineUs = campaignAtUs;
   }
 
   /** The leader asks this member to take over (dissertation §3.10). */
@@ -257,16 +257,16 @@ export class Election extends Archived {
     return this.#rules.mayCampaign(this.#membership.mayVote(member), this.#membership.mayStillVote(member));
   }
 
-  /** A learner that hears no leader may have been removed. Members that know it answer so. */
+  /** A learner without a leader may have been removed. Members that know this reply with `removed`. */
   #askWhetherRemoved(): void {
     for (const peer of this.#membership.others) this.#context.send(peer, { type: 'register' });
   }
 
   onVoteReply(from: number, message: MessageOf<'voteReply'>): void {
-    const askedTerm = this.#role === 'precandidate' ? this.#term + 1 : this.#term;
-    const awaited = message.preVote ? this.#role === 'precandidate' : this.#role === 'candidate';
-    if (!awaited) return;
-    if (message.granted && message.term !== askedTerm) return;
+    const requestedTerm = this.#role === 'precandidate' ? this.#term + 1 : this.#term;
+    const isExpected = message.preVote ? this.#role === 'precandidate' : this.#role === 'candidate';
+    if (!isExpected) return;
+    if (message.granted && message.term !== requestedTerm) return;
     this.#votes.count(from, message.granted);
     if (!this.#isElected()) return;
     if (message.preVote) this.#startElection(false);
@@ -317,7 +317,7 @@ export class Election extends Archived {
 /** The replies in one election or pre-vote. A voter counts once, however often it replies (zoo rule R4). */
 class Votes extends Archived {
   #granted = new Map<number, boolean>();
-  /** The candidate's own vote counts only once this mark is durable, like every other vote (zoo rule R2). */
+  /** The candidate's own vote counts only once this write is durable, like every other vote (zoo rule R2). */
   #ownMark: Mark = 0;
 
   begin(): void {

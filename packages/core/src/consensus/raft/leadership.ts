@@ -9,7 +9,7 @@ import { CHEAP_RETRANSMISSION_BYTES } from '../retransmission-timer.ts';
 import { type SnapshotRead, SnapshotSender } from '../snapshot-sender.ts';
 import { DEFAULT_SNAPSHOT_TRANSFER } from '../snapshot-transfer.ts';
 import { commandBytes } from '../window.ts';
-import { NO_ANSWER } from './append-entries.ts';
+import { NO_REPLY } from './append-entries.ts';
 import type { Election } from './election.ts';
 import type { Membership } from './membership.ts';
 import type { MessageOf, RaftMessage } from './message.ts';
@@ -20,7 +20,7 @@ import type { RaftOptions, RaftRules } from './rules.ts';
 const APPEND_ENTRIES_MAX = 1024;
 const APPEND_BYTES_MAX = 1024 * 1024;
 const UNCOMMITTED_BYTES_MAX = 64 * 1024 * 1024;
-/** News of a commit waits for the next message, but at most a heartbeat interval divided by this. */
+/** A new commit index is piggybacked on the next message, but waits at most a heartbeat interval divided by this. */
 const NOTICES_PER_HEARTBEAT = 20;
 
 export interface LeadershipOptions {
@@ -50,10 +50,7 @@ export class Leadership extends Archived implements ReadLeader {
   readonly #log: RaftLog;
   readonly #membership: Membership;
   readonly #rules: RaftRules;
-  /**
-   * How long the replies of a majority to one round prevent the election of another leader. This is a tenth less than followers wait, in
-   * case their clocks run faster. 0 if leases are off.
-   */
+  /** The lease duration: a tenth less than the election timeout, to allow for clock drift. 0 if leases are off. */
   readonly #leaseUs: number;
   readonly #sender: SnapshotSender<RaftMessage>;
   #progress = new Map<number, Progress>();
@@ -64,22 +61,22 @@ export class Leadership extends Archived implements ReadLeader {
     readonly lastIndex: number;
     readonly withEntries: boolean;
   } | null = null;
-  /** Number of the newest round. A majority that answers it confirms that this member led when the round began. */
-  round = NO_ANSWER + 1;
+  /** The current heartbeat round. Replies from a majority confirm that this member led when the round began. */
+  round = NO_REPLY + 1;
   #quorumDeadlineUs = 0;
-  /** When to tell every peer what is committed. 0 if they all know. */
+  /** When to announce the commit index to every peer. 0 if they all have it. */
   #noticeDeadlineUs = 0;
   /** No other leader can be elected before this time. 0 if this is not known, or leases are off. */
   #leaseUntilUs = 0;
-  /** Rounds that no majority has answered yet. Used for leases. */
+  /** Rounds that no majority has acknowledged yet. Used for leases. */
   #rounds: Round[] = [];
   /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
   #changeId = 0;
-  /** The member that shall lead next. 0 if no transfer is in progress. */
+  /** The target of the leadership transfer, or 0 if none is in progress. */
   #transferTo = 0;
   #transferDeadlineUs = 0;
   /** The member that was asked to campaign in the transfer in progress, or 0. */
-  #askedToCampaign = 0;
+  #timeoutNowSentTo = 0;
   /** Whether any member was asked to campaign in this term. That message may still arrive, however late. */
   #transferSent = false;
 
@@ -166,13 +163,14 @@ export class Leadership extends Archived implements ReadLeader {
   // ── "If last log index ≥ nextIndex for a follower: send AppendEntries RPC" (§5.3) ─────────────────────────
 
   /**
-   * Sends to each peer what its window allows, and announces new rounds at once. A new commit index is announced at once only to a peer
-   * whose client waits for it. To others it goes with the next message, or after a while, since each message wakes a process.
+   * Sends each peer what its window allows, and announces new rounds immediately. A new commit index is announced
+   * immediately only to a peer with a waiting client. Others get it with the next message or after a short delay, since
+   * each message wakes a process.
    */
   replicate(): void {
     const { nowUs, timing } = this.#context;
-    const patienceUs = Math.ceil(timing.heartbeatUs / NOTICES_PER_HEARTBEAT);
-    const tellsAll = patienceUs === 0 || (this.#noticeDeadlineUs !== 0 && nowUs >= this.#noticeDeadlineUs);
+    const maxDelayUs = Math.ceil(timing.heartbeatUs / NOTICES_PER_HEARTBEAT);
+    const isNoticeDue = maxDelayUs === 0 || (this.#noticeDeadlineUs !== 0 && nowUs >= this.#noticeDeadlineUs);
     let isWaiting = false;
     for (const progress of this.#progress.values()) {
       while (progress.state !== 'snapshot' && progress.nextIndex <= this.#log.lastIndex) {
@@ -182,15 +180,18 @@ export class Leadership extends Archived implements ReadLeader {
       const hasNewRound = progress.sentRound < this.round;
       const hasNewCommit = progress.state === 'replicate' && progress.sentCommit < this.#context.commitIndex;
       if (hasNewRound) this.#sendAppend(progress, false);
-      else if (hasNewCommit && (tellsAll || progress.awaitsCommit)) this.#sendAppend(progress, false, NO_ANSWER);
+      else if (hasNewCommit && (isNoticeDue || progress.awaitsCommit)) this.#sendAppend(progress, false, NO_REPLY);
       else if (hasNewCommit) isWaiting = true;
     }
     if (!isWaiting) this.#noticeDeadlineUs = 0;
-    else if (this.#noticeDeadlineUs === 0) this.#noticeDeadlineUs = nowUs + patienceUs;
-    if (this.#transferTo !== 0) this.#askToCampaign();
+    else if (this.#noticeDeadlineUs === 0) this.#noticeDeadlineUs = nowUs + maxDelayUs;
+    if (this.#transferTo !== 0) this.#sendTimeoutNow();
   }
 
-  /** "Repeat during idle periods to prevent election timeouts" (§5.2). Also repeats unanswered probes and resumes stalled snapshots. */
+  /**
+   * "Repeat during idle periods to prevent election timeouts" (§5.2). Also retransmits probes and resumes stalled
+   * snapshots.
+   */
   heartbeat(): void {
     const suspectsLoss = [...this.#progress.values()].some(({ doubtRound }) => doubtRound > this.round);
     if (this.#leaseUs > 0 || suspectsLoss) this.startRound();
@@ -202,7 +203,7 @@ export class Leadership extends Archived implements ReadLeader {
     }
   }
 
-  /** Copies of a large probe would congest a slow link. An empty probe finds out just as well where the logs agree. */
+  /** Copies of a large probe would congest a slow link. An empty probe finds the match point just as well. */
   #isCheapProbe({ nextIndex }: Progress): boolean {
     if (nextIndex < this.#log.firstIndex) return true;
     return commandBytes(this.#log.slice(nextIndex, APPEND_ENTRIES_MAX, APPEND_BYTES_MAX)) <= CHEAP_RETRANSMISSION_BYTES;
@@ -216,25 +217,25 @@ export class Leadership extends Archived implements ReadLeader {
       progress.become('snapshot', progress.nextIndex);
       this.#sender.start(progress.peer);
     }
-    const replicates = progress.state !== 'snapshot' && previousTerm !== undefined;
-    if (!replicates || previousTerm === undefined) {
+    const canReplicate = progress.state !== 'snapshot' && previousTerm !== undefined;
+    if (!canReplicate || previousTerm === undefined) {
       // This heartbeat claims nothing about the log.
       previousIndex = 0;
       previousTerm = 0;
     }
-    const message = this.#appendFor({ previousIndex, previousTerm, round }, withEntries && replicates);
+    const message = this.#buildAppend({ previousIndex, previousTerm, round }, withEntries && canReplicate);
     const { entries } = message;
     const last = entries.at(-1);
     if (progress.state === 'probe') progress.probing = true;
     else if (last !== undefined) progress.onSent(last.index, commandBytes(entries));
-    if (round !== NO_ANSWER) progress.sentRound = round;
+    if (round !== NO_REPLY) progress.sentRound = round;
     progress.sentCommit = this.#context.commitIndex;
     progress.awaitsCommit = false;
     // The message need not wait for this member's disk: the leader counts its own copy only once durable (dissertation §10.2.1).
     this.#context.send(progress.peer, message);
   }
 
-  #appendFor(
+  #buildAppend(
     { previousIndex, previousTerm, round }: Pick<MessageOf<'append'>, 'previousIndex' | 'previousTerm' | 'round'>,
     withEntries: boolean,
   ): MessageOf<'append'> {
@@ -258,7 +259,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   /** "If successful: update nextIndex and matchIndex for follower" (§5.3). */
   onAppended(from: number, message: MessageOf<'appended'>): void {
-    const progress = this.#heard(from, message.round);
+    const progress = this.#recordResponse(from, message.round);
     if (progress === undefined || message.round < progress.trustedRound) return;
     assert(message.matchIndex <= this.#log.lastIndex, 'a follower acknowledges what it was sent');
     progress.onMatch(message.matchIndex);
@@ -275,7 +276,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   /** "If AppendEntries fails because of log inconsistency: decrement nextIndex and retry" (§5.3), a whole term at a time. */
   onConflict(from: number, message: MessageOf<'conflict'>): void {
-    const progress = this.#heard(from, message.round);
+    const progress = this.#recordResponse(from, message.round);
     if (progress === undefined) return;
     const { previousIndex, hintIndex, hintTerm } = message;
     if (progress.state === 'snapshot') return;
@@ -287,22 +288,22 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   /**
-   * Whether the peer has lost entries that it had confirmed. A late rejection looks the same (zoo rule R7), so the leader begins a new
-   * round. A rejection that answers it was sent after the confirmation had arrived.
+   * Whether the peer has lost entries that it had acknowledged. A stale rejection looks the same (zoo rule R7), so the
+   * leader starts a new round: a rejection in that round must be newer than the acknowledgement.
    */
   #hasLost(progress: Progress, { round, previousIndex, hintIndex }: MessageOf<'conflict'>): boolean {
     // This reply was about an older term, not about an entry.
     if (previousIndex === 0) return false;
     if (progress.isQuiet && progress.doubtRound === 0) progress.doubtRound = this.round + 1;
     if (progress.doubtRound === 0 || round < progress.doubtRound) return false;
-    this.#context.put(lostEntries(progress, Math.min(hintIndex, previousIndex)));
-    // The peer counts for no majority until it has the entries again (SPEC.md, "Lost confirmations").
+    this.#context.put(lostEntriesWarning(progress, Math.min(hintIndex, previousIndex)));
+    // The peer counts towards no majority until it has the entries again (SPEC.md, "Lost confirmations").
     progress.forget();
     return true;
   }
 
-  /** Notes that the peer answered. Returns undefined if it is not in this leader's configuration. */
-  #heard(from: number, round: number): Progress | undefined {
+  /** Records a response from the peer. Returns undefined if it is not in this leader's configuration. */
+  #recordResponse(from: number, round: number): Progress | undefined {
     const progress = this.#progress.get(from);
     if (progress === undefined) return undefined;
     progress.active = true;
@@ -324,7 +325,7 @@ export class Leadership extends Archived implements ReadLeader {
     for (let committed = this.#context.commitIndex + 1; committed <= index; committed++) {
       const { origin, command } = this.#log.entryAt(committed);
       this.#uncommittedBytes -= command.length;
-      // An entry of no client may change the membership, which every member should know at once.
+      // An entry without an origin may change the membership, which every member should learn immediately.
       const waiting = origin === null ? this.#progress.keys() : [origin.member];
       for (const peer of waiting) this.onClientOf(peer);
     }
@@ -339,7 +340,7 @@ export class Leadership extends Archived implements ReadLeader {
 
   // ── confirming that this member still leads (§8; dissertation §6.2, §6.4) ─────────────────────────────────
 
-  /** A client of the peer waits until the peer has applied what is committed. */
+  /** Records that a client of the peer is waiting for the commit index. */
   onClientOf(peer: number): void {
     const progress = this.#progress.get(peer);
     if (progress !== undefined) progress.awaitsCommit = true;
@@ -350,7 +351,7 @@ export class Leadership extends Archived implements ReadLeader {
     if (this.#leaseUs > 0) this.#rounds.push({ round: this.round, sentUs: this.#context.nowUs });
   }
 
-  /** The newest round that a majority has answered. */
+  /** The newest round that a majority has acknowledged. */
   get confirmedRound(): number {
     return this.#membership.electorate.reached('read', (member) =>
       member === this.#context.member ? this.round : (this.#progress.get(member)?.round ?? 0),
@@ -376,19 +377,22 @@ export class Leadership extends Archived implements ReadLeader {
       this.#rounds.shift();
       this.#leaseUntilUs = this.#rules.leaseFromUs(next.sentUs, this.#context.nowUs) + this.#leaseUs;
     }
-    const transfers = this.#transferTo !== 0 || this.#transferSent;
-    if (transfers && !this.#rules.keepsLeaseInTransfer()) this.#leaseUntilUs = 0;
+    const isTransferring = this.#transferTo !== 0 || this.#transferSent;
+    if (isTransferring && !this.#rules.keepsLeaseInTransfer()) this.#leaseUntilUs = 0;
   }
 
-  /** A leader that hears no majority steps down, so that its clients look for another one (dissertation §6.2). */
+  /**
+   * CheckQuorum: a leader without a responsive majority steps down, so that its clients look for another one
+   * (dissertation §6.2).
+   */
   #checkQuorum(): void {
     this.#quorumDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
-    const hearsMajority = this.#membership.electorate.agrees(
+    const hasQuorum = this.#membership.electorate.agrees(
       'lead',
       (member) => member === this.#context.member || this.#progress.get(member)?.active === true,
     );
     for (const progress of this.#progress.values()) progress.active = false;
-    if (!hearsMajority && this.#rules.checksQuorum()) this.#options.election.stepDown();
+    if (!hasQuorum && this.#rules.checksQuorum()) this.#options.election.stepDown();
   }
 
   // ── membership changes (§6; dissertation §4) ──────────────────────────────────────────────────────────────
@@ -414,13 +418,13 @@ export class Leadership extends Archived implements ReadLeader {
     this.#appendEntry(null, encodeConfiguration(configuration));
   }
 
-  /** Called when a change is complete. `before` is the commit index before that. */
+  /** Called when a membership change is complete. `before` is the previous commit index. */
   onConfigurationCommitted(before: number): void {
     if (this.#changeId !== 0) {
       this.#context.put({ type: 'changed', id: this.#changeId, index: this.#membership.latestIndex });
       this.#changeId = 0;
     }
-    // If this message is lost, the removed member asks the others once it misses its leader.
+    // If this message is lost, the removed member asks its peers after its election timeout.
     for (const peer of this.#membership.leftSince(before)) this.#context.send(peer, { type: 'removed' });
     if (!this.#membership.mayVote(this.#context.member)) this.#stepDownAsNonVoter();
   }
@@ -441,19 +445,22 @@ export class Leadership extends Archived implements ReadLeader {
     return voters.sort((a, b) => b.matchIndex - a.matchIndex).map(({ peer }) => peer);
   }
 
-  /** Gives up after an election timeout. Does nothing if `to` is no voting peer. */
+  /**
+   * Starts a leadership transfer, which is abandoned after an election timeout. Does nothing unless `to` is a voting
+   * peer.
+   */
   transfer(to: number): void {
     if (!this.#membership.mayVote(to) || !this.#progress.has(to)) return;
     this.#transferTo = to;
     this.#transferDeadlineUs = this.#context.nowUs + this.#context.timing.electionTimeoutUs;
-    this.#askedToCampaign = 0;
+    this.#timeoutNowSentTo = 0;
   }
 
   /** Asks the next leader to campaign, once it has every entry. */
-  #askToCampaign(): void {
+  #sendTimeoutNow(): void {
     const progress = defined(this.#progress.get(this.#transferTo), 'the target is a peer');
-    if (this.#askedToCampaign === this.#transferTo || progress.matchIndex < this.#log.lastIndex) return;
-    this.#askedToCampaign = this.#transferTo;
+    if (this.#timeoutNowSentTo === this.#transferTo || progress.matchIndex < this.#log.lastIndex) return;
+    this.#timeoutNowSentTo = this.#transferTo;
     this.#transferSent = true;
     this.#context.send(this.#transferTo, { type: 'timeoutNow', term: this.#term });
   }
@@ -473,7 +480,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 
   onSnapshotReply(from: number, message: MessageOf<'snapshotReply'>): void {
-    const progress = this.#heard(from, NO_ANSWER);
+    const progress = this.#recordResponse(from, NO_REPLY);
     if (!message.installed) return this.#sender.onReply(from, message.index, message.nextOffset);
     this.#sender.end(from);
     if (progress?.state !== 'snapshot') return;
@@ -481,7 +488,10 @@ export class Leadership extends Archived implements ReadLeader {
     this.#become(progress, 'probe');
   }
 
-  /** Keeps the entries after a snapshot until its receiver has caught up, within a limit. Otherwise it would need the next one at once. */
+  /**
+   * Limits compaction: keeps the entries after a snapshot, up to a size limit, until its receiver has caught up.
+   * Otherwise the receiver would immediately need another snapshot.
+   */
   mayForget(through: number): number {
     const { index, maxBytes } = this.#sender.needs(through, (peer) => this.#progress.get(peer)?.matchIndex);
     const needed = this.#rules.mayForget(through, index);
@@ -497,7 +507,7 @@ export class Leadership extends Archived implements ReadLeader {
     this.#quorumDeadlineUs = field(varint, this.#quorumDeadlineUs);
     this.#noticeDeadlineUs = field(varint, this.#noticeDeadlineUs);
     this.#changeId = field(varint, this.#changeId);
-    this.#askedToCampaign = field(varint, this.#askedToCampaign);
+    this.#timeoutNowSentTo = field(varint, this.#timeoutNowSentTo);
     this.#transferSent = field(bool, this.#transferSent);
     this.#leaseUntilUs = field(varint, this.#leaseUntilUs);
     this.#rounds = field(list(ROUND), this.#rounds);
@@ -506,7 +516,7 @@ export class Leadership extends Archived implements ReadLeader {
   }
 }
 
-function lostEntries({ peer, matchIndex }: Progress, from: number): Effect<never> {
+function lostEntriesWarning({ peer, matchIndex }: Progress, from: number): Effect<never> {
   const message =
     `Member ${peer} has lost log entries from index ${from} on, although it had confirmed all up to ${matchIndex}: its disk ` +
     'did not keep what it had synced. The leader sends them again. Until then the cluster tolerates one failure less. ' +

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { ELECTION_US, HEARTBEAT_US, of, sends } from '../bench.test-support.ts';
 import { RaftBench } from './raft-bench.test-support.ts';
 
-/** A leader of three that has heard member 2 answer its newest round. */
-function leased(): RaftBench {
+/** Returns the leader of a three-member cluster whose newest round member 2 has acknowledged. */
+function leaderWithLease(): RaftBench {
   const leader = new RaftBench({ leaseReads: true }).leadCommitted();
   leader.pass(HEARTBEAT_US);
   leader.appended(2);
@@ -18,8 +18,8 @@ describe('lease reads', () => {
     expect(of(leader.read(1), 'readReady')).toEqual([]);
   });
 
-  it('a leader answers reads at once if a majority has just answered it (RI30)', () => {
-    const leader = leased();
+  it('a leader serves reads immediately if a majority has just acknowledged a round (RI30)', () => {
+    const leader = leaderWithLease();
     const effects = leader.read(1);
     expect(of(effects, 'readReady')).toMatchObject([{ id: 1, index: leader.commitIndex }]);
     expect(sends(effects, 'append')).toEqual([]);
@@ -36,7 +36,7 @@ describe('lease reads', () => {
   });
 
   it('a leader that has asked another member to campaign has no lease for the rest of its term (R25, RI30)', () => {
-    const leader = leased();
+    const leader = leaderWithLease();
     leader.appended(3);
     leader.step({ type: 'control', command: { type: 'transferLeadership', to: 2 } });
     expect(leader.sent('timeoutNow')).toHaveLength(1);
@@ -49,7 +49,7 @@ describe('lease reads', () => {
   });
 
   it('a member votes for nobody within an election time-out after it started (R25, RI30)', () => {
-    const asked = {
+    const voteRequest = {
       type: 'requestVote',
       term: 9,
       preVote: true,
@@ -59,9 +59,9 @@ describe('lease reads', () => {
     } as const;
     const started = new RaftBench({ leaseReads: true });
     started.nowUs = ELECTION_US - 1;
-    expect(sends(started.receive(2, asked), 'voteReply')[0]?.message.granted).toBe(false);
+    expect(sends(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(false);
     started.nowUs = ELECTION_US;
-    expect(sends(started.receive(2, asked), 'voteReply')[0]?.message.granted).toBe(true);
+    expect(sends(started.receive(2, voteRequest), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
   it('a member that answered a leader votes for nobody within an election time-out, even if its term has risen (R25, RI30)', () => {

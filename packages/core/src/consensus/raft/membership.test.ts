@@ -19,8 +19,8 @@ const add = (id: number): MembershipChange => ({
   context: NOTHING,
 });
 
-/** Adds a learner before its process runs, which reserves its place. */
-const keep = (id: number): MembershipChange => ({
+/** Adds a learner before its process runs, which reserves its member ID. */
+const reserve = (id: number): MembershipChange => ({
   type: 'addLearner',
   id,
   directory: RESERVED_FOR_VOTER,
@@ -31,7 +31,7 @@ function change(bench: RaftBench, id: number, ...changes: readonly MembershipCha
   return bench.step({ type: 'change', id, changes });
 }
 
-/** Returns the outcomes of changes. */
+/** Returns the outcome of change `id`. */
 function outcome(bench: RaftBench, id: number): string {
   const [done] = of(bench.effects, 'changed').filter((effect) => effect.id === id);
   const [rejected] = of(bench.effects, 'rejected').filter((effect) => effect.id === id);
@@ -43,17 +43,17 @@ function ids(configuration: Configuration): string {
 }
 
 /** Makes everything in the leader's log durable here and at these peers. */
-function stored(bench: RaftBench, ...peers: readonly number[]): void {
+function persistAndAck(bench: RaftBench, ...peers: readonly number[]): void {
   bench.persisted();
   for (const peer of peers) bench.appended(peer);
 }
 
-/** A leader, member 1 of three, with learners. */
+/** Returns member 1 as the leader of three voters and the given learners. */
 function leaderWith(...learners: readonly number[]): RaftBench {
   const bench = new RaftBench().leadCommitted();
   learners.forEach((learner, i) => {
     change(bench, 100 + i, add(learner));
-    stored(bench, 2, 3);
+    persistAndAck(bench, 2, 3);
     bench.appended(learner);
   });
   return bench;
@@ -75,9 +75,9 @@ describe('a change of membership', () => {
     const leader = new RaftBench({ log: [1, 1] }).lead();
     change(leader, 1, add(4));
     expect(outcome(leader, 1)).toBe('ChangeUnderWay');
-    stored(leader, 2);
+    persistAndAck(leader, 2);
     change(leader, 2, add(4));
-    stored(leader, 2);
+    persistAndAck(leader, 2);
     expect(outcome(leader, 2)).toBe('changed');
   });
 
@@ -88,7 +88,7 @@ describe('a change of membership', () => {
     expect([outcome(leader, 1), outcome(leader, 2)]).toEqual(['under way', 'ChangeUnderWay']);
   });
 
-  it('is refused and appends nothing if it does not fit the configuration', () => {
+  it('is rejected and appends nothing if it is invalid for the configuration', () => {
     const leader = new RaftBench().leadCommitted();
     const { lastIndex } = leader;
     change(leader, 1, { type: 'promote', id: 9 });
@@ -98,7 +98,7 @@ describe('a change of membership', () => {
   it('does not promote a learner that lags, since commits would have to wait for it', () => {
     const leader = leaderWith(4);
     for (let id = 1; id <= 1100; id++) leader.propose(1000 + id);
-    stored(leader, 2, 3);
+    persistAndAck(leader, 2, 3);
     change(leader, 9001, { type: 'promote', id: 4 });
     expect(outcome(leader, 9001)).toBe('LearnerBehind');
     leader.appended(4);
@@ -109,7 +109,7 @@ describe('a change of membership', () => {
   it('does not promote a learner that lacks a few large entries (RI40)', () => {
     const leader = leaderWith(4);
     for (let id = 1; id <= 3; id++) leader.propose(1000 + id, 'x'.repeat(700_000));
-    stored(leader, 2, 3);
+    persistAndAck(leader, 2, 3);
     change(leader, 1, { type: 'promote', id: 4 });
     expect(outcome(leader, 1)).toBe('LearnerBehind');
     leader.receive(4, { type: 'appended', term: leader.term, round: 1, matchIndex: leader.lastIndex - 1 });
@@ -120,7 +120,7 @@ describe('a change of membership', () => {
   it('does not promote a learner that needs a snapshot (RI40)', () => {
     const leader = leaderWith(4);
     leader.propose(1000);
-    stored(leader, 2, 3);
+    persistAndAck(leader, 2, 3);
     leader.step({ type: 'compacted', index: leader.lastIndex, term: leader.term, through: leader.lastIndex });
     change(leader, 1, { type: 'promote', id: 4 });
     expect(outcome(leader, 1)).toBe('LearnerBehind');
@@ -129,7 +129,7 @@ describe('a change of membership', () => {
   it('does not promote a learner that has acknowledged nothing, however short the log', () => {
     const leader = new RaftBench().leadCommitted();
     change(leader, 1, add(4));
-    stored(leader, 2, 3);
+    persistAndAck(leader, 2, 3);
     change(leader, 2, { type: 'promote', id: 4 });
     expect(outcome(leader, 2)).toBe('LearnerBehind');
   });
@@ -146,17 +146,17 @@ describe('a change of membership', () => {
     );
     const joint = leader.lastIndex;
     // These three are a majority of the five new voters, but not of the old ones.
-    stored(leader, 4, 5);
+    persistAndAck(leader, 4, 5);
     expect(leader.commitIndex).toBeLessThan(joint);
     leader.appended(2);
     expect(leader.commitIndex).toBe(joint);
     expect(ids(leader.status().configuration)).toBe('1v 4v 5v');
     expect(outcome(leader, 1)).toBe('under way');
-    stored(leader, 4);
+    persistAndAck(leader, 4);
     expect(outcome(leader, 1)).toBe('changed');
   });
 
-  it('in progress, lets only a candidate with both majorities win (R14, RI25)', () => {
+  it('requires both majorities for an election while it is in progress (R14, RI25)', () => {
     const joint = applyChanges(initialConfiguration([1, 2, 3]), [
       { type: 'remove', id: 2 },
       { type: 'remove', id: 3 },
@@ -175,14 +175,14 @@ describe('a change of membership', () => {
   it('is finished by the next leader (R14, RI25)', () => {
     const leader = leaderWith(4);
     const joint = applyChanges(leader.status().configuration, [{ type: 'promote', id: 4 }]);
-    const heir = new RaftBench({ member: 2 });
-    heir.append(1, { entries: [configurationEntry(1, heir.term, joint)] });
-    heir.campaign([1, 3]);
-    heir.persisted();
-    for (const voter of [1, 3, 4]) heir.vote(voter);
-    expect(heir.role).toBe('leader');
-    stored(heir, 1, 3, 4);
-    expect(ids(heir.status().configuration)).toBe('1v 2v 3v 4v');
+    const nextLeader = new RaftBench({ member: 2 });
+    nextLeader.append(1, { entries: [configurationEntry(1, nextLeader.term, joint)] });
+    nextLeader.campaign([1, 3]);
+    nextLeader.persisted();
+    for (const voter of [1, 3, 4]) nextLeader.vote(voter);
+    expect(nextLeader.role).toBe('leader');
+    persistAndAck(nextLeader, 1, 3, 4);
+    expect(ids(nextLeader.status().configuration)).toBe('1v 2v 3v 4v');
   });
 
   it('is undone when its entry is truncated (R14, RI26)', () => {
@@ -217,22 +217,22 @@ describe('a change of membership', () => {
   });
 });
 
-describe('the first members of a cluster', () => {
+describe('the initial members of a cluster', () => {
   it("are written to the log by the first leader, so editing a member's list between two starts changes nothing (R14, RI33)", () => {
     const leader = new RaftBench().lead();
-    const [opening] = persists(leader.effects, 'entry').map(({ record }) => record.type === 'entry' && record.entry);
-    if (opening === undefined || opening === false) throw new Error('a leader opens its term with an entry');
+    const [initialEntry] = persists(leader.effects, 'entry').map(({ record }) => record.type === 'entry' && record.entry);
+    if (initialEntry === undefined || initialEntry === false) throw new Error('a leader opens its term with an entry');
     const edited = new RaftBench({ member: 2, members: 5 });
-    edited.append(1, { term: opening.term, entries: [opening] });
+    edited.append(1, { term: initialEntry.term, entries: [initialEntry] });
     expect(ids(edited.status().configuration)).toBe('1v 2v 3v');
-    // Once is enough.
+    // The next leader does not write the configuration again.
     edited.campaign([1]);
     edited.persisted();
     edited.vote(1);
     expect(edited.status()).toMatchObject({ role: 'leader', lastIndex: 2, configurationIndex: 1 });
   });
 
-  it('do not learn from a member with an edited list that they were removed (R14, RI33)', () => {
+  it('are not reported as removed by a member with an edited list (R14, RI33)', () => {
     const effects: Effect<RaftMessage>[] = [];
     const random = { below: () => 0 };
     const edited = new Raft({ member: 3, members: [1, 3], directory: 103, random }, { put: (e) => effects.push(e) });
@@ -247,8 +247,8 @@ describe('the first members of a cluster', () => {
   });
 });
 
-describe('a first member that restarts with a list of all present members', () => {
-  it('hears those that were added later (RI33)', () => {
+describe('an initial member that restarts with a list of all current members', () => {
+  it('accepts messages from members that were added later (RI33)', () => {
     const entries = [configurationEntry(1, 1, applyChanges(initialConfiguration([1, 2, 3]), [add(4)]))];
     const bound = new Map([2, 3].map((id) => [id, directoryOf(id)]));
     const restarted = new RaftBench({ members: 4, entries, directories: bound });
@@ -260,7 +260,7 @@ describe('a leader that removes itself', () => {
   it('leads without counting itself until the change is committed, then hands over and stops (R16, RI27)', () => {
     const leader = new RaftBench().leadCommitted();
     change(leader, 1, { type: 'remove', id: 1 });
-    stored(leader, 2, 3);
+    persistAndAck(leader, 2, 3);
     expect(leader.status().configuration.joint).toBe(false);
     leader.persisted();
     // One of the voters 2 and 3 is no majority, and this member's own copy does not count.
@@ -303,7 +303,7 @@ describe('a member that was removed', () => {
     expect(effects.map((effect) => effect.type === 'send' && effect.message.type)).toEqual(['removed']);
   });
 
-  it('is still heard while the removal may be undone (RI28)', () => {
+  it('still has its messages accepted while the removal may be undone (RI28)', () => {
     const bench = new RaftBench();
     bench.append(2, { entries: [configurationEntry(1, bench.term, removedThree)] });
     const effects = bench.receive(3, {
@@ -321,12 +321,12 @@ describe('a member that was removed', () => {
     expect(of(new RaftBench().receive(2, { type: 'removed' }), 'stop')[0]?.code).toBe('Removed');
   });
 
-  it('does not believe it of a process that founded another cluster in an empty directory (R26, RI28)', () => {
+  it('ignores a removal notice from a wiped process that bootstrapped another cluster (R26, RI28)', () => {
     const effects = new RaftBench().step({ type: 'receive', from: 2, directory: 999, message: { type: 'removed' } });
     expect(effects).toEqual([]);
   });
 
-  it('asks the others if it is a learner that hears no leader, without raising its term (RI28)', () => {
+  it('asks the others if it is a learner without a leader, without raising its term (RI28)', () => {
     const bench = new RaftBench();
     const learner = leaveJoint(applyChanges(initialConfiguration([1, 2, 3]), [{ type: 'demote', id: 1 }]));
     bench.append(2, { entries: [configurationEntry(1, bench.term, learner)], commitIndex: 1 });
@@ -336,17 +336,17 @@ describe('a member that was removed', () => {
     expect(new Set(sends(effects, 'register').map(({ to }) => to))).toEqual(new Set([2, 3]));
   });
 
-  it('a reserved place has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
+  it('a reserved member ID has no vote, and belongs to the first directory that claims it (R26, RI29)', () => {
     const leader = new RaftBench().leadCommitted();
-    change(leader, 1, keep(4));
-    stored(leader, 2);
+    change(leader, 1, reserve(4));
+    persistAndAck(leader, 2);
     expect([outcome(leader, 1), ids(leader.status().configuration)]).toEqual(['changed', '1v 2v 3v 4']);
-    // A process that has not claimed the place yet is ignored, but not rejected.
+    // A process that has not claimed the ID yet is ignored, but not rejected.
     expect(sends(leader.appended(4), 'refused')).toEqual([]);
     change(leader, 2, { type: 'promote', id: 4 });
     expect(outcome(leader, 2)).toBe('InvalidChange');
     change(leader, 3, { type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING });
-    stored(leader, 2);
+    persistAndAck(leader, 2);
     expect(outcome(leader, 3)).toBe('changed');
     change(leader, 4, { type: 'promote', id: 4 });
     expect(outcome(leader, 4)).toBe('LearnerBehind');
@@ -357,18 +357,18 @@ describe('a member that was removed', () => {
     expect(outcome(leader, 6)).toBe('under way');
   });
 
-  it('a leader is heard by a member that has missed who got the reserved place (RI29)', () => {
-    const kept = applyChanges(initialConfiguration([1, 2, 3]), [keep(4)]);
+  it('a member follows a leader even if it missed that leader’s claim of a reserved ID (RI29)', () => {
+    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
     const bench = new RaftBench();
-    bench.append(2, { term: 1, entries: [configurationEntry(1, 1, kept)], commitIndex: 1 });
-    const claimed = applyChanges(kept, [{ type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING }]);
+    bench.append(2, { term: 1, entries: [configurationEntry(1, 1, reserved)], commitIndex: 1 });
+    const claimed = applyChanges(reserved, [{ type: 'claim', id: 4, directory: directoryOf(4), context: NOTHING }]);
     const entries = [configurationEntry(2, 1, claimed)];
     expect(bench.receive(4, { type: 'readIndex', boot: 1, batch: 1 })).toEqual([]);
     bench.append(4, { term: 2, previousIndex: 1, previousTerm: 1, entries });
     expect(bench.status()).toMatchObject({ leader: 4, term: 2, lastIndex: 2 });
   });
 
-  it('only one directory may use the number of an added member (R26, RI29)', () => {
+  it('only one directory may use the ID of an added member (R26, RI29)', () => {
     const leader = leaderWith(4);
     const effects = leader.step({
       type: 'receive',
@@ -398,14 +398,14 @@ describe('a member that joins a running cluster', () => {
     expect(ids(bench.status().configuration)).toBe('1v 2v 3v 4');
   });
 
-  it('stops if another directory has its number, even that of a first member (R26, RI29)', () => {
+  it('stops if another directory has its ID, even an initial member’s (R26, RI29)', () => {
     const bench = joiner();
     const configuration = initialConfiguration([1, 2, 4]);
     const effects = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, configuration)] });
     expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
-  it('hears everybody when it restarts with a list of all members, as if it were one of the first (R26, RI35)', () => {
+  it('accepts all peers even when it restarts with a list of all members (R26, RI35)', () => {
     const configuration = applyChanges(initialConfiguration([1, 2, 3]), [
       { type: 'addLearner', id: 4, directory: 104, context: NOTHING },
     ]);
@@ -421,18 +421,18 @@ describe('a member that joins a running cluster', () => {
     expect(sends(bench.append(1, { previousIndex: 1, previousTerm: 1, round: 2 }), 'appended')).toHaveLength(1);
   });
 
-  it('waits while its place is reserved, and stops if another directory claims it (R26, RI29)', () => {
+  it('waits while its ID is reserved, and stops if another directory claims it (R26, RI29)', () => {
     const bench = joiner();
-    const kept = applyChanges(initialConfiguration([1, 2, 3]), [keep(4)]);
-    const waits = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, kept)] });
+    const reserved = applyChanges(initialConfiguration([1, 2, 3]), [reserve(4)]);
+    const waits = bench.append(1, { term: 1, entries: [configurationEntry(1, 1, reserved)] });
     expect(of(waits, 'stop')).toEqual([]);
-    const taken = applyChanges(kept, [{ type: 'claim', id: 4, directory: 999, context: NOTHING }]);
+    const taken = applyChanges(reserved, [{ type: 'claim', id: 4, directory: 999, context: NOTHING }]);
     const entries = [configurationEntry(2, 1, taken)];
     const effects = bench.append(1, { term: 1, previousIndex: 1, previousTerm: 1, entries });
     expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');
   });
 
-  it('stops when it is refused (R26, RI29)', () => {
+  it('stops when its directory is rejected (R26, RI29)', () => {
     const bench = joiner();
     const effects = bench.receive(1, { type: 'refused', directory: directoryOf(4) });
     expect(of(effects, 'stop')[0]?.code).toBe('DirectoryReplaced');

@@ -31,35 +31,35 @@ import { type QuorumPurpose, RAFT_RULES, type RaftRules } from './rules.ts';
 export class Membership extends Archived {
   readonly #context: ReplicaContext<RaftMessage>;
   readonly #directory: number;
-  #joins: boolean;
+  #isJoining: boolean;
   readonly #rules: RaftRules;
   #configurations: Configurations;
   #electorate: Electorate;
   #others: readonly number[];
-  #firstPeers: readonly number[];
+  #initialPeers: readonly number[];
 
   constructor(context: ReplicaContext<RaftMessage>, options: RaftOptions) {
     super();
     const { directory, members, contextOf, rules = RAFT_RULES } = options;
     this.#context = context;
     this.#directory = directory;
-    this.#joins = members.length === 0;
+    this.#isJoining = members.length === 0;
     this.#rules = rules;
     const first = initialConfiguration(members, contextOf);
     this.#configurations = new Configurations(first);
     this.#electorate = new Electorate(first, rules);
     this.#others = this.#othersIn(first);
-    this.#firstPeers = initialPeers(first, context.member);
+    this.#initialPeers = initialPeers(first, context.member);
   }
 
   /** Whether this member joins a running cluster. */
   get joins(): boolean {
-    return this.#joins;
+    return this.#isJoining;
   }
 
-  /** Makes this member one that joins a running cluster. */
+  /** Switches this member from bootstrapping to joining a running cluster. */
   join(): void {
-    this.#joins = true;
+    this.#isJoining = true;
     this.#configurations = new Configurations(initialConfiguration([]));
     this.#use();
   }
@@ -81,9 +81,9 @@ export class Membership extends Archived {
     return this.#electorate;
   }
 
-  /** The other members that the cluster was founded with, if this is one of them. */
+  /** The other initial members, if this is one of them. */
   get firstPeers(): readonly number[] {
-    return this.#firstPeers;
+    return this.#initialPeers;
   }
 
   /** All other members, including learners and those that are about to leave. */
@@ -111,9 +111,9 @@ export class Membership extends Archived {
   // ── following the log (§6: a configuration applies as soon as it is appended) ────────────────────────────────
 
   recover(index: number, configuration: Uint8Array, entries: readonly Entry[]): void {
-    // While the state machine holds no configuration, the first leader's entry says who the first members are.
-    const opening = configuration.length > 0 ? undefined : entries.find(isConfiguration);
-    this.#install(index, opening?.command ?? configuration, index);
+    // While the state machine holds no configuration, the first leader's entry defines the initial members.
+    const initialEntry = configuration.length > 0 ? undefined : entries.find(isConfiguration);
+    this.#install(index, initialEntry?.command ?? configuration, index);
     for (const entry of entries) if (entry.index > index && isConfiguration(entry)) this.#append(entry);
     this.#stopIfReplaced();
   }
@@ -133,7 +133,10 @@ export class Membership extends Archived {
     if (this.#rules.revertsConfiguration() && this.#configurations.truncateFrom(index)) this.#use();
   }
 
-  /** Takes the configuration from a snapshot or from this member's own state. Empty if no leader had written one yet. */
+  /**
+   * Adopts the configuration from a snapshot or from this member's own state. It is empty if no leader had written one
+   * yet.
+   */
   install(index: number, configuration: Uint8Array, lastIndex: number): void {
     this.#install(index, configuration, lastIndex);
     this.#stopIfReplaced();
@@ -155,7 +158,7 @@ export class Membership extends Archived {
   #use(): void {
     this.#electorate = new Electorate(this.latest, this.#rules);
     this.#others = this.#othersIn(this.latest);
-    this.#firstPeers = initialPeers(this.latest, this.#context.member);
+    this.#initialPeers = initialPeers(this.latest, this.#context.member);
   }
 
   #othersIn({ members }: Configuration): readonly number[] {
@@ -166,35 +169,38 @@ export class Membership extends Archived {
   #stopIfReplaced(): void {
     const own = memberOf(this.latest, this.#context.member);
     if (own === undefined || isUnclaimed(own) || own.directory === this.#directory) return;
-    if (this.#joins || own.directory !== 0) this.stopAsReplaced();
+    if (this.#isJoining || own.directory !== 0) this.stopAsReplaced();
   }
 
-  /** Stops this member, because its number belongs to another directory for good (zoo rule R26). */
+  /** Stops this member, because its ID is permanently bound to another directory (zoo rule R26). */
   stopAsReplaced(): void {
     this.#context.put(replacedMember(this.#context.member, this.#directory));
   }
 
   // ── whose messages count (zoo rule R12, R26) ─────────────────────────────────────────────────────────────────
 
-  /** Decides how to treat a sender. One that was removed may not know it yet, and one directory at most may use a number. */
+  /**
+   * Classifies a sender. A removed member may not know of its removal yet, and at most one directory may use a member
+   * ID.
+   */
   judge(from: number, directory: number): SenderStatus {
     if (this.#hasRemoved(from)) return 'removed';
     const known = memberOf(this.latest, from)?.directory ?? 0;
-    // The sender may still claim this place, or another directory may. Until then this member does not answer it.
+    // The sender or another directory may still claim this ID. Until then the sender is ignored.
     if (isUnclaimed({ directory: known })) return 'unclaimed';
     return known !== 0 && known !== directory ? 'replaced' : 'heard';
   }
 
-  /** This member joins a running cluster and is not (yet) in the configuration with its directory. */
+  /** Whether this member is joining and the configuration does not list its directory yet. */
   get isStranger(): boolean {
-    return this.#joins && memberOf(this.latest, this.#context.member)?.directory !== this.#directory;
+    return this.#isJoining && memberOf(this.latest, this.#context.member)?.directory !== this.#directory;
   }
 
   get isRemoved(): boolean {
     return this.#hasRemoved(this.#context.member);
   }
 
-  /** The list that this member was started with removes nobody. */
+  /** Only a committed configuration can remove a member; the bootstrap list cannot. */
   #hasRemoved(id: number): boolean {
     return this.founding === 'committed' && wasRemoved(this.#configurations.committed(this.#context.commitIndex), id);
   }
@@ -206,7 +212,7 @@ export class Membership extends Archived {
     return this.#rules.isSettled(this.latestIndex, this.#context.commitIndex) && !this.latest.joint;
   }
 
-  /** Returns who was a member at `index` and no longer is. */
+  /** Returns the members that have been removed since `index`. */
   leftSince(index: number): readonly number[] {
     const before = this.#configurations.committed(index).members.map(({ id }) => id);
     return before.filter((id) => id !== this.#context.member && !this.has(id));
@@ -237,7 +243,7 @@ export class Membership extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#joins = field(bool, this.#joins);
+    this.#isJoining = field(bool, this.#isJoining);
     const before = this.latest;
     this.#configurations.archive(field);
     if (this.latest !== before) this.#use();
@@ -248,7 +254,7 @@ export class Membership extends Archived {
 export class Electorate {
   readonly #rules: RaftRules;
   readonly #sets: readonly (readonly number[])[];
-  /** Room to sort one value for each voter of a set. */
+  /** Reusable buffers for sorting one value per voter, one for each set. */
   readonly #scratch: readonly Float64Array[];
 
   constructor(configuration: Configuration, rules: RaftRules) {
@@ -257,15 +263,15 @@ export class Electorate {
     this.#scratch = this.#sets.map((set) => new Float64Array(set.length));
   }
 
-  agrees(purpose: QuorumPurpose, yes: (member: number) => boolean): boolean {
+  agrees(purpose: QuorumPurpose, hasAgreed: (member: number) => boolean): boolean {
     return this.#sets.every((set) => {
       let agreeing = 0;
-      for (const member of set) if (yes(member)) agreeing++;
-      return agreeing >= this.#majorityOf(set, purpose);
+      for (const member of set) if (hasAgreed(member)) agreeing++;
+      return agreeing >= this.#majoritySize(set, purpose);
     });
   }
 
-  #majorityOf(set: readonly number[], purpose: QuorumPurpose): number {
+  #majoritySize(set: readonly number[], purpose: QuorumPurpose): number {
     return this.#rules.majority(set.length, purpose);
   }
 
@@ -274,7 +280,7 @@ export class Electorate {
     let reached = Number.POSITIVE_INFINITY;
     for (const [i, set] of this.#sets.entries()) {
       const values = defined(this.#scratch[i], 'each set has its scratch');
-      // Inserts each value in order. For so few, this is several times faster than `sort`.
+      // Insertion sort, which is several times faster than `sort` for so few values.
       for (let j = 0; j < set.length; j++) {
         const value = valueOf(set[j] as number);
         let position = j;
@@ -282,7 +288,7 @@ export class Electorate {
           values[position] = values[position - 1] as number;
         values[position] = value;
       }
-      const needed = this.#majorityOf(set, purpose);
+      const needed = this.#majoritySize(set, purpose);
       reached = Math.min(reached, defined(values[values.length - needed], 'a majority is among the members'));
     }
     return reached;

@@ -14,7 +14,7 @@ export type RaftMessage =
       readonly term: number;
       /** Asks whether the peer *would* vote, without changing its state (dissertation §9.6). */
       readonly preVote: boolean;
-      /** The leader itself asked for this election, so members vote although they hear it (dissertation §4.2.3). */
+      /** Set in a leadership transfer, so that members vote despite a live leader (dissertation §4.2.3). */
       readonly transfer: boolean;
       readonly lastLogIndex: number;
       readonly lastLogTerm: number;
@@ -27,7 +27,10 @@ export type RaftMessage =
       readonly previousTerm: number;
       readonly entries: readonly Entry[];
       readonly commitIndex: number;
-      /** The reply repeats it. Replies from a majority prove that the leader still led when the round began (dissertation §6.4). */
+      /**
+       * The heartbeat round, echoed in the reply. Replies from a majority prove that the leader still led when the
+       * round began (dissertation §6.4).
+       */
       readonly round: number;
     }
   | { readonly type: 'appended'; readonly term: number; readonly round: number; readonly matchIndex: number }
@@ -58,7 +61,7 @@ export type RaftMessage =
     }
   | { readonly type: 'timeoutNow'; readonly term: number }
   | SharedMessage
-  /** The receiver was removed by a committed configuration, for good. */
+  /** A committed configuration has permanently removed the receiver. */
   | { readonly type: 'removed' };
 
 export type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { type: T }>;
@@ -66,7 +69,7 @@ export type MessageOf<T extends RaftMessage['type']> = Extract<RaftMessage, { ty
 /** The messages that only registered members exchange. */
 export type ElectorateMessage = Exclude<RaftMessage, RegistrationMessage | { type: 'removed' | 'stranger' }>;
 
-/** A message's place in this list is its number on the wire, where it follows the sender's directory. */
+/** A message type's index in this list is its wire tag, which follows the sender's directory id. */
 export const RAFT_MESSAGE_TYPES = [
   'requestVote',
   'voteReply',

@@ -62,12 +62,15 @@ export class Progress extends Archived {
     if (this.#quietHeartbeats < QUIET_HEARTBEATS_MAX) this.#quietHeartbeats++;
   }
 
-  /** The peer has confirmed nothing for so long that a rejection is probably not a late message. */
+  /** Whether the peer has acknowledged nothing for so long that a rejection is probably not a stale message. */
   get isQuiet(): boolean {
     return this.#quietHeartbeats === QUIET_HEARTBEATS_MAX;
   }
 
-  /** Forgets what the peer confirmed, because it lost a part of it. The leader then finds out from the start where the logs agree. */
+  /**
+   * Resets `matchIndex`, because the peer has lost acknowledged entries. The leader then probes for the match point
+   * again.
+   */
   forget(): void {
     this.matchIndex = 0;
     this.#quietHeartbeats = 0;

@@ -9,10 +9,10 @@ export const RAFT: LogProtocol<RaftMessage, RaftRules> = {
   firstType: 0,
   rules: RAFT_RULES,
   newReplica: (options, outbox) => new Raft(options, outbox),
-  wordsOf,
+  wordsOf: describeMessage,
 };
 
-function wordsOf(message: RaftMessage): string {
+function describeMessage(message: RaftMessage): string {
   const term = 'term' in message ? ` of term ${message.term}` : '';
   switch (message.type) {
     case 'append':

@@ -53,13 +53,13 @@ export class RaftBench extends Bench<RaftMessage> {
     return this.receive(from, { type: 'append', term, ...claim, ...fields });
   }
 
-  /** The peer has everything up to `matchIndex`, and answers the newest round that it was sent. */
+  /** Delivers the peer's acknowledgement of `matchIndex` and of the newest round that it was sent. */
   appended(from: number, matchIndex = this.lastIndex): RaftEffect[] {
     const round = Math.max(0, ...this.sent('append', from).map((append) => append.round));
     return this.receive(from, { type: 'appended', term: this.term, round, matchIndex });
   }
 
-  /** Times out and asks for pre-votes, and with enough of those for votes. */
+  /** Lets the election timeout expire, and delivers pre-votes from `preVoters`. */
   campaign(preVoters: readonly number[] = []): RaftEffect[] {
     const before = this.effects.length;
     this.pass(ELECTION_US);
@@ -77,7 +77,7 @@ export class RaftBench extends Bench<RaftMessage> {
     return this;
   }
 
-  /** Leads, and everything in its log is committed. */
+  /** Becomes leader, and gets the whole log committed. */
   leadCommitted(): this {
     this.lead().persisted();
     for (const peer of this.others) this.appended(peer);

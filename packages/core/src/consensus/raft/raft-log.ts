@@ -7,7 +7,10 @@ import type { ReplicaContext } from '../replica-context.ts';
 /** Estimated memory per entry besides its command. */
 const ENTRY_BYTES = 128;
 
-/** The entries that are not compacted away (`log[]` in Figure 2), each with the mark of the write that makes it durable. */
+/**
+ * The entries that are not compacted away (`log[]` in Figure 2), each with the write sequence number that makes it
+ * durable.
+ */
 export class RaftLog extends Archived {
   readonly #context: ReplicaContext<never>;
   /** Called before an entry is written. */
@@ -98,7 +101,7 @@ export class RaftLog extends Archived {
     this.#marks.push(mark);
   }
 
-  /** Removes the entry at `index` and all after it. Late news that one of them became durable then has no effect (zoo rule R19). */
+  /** Removes the entry at `index` and all after it. A late sync of one of them then has no effect (zoo rule R19). */
   truncateFrom(index: number): void {
     assert(index > this.#baseIndex && index <= this.lastIndex, 'only entries in memory are truncated');
     this.#entries.splice(index - this.#baseIndex - 1);

@@ -39,7 +39,7 @@ import { RAFT_RULES } from './rules.ts';
 
 type Event<T extends ReplicaEvent<RaftMessage>['type']> = Extract<ReplicaEvent<RaftMessage>, { type: T }>;
 
-const NO_STATE_TO_GO_ON = {
+const STOP_STATE_LOST = {
   type: 'stop',
   code: 'CorruptStore',
   message:
@@ -62,7 +62,7 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   readonly #leadershipOptions: LeadershipOptions;
   readonly #snapshots: SnapshotReceiver<RaftMessage>;
   #started = false;
-  /** null unless this member leads. */
+  /** Null unless this member leads. */
   #leadership: Leadership | null = null;
   #heartbeatDeadlineUs = 0;
 
@@ -219,22 +219,25 @@ export class Raft extends Archived implements Replica<RaftMessage> {
     this.#context.boot = recovered.boot;
     this.#context.commitIndex = recovered.snapshotIndex;
     this.#log.recover(recovered.snapshotIndex, recovered.snapshotTerm, recovered.entries);
-    // Without the state, the first configuration in the log must not be taken for the one that founded the cluster.
+    // Without the state, the first configuration in the log must not be mistaken for the cluster's initial one.
     this.#membership.recover(recovered.snapshotIndex, configuration, isStateLost ? [] : recovered.entries);
     if (isStateLost) for (const entry of recovered.entries) this.#membership.append(entry);
     this.#registration.recover(recovered.directories, recovered.registered);
     this.#clusterIdentity.recover(recovered.directories);
     this.#election.recover(recovered.term, recovered.votedFor);
     const { goesOnAs } = this.#leadershipOptions.options;
-    if (goesOnAs !== undefined && isStateLost) this.#context.put(NO_STATE_TO_GO_ON);
-    else if (goesOnAs !== undefined) this.#goOnAlone(goesOnAs);
+    if (goesOnAs !== undefined && isStateLost) this.#context.put(STOP_STATE_LOST);
+    else if (goesOnAs !== undefined) this.#forceNewCluster(goesOnAs);
     this.#heartbeatDeadlineUs = this.#context.nowUs;
     const known = Math.min(recovered.chosenIndex ?? 0, this.#log.lastIndex);
     if (known > recovered.snapshotIndex) this.#commit(known);
   }
 
-  /** Writes what a leader would have written, had it removed all other members. The other entries are committed with this one. */
-  #goOnAlone(cluster: number): void {
+  /**
+   * Forces a single-member cluster by appending a configuration without the other members. Earlier entries commit with
+   * it.
+   */
+  #forceNewCluster(cluster: number): void {
     const { latest } = this.#membership;
     const self = memberOf(latest, this.#context.member);
     if (self === undefined || latest.members.length === 1) return;
@@ -261,8 +264,8 @@ export class Raft extends Archived implements Replica<RaftMessage> {
   }
 
   /**
-   * This member joins a cluster and has nothing yet. A first member that lost its disk may come back like this under its old number. It has
-   * forgotten what it promised, so it promises nothing until the log says who its members are (zoo rule R26).
+   * Whether this member is joining with an empty log. It may be an initial member that lost its disk and forgot its
+   * votes, so it does not vote until it has learned the membership from the log (zoo rule R26).
    */
   get #isBlank(): boolean {
     return this.#membership.joins && this.#log.lastIndex === 0;
@@ -314,13 +317,13 @@ export class Raft extends Archived implements Replica<RaftMessage> {
       this.#heartbeatDeadlineUs = nowUs + timing.heartbeatUs;
       this.#registration.announce();
       this.#leadership?.heartbeat();
-      this.#handOverIfUnfit();
+      this.#transferIfUnhealthy();
     }
     this.#leadership?.onTick();
     this.#election.onTick();
   }
 
-  #handOverIfUnfit(): void {
+  #transferIfUnhealthy(): void {
     const leadership = this.#leadership;
     if (leadership === null) return;
     const successor = this.#eligibility.nextSuccessor(() => leadership.successors());

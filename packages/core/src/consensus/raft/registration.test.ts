@@ -6,7 +6,7 @@ import { RaftBench } from './raft-bench.test-support.ts';
 const UNKNOWN = new Map<number, number>();
 
 describe('a data directory', () => {
-  it('only registers, until enough members have durably bound it (R26, RI20)', () => {
+  it('sends only registration requests until enough members have durably bound it (R26, RI20)', () => {
     const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
     for (let i = 0; i < 50; i++) fresh.pass(HEARTBEAT_US);
     expect(new Set(of(fresh.effects, 'send').map((send) => send.message.type))).toEqual(new Set(['register']));
@@ -27,14 +27,14 @@ describe('a data directory', () => {
     expect(fresh.role).toBe('precandidate');
   });
 
-  it('is registered as soon as the last member that it needs has answered, without a wait for any time-out', () => {
+  it('is registered as soon as the last required peer replies, without waiting for a timeout', () => {
     const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
     fresh.receive(2, { type: 'registered', directory: directoryOf(1) });
     const effects = fresh.receive(3, { type: 'registered', directory: directoryOf(1) });
     expect(persists(effects, 'registered')).toHaveLength(1);
   });
 
-  it('is registered without the answers of members that are away, but waits for all that it reaches (RI37)', () => {
+  it('is registered without unreachable peers, but waits for all connected ones (RI37)', () => {
     let reached = [5];
     const fresh = new RaftBench({
       members: 5,
@@ -58,13 +58,13 @@ describe('a data directory', () => {
     expect(persists(brief.receive(5, { type: 'registered', directory: directoryOf(1) }), 'registered')).toHaveLength(1);
   });
 
-  it('registers at once with a member that has just started, but only once', () => {
+  it('registers immediately with a member that has just started, but only once', () => {
     const fresh = new RaftBench({ registered: false, directories: UNKNOWN });
     expect(sends(fresh.receive(2, { type: 'register' }), 'register', 2)).toHaveLength(1);
     expect(sends(fresh.receive(2, { type: 'register' }), 'register')).toEqual([]);
   });
 
-  it('is bound durably, and every other directory of that member is refused (R26, RI20)', () => {
+  it('is bound durably, and every other directory of that member is rejected (R26, RI20)', () => {
     const member = new RaftBench({ registered: false, directories: UNKNOWN });
     const register = (directory: number) =>
       member.step({ type: 'receive', from: 2, directory, message: { type: 'register' } });
@@ -77,7 +77,7 @@ describe('a data directory', () => {
     expect(sends(register(7), 'registered', 2)).toHaveLength(1);
   });
 
-  it('is refused if another one is bound, also if it joins again and so does not register (R26, RI20)', () => {
+  it('is rejected if another one is bound, even if it rejoins without registering (R26, RI20)', () => {
     const voter = new RaftBench({ term: 4 });
     const fields = { term: 5, preVote: false, transfer: false, lastLogIndex: 9, lastLogTerm: 4 };
     const request = { type: 'requestVote', ...fields } as const;
@@ -91,7 +91,7 @@ describe('a data directory', () => {
     expect(sends(ask(directoryOf(2)), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('is ignored if it was never bound, because a wiped first member may come back as a joining one (R26, RI20)', () => {
+  it('is ignored if it was never bound, because a wiped initial member may rejoin (R26, RI20)', () => {
     const leader = new RaftBench({ members: 5, directories: UNKNOWN });
     const request = { type: 'requestVote', term: 5, preVote: false, transfer: false } as const;
     expect(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 })).toEqual([]);
@@ -99,7 +99,7 @@ describe('a data directory', () => {
     expect(sends(leader.receive(2, { ...request, lastLogIndex: 9, lastLogTerm: 4 }), 'voteReply')).toHaveLength(1);
   });
 
-  it('votes for nobody if it joins without a log, because it may be that of a wiped first member (R26, RI20)', () => {
+  it('votes for nobody if it joins without a log, because it may be a wiped initial member (R26, RI20)', () => {
     const request = { type: 'requestVote', term: 5, transfer: false, lastLogIndex: 9, lastLogTerm: 4 } as const;
     const blank = new RaftBench({ members: 0 });
     for (const preVote of [true, false]) expect(blank.receive(2, { ...request, preVote })).toEqual([]);
@@ -107,7 +107,7 @@ describe('a data directory', () => {
     expect(sends(added.receive(2, { ...request, preVote: false }), 'voteReply')[0]?.message.granted).toBe(true);
   });
 
-  it('stops its member with DirectoryReplaced if it is refused before it may vote (R26, RI20)', () => {
+  it('stops its member with DirectoryReplaced if it is rejected before it may vote (R26, RI20)', () => {
     const wiped = new RaftBench({ registered: false, directories: UNKNOWN });
     const [stop] = of(wiped.receive(2, { type: 'refused', directory: directoryOf(1) }), 'stop');
     expect(stop?.code).toBe('DirectoryReplaced');
@@ -143,7 +143,7 @@ describe('a data directory', () => {
     },
   );
 
-  it('is refused after it was wiped, and the cluster continues without it (R26, RI20)', () => {
+  it('is rejected after it was wiped, and the cluster continues without it (R26, RI20)', () => {
     const cluster = new SimulatedCluster({ seed: 26, members: 3, timing: QUICK, mayStop: true });
     expect(cluster.runUntil(() => cluster.leader() !== 0, 2_000_000)).toBe(true);
     const victim = cluster.leader();

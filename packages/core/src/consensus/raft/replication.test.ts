@@ -56,27 +56,27 @@ describe('commitment', () => {
   });
 });
 
-describe('news of a commit', () => {
-  const told = (effects: readonly RaftEffect[], to: number): number[] =>
+describe('a new commit index', () => {
+  const sentCommitIndexes = (effects: readonly RaftEffect[], to: number): number[] =>
     sends(effects, 'append', to).map(({ message }) => (message as MessageOf<'append'>).commitIndex);
 
-  it('reaches a peer at once if its client waits, and others with the next entry or after a while', () => {
+  it('reaches a peer immediately if its client waits, and others with the next entry or after a while', () => {
     const leader = new RaftBench().leadCommitted();
     leader.pass(HEARTBEAT_US);
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
     leader.persisted();
     const committed = leader.appended(2);
-    expect([leader.commitIndex, told(committed, 2), told(committed, 3)]).toEqual([2, [2], []]);
-    expect(told(leader.propose(1), 3)).toEqual([2]);
+    expect([leader.commitIndex, sentCommitIndexes(committed, 2), sentCommitIndexes(committed, 3)]).toEqual([2, [2], []]);
+    expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
     leader.persisted();
     const own = leader.appended(2);
-    expect([leader.commitIndex, told(own, 2), told(own, 3)]).toEqual([3, [], []]);
+    expect([leader.commitIndex, sentCommitIndexes(own, 2), sentCommitIndexes(own, 3)]).toEqual([3, [], []]);
     const later = leader.pass(HEARTBEAT_US / 20);
-    expect([told(later, 2), told(later, 3)]).toEqual([[3], [3]]);
+    expect([sentCommitIndexes(later, 2), sentCommitIndexes(later, 3)]).toEqual([[3], [3]]);
   });
 
-  it('reaches a peer at once if its client reads', () => {
+  it('reaches a peer immediately if its client reads', () => {
     const leader = new RaftBench({ leaseReads: true }).leadCommitted();
     leader.pass(HEARTBEAT_US);
     leader.appended(2);
@@ -84,7 +84,7 @@ describe('news of a commit', () => {
     leader.persisted();
     leader.appended(2);
     const effects = leader.receive(3, { type: 'readIndex', boot: 1, batch: 1 });
-    expect([told(effects, 2), told(effects, 3)]).toEqual([[], [2]]);
+    expect([sentCommitIndexes(effects, 2), sentCommitIndexes(effects, 3)]).toEqual([[], [2]]);
   });
 });
 
@@ -153,7 +153,7 @@ describe('a follower', () => {
     expect(acknowledged({ matchIndex: (previous, length) => previous + length + 2 })).toBe(4);
   });
 
-  it('says where the logs may agree if the previous entry is missing or of another term (R7, RI10)', () => {
+  it('returns a conflict hint if the previous entry is missing or of another term (R7, RI10)', () => {
     const follower = new RaftBench({ log: [1, 2, 2], term: 4 });
     const hint = (previousIndex: number, previousTerm: number) =>
       sends(follower.append(2, { previousIndex, previousTerm }), 'conflict')[0]?.message;
@@ -178,14 +178,14 @@ describe('a leader', () => {
   it('ignores a late conflict (R7, RI10)', () => {
     const leader = new RaftBench({ log: [1, 1, 1] }).leadCommitted();
     expect(sends(leader.propose(1), 'append', 2)[0]?.message).toMatchObject({ previousIndex: 4 });
-    // The entry is in flight, so the leader does not repeat it and sends the next one without waiting.
+    // The entry is in flight, so the leader does not retransmit it and pipelines the next one.
     const late = { round: 0, previousIndex: 3, hintTerm: 0, hintIndex: 1 };
     expect(leader.receive(2, { type: 'conflict', term: leader.term, ...late })).toEqual([]);
     const [next] = sends(leader.propose(2), 'append', 2);
     expect(next?.message).toMatchObject({ previousIndex: 5, entries: [{ index: 6 }] });
   });
 
-  it('ignores a late acknowledgement of less (R7, RI10)', () => {
+  it('ignores a stale acknowledgement of a lower index (R7, RI10)', () => {
     const leader = new RaftBench().leadCommitted();
     leader.propose(1);
     leader.appended(2, 2);
@@ -195,7 +195,7 @@ describe('a leader', () => {
     expect(leader.commitIndex).toBe(2);
   });
 
-  it('goes back after a conflict to where the logs may agree, but not below the match index (R7, RI10)', () => {
+  it('backs up to the hint after a conflict, but not below the match index (R7, RI10)', () => {
     const leader = new RaftBench({ log: [1, 2, 2, 3], term: 4 }).lead();
     const { term } = leader;
     const effects = leader.receive(2, {
@@ -230,7 +230,8 @@ describe('a leader', () => {
     const effects = rejects();
     expect(of(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
     expect(sends(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
-    // Two other members and the lost copy would be a majority, also if the network repeats an old confirmation.
+    // Two other members and the lost copy would be a majority, even more so if the network duplicates an old
+    // acknowledgement.
     leader.appended(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
     expect(leader.commitIndex).toBe(5);
@@ -265,7 +266,7 @@ describe('a leader', () => {
 });
 
 describe('the log in memory', () => {
-  it('does not treat an entry as durable because the truncated one before it at that index became so (R19, RI16)', () => {
+  it('does not treat an entry as durable when the truncated entry at the same index is synced (R19, RI16)', () => {
     const log = new RaftLog(new ReplicaContext(1, DEFAULT_TIMING, { put: () => {} }), () => {});
     log.append(entry(1, 1));
     log.append(entry(2, 1));
@@ -281,7 +282,7 @@ describe('the log in memory', () => {
 });
 
 describe('a restart', () => {
-  it('applies at once what the log records as committed, which each write brings up to date', () => {
+  it('immediately applies up to the commit index recorded with the last write', () => {
     const follower = new RaftBench({ log: [1, 1] });
     const append = (index: number, commitIndex: number) =>
       follower.append(2, { previousIndex: index - 1, previousTerm: 1, entries: [entry(index, 1)], commitIndex });
@@ -292,7 +293,7 @@ describe('a restart', () => {
     expect([again.role, again.commitIndex]).toEqual(['follower', 2]);
   });
 
-  it('believes no record of entries that the disk has lost', () => {
+  it('caps the recorded commit index at the end of the recovered log', () => {
     expect(new RaftBench({ log: [1, 1], chosenIndex: 3 }).commitIndex).toBe(2);
   });
 });

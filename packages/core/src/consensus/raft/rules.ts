@@ -55,19 +55,28 @@ export interface RaftRules {
    * still be truncated.
    */
   readonly mayCampaign: (votesInNewest: boolean, votesInAny: boolean) => boolean;
-  /** Dissertation §4.2.3: whether a member that hears a leader refuses to vote. */
+  /** Dissertation §4.2.3: whether a member with a live leader rejects vote requests. */
   readonly sticksToLeader: () => boolean;
-  /** Dissertation §6.4.1: a lease begins when the leader sends the round, since followers may hear it right then (zoo rule R10). */
+  /**
+   * Dissertation §6.4.1: a lease begins when the leader sends the round, since followers may receive it immediately
+   * (zoo rule R10).
+   */
   readonly leaseFromUs: (roundSentUs: number, confirmedUs: number) => number;
-  /** A member may have heard a leader just before it restarted, so it votes only after that leader's lease has ended (zoo rule R25). */
+  /**
+   * A member may have granted a lease just before it restarted, so it votes only after that lease has expired (zoo rule
+   * R25).
+   */
   readonly waitsOutLeases: () => boolean;
   /** Followers elect the target of a transfer despite the lease, so the old leader must give its lease up (zoo rule R25). */
   readonly keepsLeaseInTransfer: () => boolean;
-  /** Dissertation §6.2: whether a leader that hears no majority steps down. */
+  /** Dissertation §6.2: whether a leader without a responsive majority steps down. */
   readonly checksQuorum: () => boolean;
   /** §7: a follower installs only a snapshot that is ahead of its commit index. */
   readonly mayInstall: (index: number, commitIndex: number) => boolean;
-  /** The last index that the log may drop while it sends snapshots, the oldest of them at `sentIndex` (zoo rule R18). */
+  /**
+   * The last index that may be compacted during snapshot transfers, the oldest of which is at `sentIndex` (zoo rule
+   * R18).
+   */
   readonly mayForget: (through: number, sentIndex: number) => number;
 }
 

@@ -15,7 +15,7 @@ describe('a snapshot of the leader', () => {
   const installed = { type: 'snapshotInstalled', configuration: NONE, settled: NONE_SETTLED } as const;
 
   /** Receives the whole snapshot, so that its installation begins. */
-  function whole(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
+  function receiveWhole(follower: RaftBench, index = 9, term = 2): RaftEffect[] {
     follower.receive(2, { ...chunk, index, snapshotTerm: term, offset: 0, data: utf8('abc'), done: true });
     return follower.step({ ...stored, index, term, nextOffset: 3, whole: true });
   }
@@ -61,7 +61,7 @@ describe('a snapshot of the leader', () => {
 
   it('is requested again from the start if it is damaged, while the member continues (R17, RI18)', () => {
     const follower = new RaftBench({ log: [1, 1], term: 3 });
-    whole(follower);
+    receiveWhole(follower);
     const refused = follower.step({ ...stored, nextOffset: 0 });
     expect(sends(refused, 'snapshotReply', 2)[0]?.message).toMatchObject({ nextOffset: 0, installed: false });
     follower.append(2, { previousIndex: 2, previousTerm: 1, entries: [entry(3, 3)] });
@@ -71,7 +71,7 @@ describe('a snapshot of the leader', () => {
   it("keeps later entries only if the log contains the snapshot's last entry (R17, RI18)", () => {
     const after = (term: number): number => {
       const follower = new RaftBench({ log: [1, 1, 1], term: 3 });
-      whole(follower, 2, term);
+      receiveWhole(follower, 2, term);
       follower.step({ ...installed, index: 2, term });
       return follower.lastIndex;
     };
@@ -80,7 +80,7 @@ describe('a snapshot of the leader', () => {
 
   it('is not installed by a member that has begun to campaign (R17, RI18)', () => {
     const installing = new RaftBench({ log: [1, 1], term: 3 });
-    whole(installing);
+    receiveWhole(installing);
     installing.receive(2, { type: 'timeoutNow', term: 3 });
     expect(installing.role).toBe('follower');
     // The disk was slow, so this member is already a candidate when the last chunk is written.
@@ -97,7 +97,7 @@ describe('a snapshot of the leader', () => {
     follower.append(2);
     follower.propose(1);
     follower.propose(2);
-    whole(follower);
+    receiveWhole(follower);
     const effects = follower.step({ ...installed, index: 9, term: 2, settled: (id) => id === 1 });
     expect(of(effects, 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
   });
@@ -106,11 +106,11 @@ describe('a snapshot of the leader', () => {
 describe('a leader that sends a snapshot', () => {
   const SIZE = 10;
   const STALLED_US = ELECTION_US;
-  const wanted = (effects: readonly RaftEffect[]) =>
+  const requestedChunks = (effects: readonly RaftEffect[]) =>
     of(effects, 'readSnapshot').map(({ index, offset }) => [index, offset]);
 
   /** Member 3 needs snapshot 4, which has ten bytes. A chunk has two, and three may be in flight. The first chunk was read. */
-  function sending(options: Partial<SnapshotTransferOptions> = {}) {
+  function startSending(options: Partial<SnapshotTransferOptions> = {}) {
     const snapshots = { chunkBytes: 2, windowChunks: 3, ...options };
     const leader = new RaftBench({ log: [1, 1, 1], snapshots }).lead();
     leader.persisted();
@@ -128,18 +128,18 @@ describe('a leader that sends a snapshot', () => {
   }
 
   it('reads the newest one, keeps a window of chunks in flight, and continues with the entries after it (R18, RI17, RI31)', () => {
-    const { leader, read, reply, first } = sending();
-    expect(wanted(leader.effects)).toEqual([
+    const { leader, read, reply, first } = startSending();
+    expect(requestedChunks(leader.effects)).toEqual([
       [0, 0],
       [4, 2],
       [4, 4],
     ]);
     expect(sends(first, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 4, offset: 0, done: false });
-    expect(wanted(read(2))).toEqual([]);
-    expect(wanted(reply(2))).toEqual([[4, 6]]);
-    expect(wanted(reply(6))).toEqual([[4, 8]]);
+    expect(requestedChunks(read(2))).toEqual([]);
+    expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
+    expect(requestedChunks(reply(6))).toEqual([[4, 8]]);
     expect(sends(read(8), 'snapshotChunk', 3)[0]?.message).toMatchObject({ offset: 8, done: true });
-    expect(wanted(reply(10))).toEqual([]);
+    expect(requestedChunks(reply(10))).toEqual([]);
     leader.propose(1);
     const installed = reply(0, true);
     expect(of(installed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
@@ -147,16 +147,16 @@ describe('a leader that sends a snapshot', () => {
   });
 
   it("resends from the peer's offset once after a gap, and again when the transfer stalls (R18, RI31)", () => {
-    const { leader, reply } = sending();
-    expect(wanted(reply(2))).toEqual([[4, 6]]);
-    expect(wanted(reply(2))).toEqual([
+    const { leader, reply } = startSending();
+    expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
+    expect(requestedChunks(reply(2))).toEqual([
       [4, 2],
       [4, 4],
       [4, 6],
     ]);
-    expect(wanted(reply(2))).toEqual([]);
-    expect(wanted(leader.pass(STALLED_US - 1))).toEqual([]);
-    expect(wanted(leader.pass(HEARTBEAT_US))).toEqual([
+    expect(requestedChunks(reply(2))).toEqual([]);
+    expect(requestedChunks(leader.pass(STALLED_US - 1))).toEqual([]);
+    expect(requestedChunks(leader.pass(HEARTBEAT_US))).toEqual([
       [4, 2],
       [4, 4],
       [4, 6],
@@ -164,10 +164,10 @@ describe('a leader that sends a snapshot', () => {
   });
 
   it('skips what the peer already has, and starts again if the peer has lost everything (R18, RI31)', () => {
-    const { reply } = sending();
-    expect(wanted(reply(8))).toEqual([[4, 8]]);
-    expect(wanted(reply(4))).toEqual([]);
-    expect(wanted(reply(0))).toEqual([
+    const { reply } = startSending();
+    expect(requestedChunks(reply(8))).toEqual([[4, 8]]);
+    expect(requestedChunks(reply(4))).toEqual([]);
+    expect(requestedChunks(reply(0))).toEqual([
       [4, 0],
       [4, 2],
       [4, 4],
@@ -175,11 +175,11 @@ describe('a leader that sends a snapshot', () => {
   });
 
   it('goes back to what a restarted peer still has when the transfer stalls (seed 77952) (R18, RI31)', () => {
-    const { leader, reply } = sending();
+    const { leader, reply } = startSending();
     reply(6);
     // The peer lost everything, then received a late first chunk and continues after it.
-    expect(wanted(reply(2))).toEqual([]);
-    expect(wanted(leader.pass(STALLED_US + HEARTBEAT_US))).toEqual([
+    expect(requestedChunks(reply(2))).toEqual([]);
+    expect(requestedChunks(leader.pass(STALLED_US + HEARTBEAT_US))).toEqual([
       [4, 2],
       [4, 4],
       [4, 6],
@@ -187,40 +187,40 @@ describe('a leader that sends a snapshot', () => {
   });
 
   it('sends the newer snapshot if a repeated request returns another one (seed 4925) (R18, RI31)', () => {
-    const { leader, read, reply } = sending();
+    const { leader, read, reply } = startSending();
     reply(6);
     const later = read(0, 6);
     expect(sends(later, 'snapshotChunk', 3)[0]?.message).toMatchObject({ index: 6, offset: 0 });
-    expect(wanted(later)).toEqual([
+    expect(requestedChunks(later)).toEqual([
       [6, 2],
       [6, 4],
     ]);
-    expect(wanted(reply(8))).toEqual([]);
+    expect(requestedChunks(reply(8))).toEqual([]);
     expect(sends(read(2, 4), 'snapshotChunk', 3)).toEqual([]);
-    expect(wanted(leader.pass(0))).toEqual([]);
+    expect(requestedChunks(leader.pass(0))).toEqual([]);
   });
 
   it('ignores replies about another snapshot, or beyond the end of this one (R18, RI31)', () => {
-    const { reply } = sending();
-    expect(wanted(reply(6, false, 3))).toEqual([]);
-    expect(wanted(reply(11))).toEqual([]);
-    expect(wanted(reply(2))).toEqual([[4, 6]]);
+    const { reply } = startSending();
+    expect(requestedChunks(reply(6, false, 3))).toEqual([]);
+    expect(requestedChunks(reply(11))).toEqual([]);
+    expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
   });
 
   it('sends the last chunk again if everything is acknowledged but not installed (R18, RI31)', () => {
-    const { leader, reply } = sending();
+    const { leader, reply } = startSending();
     reply(10);
-    expect(wanted(leader.pass(STALLED_US))).toEqual([[4, 8]]);
+    expect(requestedChunks(leader.pass(STALLED_US))).toEqual([[4, 8]]);
   });
 
   it('continues the transfer when there is a newer snapshot, and keeps the entries after the one being sent (R18, RI32)', () => {
-    const { leader, reply } = sending();
+    const { leader, reply } = startSending();
     for (let id = 1; id <= 5; id++) leader.propose(id);
     leader.persisted();
     leader.appended(2);
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
     expect(leader.status().firstIndex).toBe(5);
-    expect(wanted(reply(2))).toEqual([[4, 6]]);
+    expect(requestedChunks(reply(2))).toEqual([[4, 6]]);
     const installed = reply(0, true);
     expect(sends(installed, 'append', 3)[0]?.message).toMatchObject({ previousIndex: 4 });
     leader.step({ type: 'compacted', index: 9, term: leader.term, through: 9 });
@@ -230,8 +230,8 @@ describe('a leader that sends a snapshot', () => {
     expect(leader.status().firstIndex).toBe(10);
   });
 
-  it('drops those entries beyond a limit (R18, RI32)', () => {
-    const { leader } = sending({ heldBytes: 400 });
+  it('drops the retained entries beyond a size limit (R18, RI32)', () => {
+    const { leader } = startSending({ heldBytes: 400 });
     for (let id = 1; id <= 5; id++) leader.propose(id);
     leader.persisted();
     leader.appended(2);
@@ -240,7 +240,7 @@ describe('a leader that sends a snapshot', () => {
   });
 
   it('closes the snapshot when it stops leading (RI32)', () => {
-    const { leader } = sending();
+    const { leader } = startSending();
     const deposed = leader.append(2, { term: leader.term + 1 });
     expect(of(deposed, 'closeSnapshot')).toEqual([{ type: 'closeSnapshot', to: 3 }]);
   });

@@ -1,6 +1,7 @@
 /**
- * Lies for a member of a real cluster, on purpose: it executes the protocol, and changes what it sends. It signs with its own key only.
- * The simulator has members that lie worse, and together (`verification/protocols/pbft/byzantine.ts`).
+ * Byzantine faults that can be injected into a member of a real cluster. The member runs the protocol normally and
+ * tampers with what it sends, signing only with its own key. The simulator has stronger, colluding adversaries
+ * (`verification/protocols/pbft/byzantine.ts`).
  */
 import { ByteReader, encoded } from '../../base/bytes.ts';
 import { contentOf, encodeBatch } from '../../consensus/pbft/codec.ts';
@@ -17,22 +18,23 @@ import {
 export const BYZANTINE_FAULTS = ['equivocate', 'silent', 'forge', 'replay', 'stale', 'slow'] as const;
 
 /**
- * `equivocate`: tells half of the members something else, and agrees with both halves. `silent`: says nothing. `forge`: speaks in the name
- * of others. `replay`: repeats old messages. `stale`: gives every client the first answer again. `slow`: as the primary, holds each request until just
- * before the timeout.
+ * `equivocate`: sends conflicting messages to the two halves of the cluster, and votes with both. `silent`: sends
+ * nothing. `forge`: impersonates other members. `replay`: resends old messages. `stale`: gives every client the first
+ * result again. `slow`: as the primary, holds each request until just before the timeout.
  *
- * With two that equivocate, one in each half, four members become two clusters, and each confirms its own writes.
+ * Two equivocating members, one in each half, split four members into two clusters that each acknowledge their own
+ * writes.
  */
 export type ByzantineFault = (typeof BYZANTINE_FAULTS)[number];
 
-const REMEMBERED = 64;
+const HISTORY_SIZE = 64;
 
 export interface ByzantineBehaviorOptions {
   readonly lie: ByzantineFault;
   readonly member: number;
   readonly members: readonly number[];
   readonly seals: Signer;
-  /** Returns the member to which a client's number belongs. */
+  /** Returns the member that owns a client ID. */
   readonly ownerOf: (client: number) => number;
   readonly nowUs: () => number;
   /** How long a slow member holds its proposals. */
@@ -40,21 +42,21 @@ export interface ByzantineBehaviorOptions {
   readonly send: (to: number, frame: Uint8Array) => void;
 }
 
-/** The member passes on what it hears and what it would say. `send` gets what is said instead. */
+/** Intercepts a member's incoming (`hear`) and outgoing (`say`) messages, and passes the tampered output to `send`. */
 export class ByzantineBehavior {
   readonly #options: ByzantineBehaviorOptions;
   #sent: Uint8Array[] = [];
-  /** What this member has agreed to, and with which half. */
-  #agreed: string[] = [];
+  /** The votes that this member has already echoed, keyed by half, view, sequence and digest. */
+  #echoedVotes: string[] = [];
   #held: { readonly to: number; readonly frame: Uint8Array; readonly atUs: number }[] = [];
-  #turn = 0;
+  #replayIndex = 0;
   #firstResult: Uint8Array | null = null;
 
   constructor(options: ByzantineBehaviorOptions) {
     this.#options = options;
   }
 
-  /** When `onTick` sends the next frame that is held. */
+  /** When `onTick` must send the next delayed frame. */
   get deadlineUs(): number {
     return this.#held[0]?.atUs ?? Number.POSITIVE_INFINITY;
   }
@@ -66,14 +68,14 @@ export class ByzantineBehavior {
     }
   }
 
-  /** A member that equivocates votes as the sender does, towards the sender's half. */
+  /** An equivocating member echoes each incoming vote to the sender's half. */
   hear(from: number, message: PbftMessage): void {
-    const { lie, member, members } = this.#options;
-    if (lie !== 'equivocate' || (message.type !== 'prepare' && message.type !== 'commit')) return;
-    const said = `${this.#halfOf(from)} ${message.view} ${message.sequence} ${message.digest}`;
-    // Once, because another member that equivocates answers in the same way.
-    if (message.member !== from || this.#agreed.includes(said)) return;
-    this.#agreed = [...this.#agreed.slice(1 - REMEMBERED), said];
+    const { lie: fault, member, members } = this.#options;
+    if (fault !== 'equivocate' || (message.type !== 'prepare' && message.type !== 'commit')) return;
+    const variant = `${this.#halfOf(from)} ${message.view} ${message.sequence} ${message.digest}`;
+    // Echo only once, because another equivocating member would echo it back.
+    if (message.member !== from || this.#echoedVotes.includes(variant)) return;
+    this.#echoedVotes = [...this.#echoedVotes.slice(1 - HISTORY_SIZE), variant];
     for (const to of members) {
       if (to === member || this.#halfOf(to) !== this.#halfOf(from)) continue;
       for (const type of ['prepare', 'commit'] as const) this.#send(to, this.#sign<Vote>({ ...message, type, member }));
@@ -82,14 +84,14 @@ export class ByzantineBehavior {
 
   say(to: number, frame: Uint8Array): void {
     const message = readPbftMessage(new ByteReader(frame));
-    // The requests of its own callers are not statements about others.
+    // Requests of the member's own callers pass unchanged.
     if (message.type === 'request') return this.#options.send(to, frame);
     if (this.#options.lie === 'slow' && message.type === 'proposal') {
       this.#held.push({ to, frame, atUs: this.#options.nowUs() + this.#options.delayUs });
       return;
     }
-    for (const said of this.#versions(to, message)) this.#send(to, said);
-    if (this.#options.lie === 'replay') this.#repeat(to, frame);
+    for (const variant of this.#tamper(to, message)) this.#send(to, variant);
+    if (this.#options.lie === 'replay') this.#replay(to, frame);
   }
 
   #send(to: number, message: PbftMessage | Reply): void {
@@ -99,18 +101,18 @@ export class ByzantineBehavior {
     );
   }
 
-  #versions(to: number, message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
-    const { lie, member } = this.#options;
-    switch (lie) {
+  #tamper(to: number, message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
+    const { lie: fault, member } = this.#options;
+    switch (fault) {
       case 'silent':
         return [];
       case 'replay':
       case 'slow':
         return [message];
       case 'equivocate':
-        return this.#halfOf(to) === this.#halfOf(member) ? [message] : this.#otherwise(message);
+        return this.#halfOf(to) === this.#halfOf(member) ? [message] : this.#forOtherHalf(message);
       case 'forge':
-        return 'member' in message ? [{ ...message, member: this.#another(to) }] : [message];
+        return 'member' in message ? [{ ...message, member: this.#pickVictim(to) }] : [message];
       case 'stale':
         if (message.type !== 'reply') return [message];
         this.#firstResult ??= message.result;
@@ -118,20 +120,23 @@ export class ByzantineBehavior {
     }
   }
 
-  /** Returns what the other half is told: only its own callers' requests exist. `hear` votes there. */
-  #otherwise(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
-    const { member, seals, ownerOf } = this.#options;
+  /**
+   * Returns the version of a message for the other half, which sees only its own callers' requests. `hear` casts the
+   * votes there.
+   */
+  #forOtherHalf(message: PbftMessage | Reply): readonly (PbftMessage | Reply)[] {
+    const { member, seals: signer, ownerOf } = this.#options;
     switch (message.type) {
       case 'proposal': {
         const batch = message.batch.filter(({ client }) => this.#halfOf(ownerOf(client)) !== this.#halfOf(member));
-        const digest = seals.digest(encodeBatch(batch));
+        const digest = signer.digest(encodeBatch(batch));
         return [{ ...message, prePrepare: this.#sign({ ...message.prePrepare, digest }), batch }];
       }
       case 'prepare':
       case 'commit':
         return [];
       case 'checkpoint':
-        return [this.#sign({ ...message, digest: seals.digest(encodeBatch([])) })];
+        return [this.#sign({ ...message, digest: signer.digest(encodeBatch([])) })];
       case 'reply':
         return [this.#sign({ ...message, result: new Uint8Array(0) })];
       default:
@@ -143,14 +148,14 @@ export class ByzantineBehavior {
     return this.#options.members.indexOf(member) % 2;
   }
 
-  #another(than: number): number {
+  #pickVictim(recipient: number): number {
     const { members, member } = this.#options;
-    return members.find((other) => other !== than && other !== member) ?? member;
+    return members.find((other) => other !== recipient && other !== member) ?? member;
   }
 
-  #repeat(to: number, frame: Uint8Array): void {
-    this.#sent = [...this.#sent.slice(1 - REMEMBERED), frame];
-    const old = this.#sent[this.#turn++ % this.#sent.length];
+  #replay(to: number, frame: Uint8Array): void {
+    this.#sent = [...this.#sent.slice(1 - HISTORY_SIZE), frame];
+    const old = this.#sent[this.#replayIndex++ % this.#sent.length];
     if (old !== undefined) this.#options.send(to, old);
   }
 

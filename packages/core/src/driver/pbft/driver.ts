@@ -32,35 +32,38 @@ import { StallDetector } from '../stall-detector.ts';
 import { ByzantineBehavior, type ByzantineFault } from './byzantine-faults.ts';
 import { decodeReceipt, Executor } from './executor.ts';
 import { PbftHost, type PbftHostOptions, type PbftHostStatus } from './host.ts';
-import { ANSWERED, type Answered, CLIENTS, Requests } from './requests.ts';
+import { ANSWERED, type AnsweredOrder, CLIENT_POOL_SIZE, Requests } from './requests.ts';
 
-/** Members have lower numbers, clients higher ones. */
+/** The lowest client ID. Member IDs are below it. */
 const FIRST_CLIENT = 2 ** 20;
 const MAX_MEMBERS = 16;
-/** A member with a new directory has new clients, because it has forgotten the timestamps of the old ones. */
+/**
+ * Client IDs include the directory id modulo this, because a member with a new directory has forgotten its clients'
+ * timestamps.
+ */
 const DIRECTORIES = 2 ** 24;
-/** Share of the timeout for which a member that is slow on purpose holds requests. */
-const HELD_SHARE = 0.9;
-/** Numbers between two checkpoints. Each checkpoint writes the whole state. */
+/** Fraction of the view timeout for which the `slow` fault delays requests. */
+const SLOW_DELAY_FRACTION = 0.9;
+/** Sequence numbers between two checkpoints. Each checkpoint writes the whole state. */
 const CHECKPOINT_EVERY = 256;
 /** A NEW-VIEW must fit into a frame, and it grows with the square of the number of members. */
 const VOTES_MAX = 16 * 16 * 128;
 /** How often a timeout may double while views make no progress. */
-const DOUBLINGS_MAX = 5;
+const MAX_BACKOFF_DOUBLINGS = 5;
 const NEVER = Number.POSITIVE_INFINITY;
 const REPLY = PBFT_MESSAGE_TYPES.indexOf('reply');
 
-type Common<Result, Query, Answer> = Pick<
+type CommonOptions<Result, Query, Answer> = Pick<
   DriverOptions<never, Result, Query, Answer>,
   'member' | 'directory' | 'world' | 'timekeeper' | 'clients' | 'queryCodec' | 'segmentBytes' | 'logRules'
 >;
 
 export interface PbftDriverOptions<Result, Query, Answer>
-  extends Common<Result, Query, Answer>,
+  extends CommonOptions<Result, Query, Answer>,
     Pick<PbftOptions, 'members' | 'shape' | 'limits' | 'rules'>,
     Pick<PbftHostOptions, 'onExecuted'> {
   readonly stateMachine: StateMachine<Result, Query, Answer>;
-  /** Signs as this member, for its clients too. `verify` is called with the numbers of members. */
+  /** Signs as this member, for its clients too. `verify` is called with member IDs. */
   readonly seals: Signer;
   /** As for Raft. A primary is replaced after an election timeout. */
   readonly timing?: Partial<Timing>;
@@ -73,25 +76,25 @@ type Input = { readonly id: number; readonly command: Uint8Array | null };
 export class PbftDriver<Result, Query, Answer> extends Archived {
   readonly #options: PbftDriverOptions<Result, Query, Answer>;
   readonly #host: PbftHost;
-  readonly #seals: Signer;
+  readonly #signer: Signer;
   readonly #executor: Executor<Result, Query, Answer>;
-  /** The members, which never change. Those of the options count only until the cluster has agreed on anything. */
+  /** The fixed membership. `options.members` applies only until the cluster has agreed on something. */
   #members: readonly number[];
   #requests: Requests;
   #configuration: Configuration;
   #nextId = 1;
   #boot = 0;
   #inbox: Input[] = [];
-  /** Membership changes, which are rejected in the next turn. */
+  /** Ids of requested membership changes, which are rejected in the next iteration. */
   #changes: number[] = [];
   #queries = new Map<number, Query>();
-  /** Orders that this member has not executed yet. */
-  #answered: Answered[] = [];
+  /** Orders that have their receipt, but that this member has not executed yet. */
+  #answeredOrders: AnsweredOrder[] = [];
   #stopped = false;
   /** Only for the status, since the others replace a primary whose disk hangs. Not part of the saved state. */
   readonly #stalls: StallDetector;
   #diskResults = 0;
-  /** null: this member is honest. */
+  /** The injected fault, or null if this member is correct. */
   #byzantine: ByzantineBehavior | null = null;
 
   constructor(options: PbftDriverOptions<Result, Query, Answer>) {
@@ -105,7 +108,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       members.length <= MAX_MEMBERS && members.every((id) => id < FIRST_CLIENT),
       'PBFT has few members with low numbers',
     );
-    this.#seals = {
+    this.#signer = {
       digest: (bytes) => options.seals.digest(bytes),
       sign: (bytes) => options.seals.sign(bytes),
       verify: (signer, ...signed) => options.seals.verify(this.#ownerOf(signer), ...signed),
@@ -122,8 +125,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       ...options,
       timing,
       shape,
-      seals: this.#seals,
-      onFounded: (founders) => this.#onFounded(founders),
+      seals: this.#signer,
+      onFounded: (initialMembers) => this.#onFounded(initialMembers),
       service: this.#executor,
       world: { ...world, clock: world.clock, disk: world.disk, random: world.random, network },
       onStopped: (error) => this.#stop(error),
@@ -136,21 +139,21 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const { viewTimeoutUs, proposalTimeoutUs } = pbftTiming(this.#options.timing ?? {});
     return new Requests({
       members: this.#members,
-      seals: this.#seals,
+      seals: this.#signer,
       retryUs: viewTimeoutUs / 4,
       timeoutUs: proposalTimeoutUs,
-      numberOf: (client) => this.#numberOf(client),
-      send: (to, request) => this.#send(to, frameOf(request)),
+      numberOf: (client) => this.#clientId(client),
+      send: (to, request) => this.#send(to, encodeRequest(request)),
       reject: (...rejected) => this.#reject(...rejected),
     });
   }
 
-  /** The log has other members than the list with which this one was started. */
-  #onFounded(founders: readonly number[]): Partial<PbftShape> {
-    this.#members = founders;
+  /** Called if the log's members differ from the list that this member was started with. */
+  #onFounded(initialMembers: readonly number[]): Partial<PbftShape> {
+    this.#members = initialMembers;
     this.#requests = this.#newRequests();
-    this.#configuration = initialConfiguration(founders, this.#options.contextOf);
-    return this.#options.shape ?? pbftShape(founders.length);
+    this.#configuration = initialConfiguration(initialMembers, this.#options.contextOf);
+    return this.#options.shape ?? pbftShape(initialMembers.length);
   }
 
   get malformedFrames(): number {
@@ -165,11 +168,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   onFrame(from: number, frame: Uint8Array): void {
     if (frame[0] !== REPLY) {
-      const heard = this.#byzantine === null ? null : read(frame);
-      if (heard !== null && heard.type !== 'reply') this.#byzantine?.hear(from, heard);
+      const message = this.#byzantine === null ? null : tryDecode(frame);
+      if (message !== null && message.type !== 'reply') this.#byzantine?.hear(from, message);
       return this.#host.onFrame(from, frame);
     }
-    const reply = read(frame);
+    const reply = tryDecode(frame);
     if (reply?.type === 'reply') this.#requests.onReply(reply);
   }
 
@@ -204,7 +207,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** The primary changes only if it fails. */
   transferLeadership(): void {}
 
-  /** Rejects all waiting requests, as if their time was over. */
+  /** Rejects all waiting requests, as if they had timed out. */
   giveUp(): void {
     this.#requests.expire(Number.POSITIVE_INFINITY);
   }
@@ -233,7 +236,7 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     const index = stateMachine.appliedIndex();
     // A new primary leads once it has begun its term.
     const leads = active && primary === member && timekeeper === member;
-    // The others serve the callers of a member that has left the view alone.
+    // A member that is alone in a view change still follows the others' primary, which serves its callers.
     const follows = followed !== 0 && followed !== member;
     const role = leads ? 'leader' : 'follower';
     return {
@@ -259,19 +262,19 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     return this.#host.status();
   }
 
-  /** Lets this member lie from now on, as a test; null: it is honest again. Not part of the saved state. */
-  corrupt(lie: ByzantineFault | null): void {
+  /** Injects a Byzantine fault for testing, or removes it with null. Not part of the saved state. */
+  corrupt(fault: ByzantineFault | null): void {
     const { member, seals, world, timing = {} } = this.#options;
-    if (lie === null) this.#byzantine = null;
+    if (fault === null) this.#byzantine = null;
     else
       this.#byzantine = new ByzantineBehavior({
-        lie,
+        lie: fault,
         member,
         members: this.#members,
         seals,
         ownerOf: (client) => this.#ownerOf(client),
         nowUs: () => world.clock.monotonicUs(),
-        delayUs: Math.floor(pbftTiming(timing).viewTimeoutUs * HELD_SHARE),
+        delayUs: Math.floor(pbftTiming(timing).viewTimeoutUs * SLOW_DELAY_FRACTION),
         send: (to, frame) => world.network.send(to, frame),
       });
   }
@@ -291,8 +294,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     if (this.#stopped) return;
     this.#start();
     this.#watchDisk(nowUs);
-    // A member that has just learned that it leads no more must not renew a lease in `#answer`.
-    if (this.#boot > 0) this.#keepTime(nowUs);
+    // Must come first: a member that has just lost leadership must not renew a lease in `#answer`.
+    if (this.#boot > 0) this.#runTimekeeper(nowUs);
     this.#answer();
     const isBusy = stateMachine.continueCompaction?.() === true || this.#requests.canSend;
     const dueUs = Math.min(
@@ -311,10 +314,10 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
       this.#options.clients.onEvent?.({ type: wasStalled ? 'diskResumed' : 'diskStalled' });
   }
 
-  #keepTime(nowUs: number): void {
+  #runTimekeeper(nowUs: number): void {
     const { member, timekeeper, stateMachine } = this.#options;
     const { active, primary, followed } = this.#host.status();
-    // This primary has left its view alone. Idle backups notice that only when a request waits in vain.
+    // This primary has left its view, but its backups have not. Idle backups notice that only when a request times out.
     if (!active && followed === member) this.#requests.probe();
     const isNew = active && primary === member && this.#executor.timekeeper !== member;
     if (isNew) this.#requests.beginTerm(this.#executor.term + 1);
@@ -347,20 +350,20 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   /** Answers the callers of all orders that this member has executed too. */
   #answer(): void {
     const index = this.#options.stateMachine.appliedIndex();
-    const all = [...this.#answered, ...this.#requests.takeAnswered()];
-    const isDone = ({ receipt }: Answered): boolean => decodeReceipt(receipt).index <= index;
-    this.#answered = all.filter((answered) => !isDone(answered));
+    const all = [...this.#answeredOrders, ...this.#requests.takeAnswered()];
+    const isDone = ({ receipt }: AnsweredOrder): boolean => decodeReceipt(receipt).index <= index;
+    this.#answeredOrders = all.filter((answered) => !isDone(answered));
     for (const answered of all.filter(isDone)) this.#settle(answered);
   }
 
-  #settle({ order, commands, reads, receipt }: Answered): void {
+  #settle({ order, commands, reads, receipt }: AnsweredOrder): void {
     const { clients } = this.#options;
     const done = this.#executor.take(order);
-    if (done !== null && !equalBytes(done.receipt, receipt)) return this.#stop(diverged());
+    if (done !== null && !equalBytes(done.receipt, receipt)) return this.#stop(divergedError());
     for (const [i, id] of commands.entries()) {
       if (!this.#requests.settle(id)) continue;
       const applied = done?.applied[i] ?? null;
-      // This member took the state from others, so it does not know the result.
+      // This member caught up by state transfer, so it does not know the result.
       if (done === null) clients.onProposed(id, { type: 'rejected', reason: 'Unknown' });
       else if (applied === null) clients.onProposed(id, { type: 'rejected', reason: 'NotApplied' });
       else clients.onProposed(id, { type: 'applied', ...applied });
@@ -398,8 +401,8 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
     this.#nextId = field(varint, this.#nextId);
     this.#boot = field(varint, this.#boot);
     this.#queries = field(map(varint, queryCodec), this.#queries);
-    this.#answered = field(list(ANSWERED), this.#answered);
-    // The host may find other members, who have other requests.
+    this.#answeredOrders = field(list(ANSWERED), this.#answeredOrders);
+    // Loading the host may change the members and so replace `#requests`, which must therefore load afterwards.
     archivePart(field, this.#host);
     for (const part of [this.#executor, this.#requests]) archivePart(field, part);
     if (timekeeper !== undefined) archivePart(field, timekeeper);
@@ -407,16 +410,16 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
 
   // ── who is who ──────────────────────────────────────────────────────────────────────────────────────────
 
-  #numberOf(client: number): number {
+  #clientId(client: number): number {
     const { member, directory } = this.#options;
     const owner = (directory % DIRECTORIES) * MAX_MEMBERS + this.#members.indexOf(member);
-    return FIRST_CLIENT + owner * CLIENTS + client;
+    return FIRST_CLIENT + owner * CLIENT_POOL_SIZE + client;
   }
 
-  /** Returns the member that a number belongs to, which is that of a member or of a client. */
+  /** Maps a member ID or a client ID to its member. */
   #ownerOf(number: number): number {
     if (number < FIRST_CLIENT) return number;
-    return this.#members[Math.floor((number - FIRST_CLIENT) / CLIENTS) % MAX_MEMBERS] ?? 0;
+    return this.#members[Math.floor((number - FIRST_CLIENT) / CLIENT_POOL_SIZE) % MAX_MEMBERS] ?? 0;
   }
 
   #send(to: number, frame: Uint8Array): void {
@@ -427,11 +430,11 @@ export class PbftDriver<Result, Query, Answer> extends Archived {
   }
 }
 
-function frameOf(request: Request): Uint8Array {
+function encodeRequest(request: Request): Uint8Array {
   return encoded((writer) => writePbftMessage(writer, request));
 }
 
-function read(frame: Uint8Array): ReturnType<typeof readPbftMessage> | null {
+function tryDecode(frame: Uint8Array): ReturnType<typeof readPbftMessage> | null {
   try {
     const reader = new ByteReader(frame);
     const message = readPbftMessage(reader);
@@ -443,7 +446,7 @@ function read(frame: Uint8Array): ReturnType<typeof readPbftMessage> | null {
   }
 }
 
-function diverged(): PolderError {
+function divergedError(): PolderError {
   const why = 'This member computed another result than the others, so its state is wrong';
   const message = `${why}. Stop it, delete its data directory, give it a new key, and start it again: it takes the state from the others.`;
   return new PolderError('Diverged', message);
@@ -455,7 +458,7 @@ export function pbftTiming(timing: Partial<Timing>): PbftTiming & Pick<Timing, '
   const { electionTimeoutUs, heartbeatUs, proposalTimeoutUs } = { ...DEFAULT_TIMING, ...timing };
   return {
     viewTimeoutUs: electionTimeoutUs,
-    longestTimeoutUs: electionTimeoutUs * 2 ** DOUBLINGS_MAX,
+    longestTimeoutUs: electionTimeoutUs * 2 ** MAX_BACKOFF_DOUBLINGS,
     statusUs: 2 * heartbeatUs,
     proposalTimeoutUs,
   };

@@ -1,10 +1,10 @@
 /**
- * Lets PBFT execute a state machine that is written for Raft's log. Each command becomes an entry, so indexes, sessions and repeats work
+ * Adapts a log-based state machine to PBFT. Each command becomes an entry, so indexes, sessions and deduplication work
  * as with the other protocols.
  *
- * An entry also has a term, by which the store recognizes what an earlier leader wanted, such as the end of a lease. Views cannot serve as
- * terms, because members may execute a request in different views. So the terms are part of the state: a new primary asks to begin one, and
- * is the timekeeper from then on.
+ * An entry also has a term, by which the store recognizes commands of an earlier leader, such as a lease expiry. Views
+ * cannot serve as terms, because members may execute a request in different views. So the terms are part of the state:
+ * a new primary requests a new term, and is the timekeeper from then on.
  */
 import { AssertionError } from '../../base/assert.ts';
 import { ByteReader, type ByteWriter, encoded, text, utf8 } from '../../base/bytes.ts';
@@ -17,28 +17,28 @@ import type { StateMachine } from '../../consensus/state-machine.ts';
 // ── orders and receipts ───────────────────────────────────────────────────────────────────────────────────
 
 export interface OrderedCommand {
-  /** Counts up in one run of the member, as in `Origin`. */
+  /** Increases within one incarnation of the member, as in `Origin`. */
   readonly sequence: number;
   readonly command: Uint8Array;
 }
 
-/** What a member asks for in one request of PBFT: any number of commands, so that one signature serves them all. */
+/** The payload of one PBFT request: a batch of one member's commands, so that one signature covers them all. */
 export interface Order {
-  /** How often the member had started. */
+  /** The member's incarnation number. */
   readonly boot: number;
-  /** Counts up in one run of the member. */
+  /** Increases within one incarnation of the member. */
   readonly id: number;
   /** As in `Origin`. */
   readonly acknowledgedThrough: number;
   /** The term that this member wants to begin as the timekeeper, or 0 (see `Executor`). */
   readonly begins: number;
-  /** Empty: the member only wants to know how far it must execute to be current. */
+  /** Empty for a read barrier: the member only needs the index that it must execute to be current. */
   readonly commands: readonly OrderedCommand[];
 }
 
-/** What equal members answer to an order. */
+/** The result of an order, which is identical on all correct members. */
 interface Receipt {
-  /** Index of the last entry that the state machine then contained. */
+  /** The state machine's applied index after the order. */
   readonly index: number;
   /** Digest of the results. */
   readonly digest: string;
@@ -59,7 +59,7 @@ export function encodeOrder(order: Order): Uint8Array {
   return encoded((writer) => ORDER.encode(writer, order));
 }
 
-/** Returns null if the bytes are not an order, because a lying member may send anything. */
+/** Returns null if the bytes are not an order, because a Byzantine member may send anything. */
 function decodeOrder(operation: Uint8Array): Order | null {
   try {
     const reader = new ByteReader(operation);
@@ -84,39 +84,44 @@ export function decodeReceipt(result: Uint8Array): Receipt {
 // ── execution ─────────────────────────────────────────────────────────────────────────────────────────────
 
 const NOTHING = new Uint8Array(0);
-/** Errors after which a state machine has not changed. */
-const REFUSED: ReadonlySet<string> = new Set(['MalformedBytes', 'UnsupportedRules']);
+/** Error codes that leave the state machine unchanged. */
+const REJECTION_CODES: ReadonlySet<string> = new Set(['MalformedBytes', 'UnsupportedRules']);
 
-interface Applied<Result> {
+interface AppliedCommand<Result> {
   readonly index: number;
   readonly term: number;
   readonly result: Result;
 }
 
-/** What this member itself computed for one of its orders. null: the command was rejected, or a repeat. */
-export interface Done<Result> {
+/**
+ * The local results of one of this member's orders. An element of `applied` is null for a rejected or duplicate
+ * command.
+ */
+export interface OrderResults<Result> {
   readonly receipt: Uint8Array;
-  readonly applied: readonly (Applied<Result> | null)[];
+  readonly applied: readonly (AppliedCommand<Result> | null)[];
 }
 
 export interface ExecutorOptions<Result, Query, Answer> {
   readonly member: number;
   readonly stateMachine: StateMachine<Result, Query, Answer>;
   readonly digest: Signer['digest'];
-  /** Returns the member to which a client's number belongs. */
+  /** Returns the member that owns a client ID. */
   readonly ownerOf: (client: number) => number;
   readonly onApplied: (result: Result) => void;
 }
 
-/** `begin` comes before the first order of a run. Afterwards each order of this member is taken once, or its results stay in memory. */
+/**
+ * Call `begin` before an incarnation's first order, and `take` once for each own order, or its results stay in memory.
+ */
 export class Executor<Result, Query, Answer> extends Archived implements Service {
   readonly #options: ExecutorOptions<Result, Query, Answer>;
   #boot = 0;
   #term = 1;
   /** The member that began the term, or 0. */
   #timekeeper = 0;
-  /** By the order's ID, until `take`. */
-  #done = new Map<number, Done<Result>>();
+  /** Results by order ID, kept until `take`. */
+  #results = new Map<number, OrderResults<Result>>();
 
   constructor(options: ExecutorOptions<Result, Query, Answer>) {
     super();
@@ -131,7 +136,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
     return this.#timekeeper;
   }
 
-  /** From now on the results of this run's orders are kept for `take`. */
+  /** Starts keeping the results of this incarnation's orders for `take`. */
   begin(boot: number): void {
     this.#boot = boot;
   }
@@ -146,16 +151,16 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
       this.#timekeeper = owner;
     }
     const applied = order.commands.map((command) => this.#apply(owner, order, command));
-    const results = encoded((writer) => plain().encode(writer, applied));
+    const results = encoded((writer) => plainValueCodec().encode(writer, applied));
     const receipt = encodeReceipt({ index: stateMachine.appliedIndex(), digest: digest(results) });
-    if (owner === member && order.boot === this.#boot) this.#done.set(order.id, { receipt, applied });
+    if (owner === member && order.boot === this.#boot) this.#results.set(order.id, { receipt, applied });
     return receipt;
   }
 
-  /** Returns null if this member has not executed the order, because it took the state from others. */
-  take(order: number): Done<Result> | null {
-    const done = this.#done.get(order) ?? null;
-    this.#done.delete(order);
+  /** Returns null if this member has not executed the order, because it caught up by state transfer. */
+  take(order: number): OrderResults<Result> | null {
+    const done = this.#results.get(order) ?? null;
+    this.#results.delete(order);
     return done;
   }
 
@@ -186,7 +191,7 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
     member: number,
     { boot, acknowledgedThrough }: Order,
     { sequence, command }: OrderedCommand,
-  ): Applied<Result> | null {
+  ): AppliedCommand<Result> | null {
     const { stateMachine, onApplied } = this.#options;
     const index = stateMachine.appliedIndex() + 1;
     try {
@@ -196,16 +201,17 @@ export class Executor<Result, Query, Answer> extends Archived implements Service
       onApplied(result);
       return { index, term: this.#term, result };
     } catch (error) {
-      // With Raft, such a command comes from a newer version, and the member must stop. Here a lying member may have sent it.
-      if (error instanceof PolderError && REFUSED.has(error.code)) return null;
+      // With Raft, an unreadable command comes from a newer version, and the member must stop. Here a Byzantine member
+      // may have sent it.
+      if (error instanceof PolderError && REJECTION_CODES.has(error.code)) return null;
       throw error;
     }
   }
 
   archive(field: Archive): void {
-    const done = record<Done<Result>>({ receipt: bytes, applied: plain() });
+    const done = record<OrderResults<Result>>({ receipt: bytes, applied: plainValueCodec() });
     this.#boot = field(varint, this.#boot);
-    this.#done = field(map(varint, done), this.#done);
+    this.#results = field(map(varint, done), this.#results);
   }
 }
 
@@ -269,9 +275,9 @@ function read(reader: ByteReader): unknown {
 }
 
 /**
- * Results are plain values, and equal values give equal bytes. Members compare their results by the digest of these bytes, whatever state
- * machine they run. Reads only results that a state machine of the same type has returned.
+ * A canonical codec for plain values: equal values give equal bytes, so members can compare results by digest, whatever
+ * state machine they run. Decode only results of a state machine of the same type.
  */
-function plain<Result>(): Codec<Result> {
+function plainValueCodec<Result>(): Codec<Result> {
   return { encode: write, decode: (reader) => read(reader) as Result };
 }

@@ -27,11 +27,11 @@ type Event = Parameters<Pbft['step']>[1];
 type Hint = Extract<Event, { type: 'unreachable' }>;
 type Executed = Extract<PbftEffect, { type: 'executed' }>;
 
-/** The network also carries replies, for which the peer is the number of a client. */
+/** The network also carries replies, which are addressed to client IDs. */
 export interface PbftHostOptions extends PbftOptions, JournalHostOptions {
   /**
-   * Called if the log was written by a cluster with other members than `members`. They never change, so these count. Returns the shape that
-   * belongs to them. Default: `shape`.
+   * Called if the log's members differ from `members`. Membership is fixed, so the log wins. Returns the shape for
+   * those members. Default: `shape`.
    */
   readonly onFounded?: (members: readonly number[]) => Partial<PbftShape>;
   readonly onExecuted?: (executed: Executed) => void;
@@ -41,20 +41,20 @@ export type PbftHostStatus = PbftStatus & {
   readonly phase: HostPhase;
   /** How often this member has started. 0 until its log is read. */
   readonly boot: number;
-  /** Whether the members have agreed on anything, so that a list with which this member is started later has no effect. */
+  /** Whether the members have agreed on anything. From then on, the member list given at startup has no effect. */
   readonly founded: boolean;
   readonly malformedFrames: number;
 };
 
-/** The members have no directories that others know. */
-const MEMBER = 1;
+/** Placeholder directory id. PBFT uses directory records only to store the member list. */
+const PLACEHOLDER_DIRECTORY = 1;
 
 /** Its owner calls `turn` again at `deadlineUs`. */
 export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
   readonly #options: PbftHostOptions;
   #pbft: Pbft;
   #founded = false;
-  /** Whether the log says who the members are. */
+  /** Whether the member list is recorded in the log. */
   #isBound = false;
   #members: readonly number[];
   #boot = 0;
@@ -73,7 +73,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     this.inbox.push({ type: 'unreachable', peer });
   }
 
-  /** When the next turn is due, if nothing arrives before. */
+  /** When the next iteration is due, if no input arrives first. */
   deadlineUs(): number {
     return this.phase === 'running' ? this.#pbft.deadlineUs() : Number.POSITIVE_INFINITY;
   }
@@ -95,13 +95,13 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
   protected override onOpen({ boot, entries, directories }: Recovered): void {
     this.#boot = boot;
     const records = entries.map(({ command }) => decodePbftRecord(command));
-    this.#takeFounders(directories.size > 0 ? [...directories.keys()] : foundersOf(records, this.#options));
+    this.#adoptMembers(directories.size > 0 ? [...directories.keys()] : inferMembers(records, this.#options));
     this.#isBound = directories.size > 0;
-    this.#founded = this.#isBound || records.some(isAgreed);
+    this.#founded = this.#isBound || records.some(provesAgreement);
     this.step({ type: 'start', records });
   }
 
-  #takeFounders(members: readonly number[]): void {
+  #adoptMembers(members: readonly number[]): void {
     const { onFounded, shape = {} } = this.#options;
     if (isSameSet(members, this.#members)) return;
     this.#pbft = new Pbft({ ...this.#options, members, shape: onFounded?.(members) ?? shape }, this.outbox);
@@ -132,12 +132,12 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
   protected override carryOut(effect: PbftEffect): void {
     switch (effect.type) {
       case 'send':
-        return this.journal.send(effect.to, this.#frameOf(effect.message), effect.after);
+        return this.journal.send(effect.to, this.#encodeFrame(effect.message), effect.after);
       case 'reply':
-        return this.journal.send(effect.reply.client, this.#frameOf(effect.reply), effect.after);
+        return this.journal.send(effect.reply.client, this.#encodeFrame(effect.reply), effect.after);
       case 'persist':
-        this.#founded ||= isAgreed(effect.record);
-        if (this.#founded && !this.#isBound) for (const member of this.#members) this.journal.bind(member, MEMBER);
+        this.#founded ||= provesAgreement(effect.record);
+        if (this.#founded && !this.#isBound) for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
         this.#isBound = this.#founded;
         this.journal.append(encodePbftRecord(effect.record), effect.mark);
         if (effect.record.type === 'image') this.journal.beginWithLast();
@@ -149,7 +149,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
     }
   }
 
-  #frameOf(message: PbftMessage | Reply): Uint8Array {
+  #encodeFrame(message: PbftMessage | Reply): Uint8Array {
     if (this.#newest?.message !== message) {
       this.#newest = { message, frame: encodeShortLived((writer) => writePbftMessage(writer, message)) };
     }
@@ -158,7 +158,7 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
 
   archive(field: Archive): void {
     assert(this.inbox.length === 0 && this.effects.length === 0, 'a host is saved between turns');
-    this.#takeFounders(field(list(varint), [...this.#members]));
+    this.#adoptMembers(field(list(varint), [...this.#members]));
     archivePart(field, this.#pbft);
     archivePart(field, this.journal);
     this.phase = field(HOST_PHASE, this.phase);
@@ -173,31 +173,31 @@ function isSameSet(one: readonly number[], other: readonly number[]): boolean {
   return one.length === other.length && one.every((member) => other.includes(member));
 }
 
-/** Whether a quorum has agreed on something. A member writes the other records also by itself, while it finds nobody. */
-function isAgreed(record: PbftRecord): boolean {
+/** Whether the record proves a quorum's agreement. An isolated member can write the other records too. */
+function provesAgreement(record: PbftRecord): boolean {
   if (record.type === 'image') return record.proof.length > 0;
   return ['entered', 'prepared', 'stable'].includes(record.type);
 }
 
 /**
- * Returns the members that wrote these records. Earlier releases did not record them, but each proof shows how many were needed to agree.
- * Throws `WrongMembers` if the records fit neither the list in the options nor a single member.
+ * Infers the members that wrote these records. Earlier releases did not record them, but each proof shows the quorum
+ * size. Throws `WrongMembers` if the records match neither the list in the options nor a single member.
  */
-export function foundersOf(
+export function inferMembers(
   records: readonly PbftRecord[],
   { member, members, rules = PBFT_RULES }: Pick<PbftOptions, 'member' | 'members' | 'rules'>,
 ): readonly number[] {
-  const signers = records.flatMap(proofsIn).map((proof) => new Set(proof).size);
-  const fewest = Math.min(...signers);
-  if (fewest >= rules.quorum(members.length, rules.faults(members.length))) return members;
-  if (fewest === 1) return [member];
-  const why = `The log was written by a cluster in which ${fewest} members could agree, and the list has ${members.length}`;
+  const signers = records.flatMap(listProofSigners).map((proof) => new Set(proof).size);
+  const minSigners = Math.min(...signers);
+  if (minSigners >= rules.quorum(members.length, rules.faults(members.length))) return members;
+  if (minSigners === 1) return [member];
+  const why = `The log was written by a cluster in which ${minSigners} members could agree, and the list has ${members.length}`;
   const how = 'PBFT cannot change its members. Start this one with the list that it had before.';
   throw new PolderError('WrongMembers', `${why}. ${how}`);
 }
 
 /** The members that signed each proof in a record. */
-function proofsIn(record: PbftRecord): readonly (readonly number[])[] {
+function listProofSigners(record: PbftRecord): readonly (readonly number[])[] {
   const prepared = record.type === 'prepared' ? [record.certificate] : [];
   const kept = record.type === 'image' ? record.slots.flatMap(([, slot]) => slot.prepared ?? []) : [];
   const stable = record.type === 'image' || record.type === 'stable' ? [record.proof] : [];

@@ -1,6 +1,6 @@
 /**
- * The requests of this member's callers. PBFT's clients (`consensus/pbft/client.ts`) take them to the cluster, several in one order. Each
- * client waits for its answer before it asks again, so there are a few of them.
+ * Batches the requests of this member's callers into orders, and submits them through a pool of PBFT clients
+ * (`consensus/pbft/client.ts`). Each client can have only one request in flight.
  */
 import {
   type Archive,
@@ -18,67 +18,67 @@ import { PbftClient, type PbftClientOptions } from '../../consensus/pbft/index.t
 import type { Rejection } from '../../consensus/replica.ts';
 import { COMMANDS_MAX, encodeOrder, type OrderedCommand } from './executor.ts';
 
-export const CLIENTS = 16;
+export const CLIENT_POOL_SIZE = 16;
 const PENDING_MAX = 8_192;
 /** Size at which an order is full, unless its only command is larger. */
 const ORDER_BYTES = 256 * 1_024;
-/** Timestamps of one run. A later run begins above them. */
-const TIMESTAMPS = 2 ** 30;
+/** Timestamps reserved for each incarnation. */
+const TIMESTAMPS_PER_BOOT = 2 ** 30;
 
-interface Pending {
+interface PendingRequest {
   readonly id: number;
   readonly deadlineUs: number;
-  /** null: a read, which needs no command. */
+  /** Null for a read. */
   readonly command: Uint8Array | null;
   sent: boolean;
 }
 
-interface Sent {
+interface SentOrder {
   readonly order: number;
   readonly commands: readonly number[];
   readonly reads: readonly number[];
 }
 
 /** An order on which f + 1 members gave the same receipt. */
-export interface Answered extends Sent {
+export interface AnsweredOrder extends SentOrder {
   readonly receipt: Uint8Array;
 }
 
-const PENDING = record<Pending>({ id: varint, deadlineUs: varint, command: orNull(bytes), sent: bool });
+const PENDING = record<PendingRequest>({ id: varint, deadlineUs: varint, command: orNull(bytes), sent: bool });
 const SENT = { order: varint, commands: list(varint), reads: list(varint) };
-export const ANSWERED = record<Answered>({ ...SENT, receipt: bytes });
+export const ANSWERED = record<AnsweredOrder>({ ...SENT, receipt: bytes });
 
 export interface RequestsOptions extends Pick<PbftClientOptions, 'members' | 'seals' | 'retryUs' | 'send'> {
-  /** Returns the number of one of this member's clients. */
+  /** Returns the client ID for an index in this member's pool. */
   readonly numberOf: (client: number) => number;
   readonly timeoutUs: number;
   readonly reject: (id: number, reason: Rejection, isRead: boolean) => void;
 }
 
 /**
- * `begin` comes first, once the log is read. In each turn the driver passes on replies, calls `turn`, takes the answered orders, and calls
- * `settle` for each request that it answers.
+ * Call `begin` first, once the log is read. In each iteration the driver passes on replies, calls `turn` and
+ * `takeAnswered`, and calls `settle` for each request that it answers.
  */
 export class Requests extends Archived {
   readonly #options: RequestsOptions;
   #boot = 0;
   #clients: PbftClient[] = [];
-  /** What each client is working on. */
-  #sent: (Sent | null)[] = [];
+  /** Each client's order in flight. */
+  #sent: (SentOrder | null)[] = [];
   /** Requests without an outcome, oldest first. */
-  #pending = new Map<number, Pending>();
-  /** Those of them that are in no order yet. */
-  #unsent: Pending[] = [];
+  #pending = new Map<number, PendingRequest>();
+  /** Pending requests that are not in an order yet. */
+  #unsent: PendingRequest[] = [];
   #highest = 0;
   /** Number of orders so far. */
   #orders = 0;
   /** The term to ask for in the next order, or 0. */
-  #begins = 0;
+  #termToRequest = 0;
   /** The term that was asked for last. */
-  #asked = 0;
+  #requestedTerm = 0;
   /** Whether an order is due even if it is empty. */
   #isProbeDue = false;
-  #answered: Answered[] = [];
+  #answered: AnsweredOrder[] = [];
 
   constructor(options: RequestsOptions) {
     super();
@@ -87,7 +87,7 @@ export class Requests extends Archived {
 
   begin(boot: number): void {
     this.#boot = boot;
-    this.#clients = Array.from({ length: CLIENTS }, (_, client) => this.#newClient(client));
+    this.#clients = Array.from({ length: CLIENT_POOL_SIZE }, (_, client) => this.#newClient(client));
     this.#sent = this.#clients.map(() => null);
   }
 
@@ -99,9 +99,9 @@ export class Requests extends Archived {
     this.#unsent.push(pending);
   }
 
-  /** Asks once to begin this term as the timekeeper. */
+  /** Requests a new term with this member as the timekeeper, at most once per term. */
   beginTerm(term: number): void {
-    if (term > this.#asked) this.#begins = term;
+    if (term > this.#requestedTerm) this.#termToRequest = term;
   }
 
   /** Sends an empty order, unless another order is in flight. */
@@ -109,13 +109,13 @@ export class Requests extends Archived {
     this.#isProbeDue = this.#clients.every((client) => client.idle);
   }
 
-  /** Returns whether the request still waits for its outcome, and forgets it. */
+  /** Removes the request. Returns whether it was still pending. */
   settle(id: number): boolean {
     return this.#pending.delete(id);
   }
 
   /** Returns the orders that were answered since the last call. */
-  takeAnswered(): readonly Answered[] {
+  takeAnswered(): readonly AnsweredOrder[] {
     const answered = this.#answered;
     this.#answered = [];
     return answered;
@@ -126,7 +126,7 @@ export class Requests extends Archived {
     this.#clients[client]?.onReply(reply);
   }
 
-  /** Tells the clients the view in which this member works. */
+  /** Passes this member's current view to the clients. */
   follow(view: number): void {
     for (const client of this.#clients) client.follow(view);
   }
@@ -135,7 +135,7 @@ export class Requests extends Archived {
     for (const client of this.#clients) client.onTick(nowUs);
     this.expire(nowUs);
     for (const [i, client] of this.#clients.entries()) {
-      if (!this.#hasNews) return;
+      if (!this.#hasWork) return;
       if (!client.idle) continue;
       const { operation, ...sent } = this.#nextOrder();
       this.#sent[i] = sent;
@@ -153,16 +153,16 @@ export class Requests extends Archived {
     this.#unsent = this.#unsent.filter(({ id }) => this.#pending.has(id));
   }
 
-  /** Whether a client could take more requests to the cluster now. */
+  /** Whether there is something to send and an idle client to send it. */
   get canSend(): boolean {
-    return this.#hasNews && this.#clients.some((client) => client.idle);
+    return this.#hasWork && this.#clients.some((client) => client.idle);
   }
 
-  get #hasNews(): boolean {
-    return this.#unsent.length > 0 || this.#begins > 0 || this.#isProbeDue;
+  get #hasWork(): boolean {
+    return this.#unsent.length > 0 || this.#termToRequest > 0 || this.#isProbeDue;
   }
 
-  /** When the next turn is due, if nothing arrives before. */
+  /** When the next iteration is due, if no input arrives first. */
   get deadlineUs(): number {
     let deadlineUs = Number.POSITIVE_INFINITY;
     for (const client of this.#clients) deadlineUs = Math.min(deadlineUs, client.deadlineUs);
@@ -170,7 +170,7 @@ export class Requests extends Archived {
     return deadlineUs;
   }
 
-  #nextOrder(): Sent & { readonly operation: Uint8Array } {
+  #nextOrder(): SentOrder & { readonly operation: Uint8Array } {
     const commands: OrderedCommand[] = [];
     const reads: number[] = [];
     let bytes = 0;
@@ -187,10 +187,10 @@ export class Requests extends Archived {
     }
     this.#unsent = this.#unsent.slice(taken);
     const order = ++this.#orders;
-    const begins = this.#begins;
-    this.#begins = 0;
+    const begins = this.#termToRequest;
+    this.#termToRequest = 0;
     this.#isProbeDue = false;
-    this.#asked = Math.max(this.#asked, begins);
+    this.#requestedTerm = Math.max(this.#requestedTerm, begins);
     const acknowledgedThrough = this.#acknowledgedThrough;
     const operation = encodeOrder({ boot: this.#boot, id: order, acknowledgedThrough, begins, commands });
     return { order, commands: commands.map(({ sequence }) => sequence), reads, operation };
@@ -210,7 +210,7 @@ export class Requests extends Archived {
       seals,
       retryUs,
       send,
-      firstTimestamp: this.#boot * TIMESTAMPS,
+      firstTimestamp: this.#boot * TIMESTAMPS_PER_BOOT,
       onResult: (receipt) => {
         const sent = this.#sent[client];
         this.#sent[client] = null;
@@ -222,13 +222,13 @@ export class Requests extends Archived {
   archive(field: Archive): void {
     const boot = field(varint, this.#boot);
     if (boot !== this.#boot) this.begin(boot);
-    this.#sent = field(list(orNull(record<Sent>(SENT))), this.#sent);
+    this.#sent = field(list(orNull(record<SentOrder>(SENT))), this.#sent);
     this.#pending = field(map(varint, PENDING), this.#pending);
     this.#unsent = [...this.#pending.values()].filter(({ sent }) => !sent);
     this.#highest = field(varint, this.#highest);
     this.#orders = field(varint, this.#orders);
-    this.#begins = field(varint, this.#begins);
-    this.#asked = field(varint, this.#asked);
+    this.#termToRequest = field(varint, this.#termToRequest);
+    this.#requestedTerm = field(varint, this.#requestedTerm);
     this.#isProbeDue = field(bool, this.#isProbeDue);
     this.#answered = field(list(ANSWERED), this.#answered);
     for (const client of this.#clients) archivePart(field, client);
