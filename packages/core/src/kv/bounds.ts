@@ -1,6 +1,6 @@
 import { compareBytes } from '../base/bytes.ts';
 
-/** The keys from `from` up to, but not including, `to`. null: no end. */
+/** The half-open key range [from, to). A null `to` means unbounded. */
 export interface KeyRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array | null;
@@ -20,7 +20,7 @@ export function isSingleKey({ from, to }: KeyRange): boolean {
   return from.every((byte, i) => byte === to[i]);
 }
 
-/** Returns the exclusive end of an etcd range; null: no end (etcd: KV API, "Key ranges"). */
+/** Returns the exclusive end of an etcd range, or null if it is unbounded (etcd: KV API, "Key ranges"). */
 export function upperBound(key: Uint8Array, rangeEnd: Uint8Array | undefined): Uint8Array | null {
   // Without a range end, the range is `key` alone.
   if (rangeEnd === undefined || rangeEnd.length === 0) return successor(key);

@@ -10,10 +10,10 @@ export const MAX_TXN_OPS = 128;
 /** Maximum size of all keys, values and range ends of a request: etcd's --max-request-bytes. */
 export const MAX_REQUEST_BYTES = 1.5 * 1024 * 1024;
 /**
- * Maximum size of an operation or a comparison in the log, without its keys and values. It counts towards the limit,
- * because thousands of tiny operations could otherwise make an entry that is too large for a message between members.
+ * Maximum encoded overhead of an operation or a comparison, besides its keys and values. It counts towards the size
+ * limit, because thousands of tiny operations could otherwise make an entry too large for a message between members.
  */
-const PART_BYTES = 72;
+const OP_OVERHEAD_BYTES = 72;
 /** etcd's limit, about 285 years. */
 export const MAX_LEASE_TTL_SECONDS = 9_000_000_000;
 
@@ -26,20 +26,19 @@ export interface RequestLimits {
   readonly requestBytes: number;
 }
 
-/** etcd's defaults. A cluster at version 0 of the rules executes nothing larger. */
+/** etcd's defaults, which are the hard limits at rules version 0. */
 export const DEFAULT_LIMITS: RequestLimits = { txnOps: MAX_TXN_OPS, requestBytes: MAX_REQUEST_BYTES };
 
 /**
- * The limits of a cluster at version 1 of the rules or later. Each member accepts less from its clients, depending on
- * its options. The number of operations is limited only by their size. A message between members has 4 MiB, of which
- * other requests may need 1 MiB.
+ * The hard limits from rules version 1 on. Each member may apply lower ones to its clients. The number of operations is
+ * limited only by their size. A message between members holds 4 MiB, of which other requests may need 1 MiB.
  */
 export const HIGHEST_LIMITS: RequestLimits = {
   txnOps: Number.MAX_SAFE_INTEGER,
   requestBytes: 2.5 * 1024 * 1024,
 };
 
-/** Returns why a request is rejected; null: it can be encoded and proposed. */
+/** Returns why a request is rejected, or null if it can be encoded and proposed. */
 export function checkKvRequest(request: KvRequest, limits = DEFAULT_LIMITS): KvErrorCode | null {
   switch (request.type) {
     case 'compact':
@@ -98,24 +97,26 @@ function checkTxnOps(txn: TxnRequest, opsLeft: number, depth: number): KvErrorCo
 }
 
 interface Changes {
-  /** The keys by their names. */
+  /** The keys, indexed by their string form. */
   readonly puts: Map<string, Uint8Array>;
   readonly deletes: KeyIntervals;
 }
 
 function checkDuplicates(txn: TxnRequest): KvErrorCode | null {
-  return changesOf(txn.success) === null || changesOf(txn.failure) === null ? 'duplicateKey' : null;
+  return collectChanges(txn.success) === null || collectChanges(txn.failure) === null ? 'duplicateKey' : null;
 }
 
-/** Returns the keys that a branch can put and delete; null: it could put a key twice, or put a key that it deletes. */
-function changesOf(ops: readonly RequestOp[]): Changes | null {
+/**
+ * Returns the keys that a branch can put and delete, or null if it could put a key twice, or put a key that it deletes.
+ */
+function collectChanges(ops: readonly RequestOp[]): Changes | null {
   const puts = new Map<string, Uint8Array>();
   const deletes = new KeyIntervals();
   for (const op of ops) if (op.type === 'deleteRange') deletes.add(op.key, duplicateBound(op));
   for (const op of ops) {
     if (op.type !== 'txn') continue;
-    const success = changesOf(op.success);
-    const failure = changesOf(op.failure);
+    const success = collectChanges(op.success);
+    const failure = collectChanges(op.failure);
     if (success === null || failure === null) return null;
     for (const [name, key] of success.puts) {
       if (puts.has(name) || deletes.has(key)) return null;
@@ -131,7 +132,7 @@ function changesOf(ops: readonly RequestOp[]): Changes | null {
   }
   for (const op of ops) {
     if (op.type !== 'put') continue;
-    const name = nameOf(op.key);
+    const name = keyToString(op.key);
     if (puts.has(name) || deletes.has(op.key)) return null;
     puts.set(name, op.key);
   }
@@ -146,17 +147,17 @@ function duplicateBound(op: DeleteRangeRequest): Uint8Array {
   return upperBound(op.key, op.rangeEnd) ?? op.key;
 }
 
-/** A call may have only a limited number of arguments. */
-const NAME_PIECE_BYTES = 4_096;
+/** Limits the number of arguments in one call of `String.fromCharCode`. */
+const MAX_CHARS_PER_CALL = 4_096;
 
 /** Returns a string with one character per byte, because a Set cannot compare byte arrays. */
-function nameOf(key: Uint8Array): string {
+function keyToString(key: Uint8Array): string {
   let name = '';
-  for (let at = 0; at < key.length; at += NAME_PIECE_BYTES) {
+  for (let at = 0; at < key.length; at += MAX_CHARS_PER_CALL) {
     name += Reflect.apply(
       String.fromCharCode,
       null,
-      key.length > NAME_PIECE_BYTES ? key.subarray(at, at + NAME_PIECE_BYTES) : key,
+      key.length > MAX_CHARS_PER_CALL ? key.subarray(at, at + MAX_CHARS_PER_CALL) : key,
     );
   }
   return name;
@@ -172,11 +173,11 @@ function sizeOf(request: RequestOp): number {
     case 'txn': {
       let size = 0;
       for (const compare of request.compare) {
-        size += PART_BYTES + compare.key.length + (compare.rangeEnd?.length ?? 0);
+        size += OP_OVERHEAD_BYTES + compare.key.length + (compare.rangeEnd?.length ?? 0);
         if (compare.target === 'value') size += compare.value.length;
       }
-      for (const op of request.success) size += PART_BYTES + sizeOf(op);
-      for (const op of request.failure) size += PART_BYTES + sizeOf(op);
+      for (const op of request.success) size += OP_OVERHEAD_BYTES + sizeOf(op);
+      for (const op of request.failure) size += OP_OVERHEAD_BYTES + sizeOf(op);
       return size;
     }
   }

@@ -1,4 +1,4 @@
-/** Encodes requests for the log. Decoding trusts nobody: it returns a request or throws `MalformedBytes`. */
+/** Encodes requests for the log. The decoder validates its input: it returns a request or throws `MalformedBytes`. */
 import { assert, defined } from '../base/assert.ts';
 import { ByteReader, ByteWriter, EMPTY_BYTES } from '../base/bytes.ts';
 import { PolderError } from '../base/error.ts';
@@ -39,7 +39,7 @@ const CLIENT = 11;
  * The tag of an anonymous client's request. It takes only one byte, because all clients are anonymous while
  * authentication is off.
  */
-const NAMELESS = 12;
+const ANONYMOUS_CLIENT = 12;
 
 const SORT_ORDERS = ['none', 'ascend', 'descend'] as const;
 const SORT_TARGETS = ['key', 'version', 'create', 'mod', 'value'] as const;
@@ -69,7 +69,7 @@ export function decodeKvRequest(bytes: Uint8Array, memory: 'copied' | 'shared' =
   return request;
 }
 
-/** Whether this is a request that may delete many keys. This takes much less time than decoding it. */
+/** Whether the bytes are a request that may delete many keys. Much faster than decoding them. */
 export function isDeletion(bytes: Uint8Array): boolean {
   if (bytes[0] !== FORMAT) return false;
   const reader = new ByteReader(bytes, 'shared');
@@ -79,7 +79,7 @@ export function isDeletion(bytes: Uint8Array): boolean {
     reader.bytes();
     reader.varint();
   }
-  if (type === CLIENT || type === NAMELESS) type = reader.u8();
+  if (type === CLIENT || type === ANONYMOUS_CLIENT) type = reader.u8();
   return type === DELETE_RANGE || type === LEASE_REVOKE;
 }
 
@@ -121,7 +121,7 @@ function encode(writer: ByteWriter, request: KvRequest, depth: number): void {
 }
 
 function encodeCaller(writer: ByteWriter, { user, since }: Caller): void {
-  if (user === NOBODY.user) return writer.u8(NAMELESS);
+  if (user === NOBODY.user) return writer.u8(ANONYMOUS_CLIENT);
   writer.u8(CLIENT);
   writer.string(user);
   writer.varint(since);
@@ -232,7 +232,7 @@ function decode(reader: ByteReader, depth: number): KvRequest {
       return { type: 'auth', command: readCommand(reader) };
     case CLIENT:
       return decodeClient(reader, { user: reader.string(), since: reader.varint() }, depth);
-    case NAMELESS:
+    case ANONYMOUS_CLIENT:
       return decodeClient(reader, NOBODY, depth);
     default:
       throw malformed('holds a request of an unknown kind');
@@ -300,10 +300,7 @@ function decodeCompare(reader: ByteReader): Compare {
   }
 }
 
-/**
- * Clients can send revisions that are negative or above 2^53. No revision of the store is, so limiting them does not
- * change the result of any comparison.
- */
+/** Clients can send revisions beyond ±2^53. No store revision is that large, so clamping them changes no comparison. */
 function encodeInteger(writer: ByteWriter, value: number): void {
   assert(!Number.isNaN(value), 'an integer is a number');
   writer.bool(value < 0);

@@ -14,7 +14,7 @@ import { VersionsHash } from './versions-hash.ts';
 const KEYS = 'abcdefgh';
 
 /** Two stores with the same random history. The first removes one or two versions in each step. */
-function pair(seed: number): readonly [slow: VersionedStore, quick: VersionedStore] {
+function createStores(seed: number): readonly [slow: VersionedStore, quick: VersionedStore] {
   const stores = [new VersionedStore(undefined, new Compaction(300)), new VersionedStore()] as const;
   for (let n = 0; n < 60; n++) {
     const key = utf8(KEYS[scaled(draw(seed, 0, 0, n), KEYS.length)] as string);
@@ -36,9 +36,9 @@ function hashOf(store: VersionedStore): number {
 }
 
 describe('a compaction', () => {
-  it('removes versions in steps, and nobody can see how far it is (K6, K18)', () => {
+  it('removes versions in steps, with no visible effect on reads (K6, K18)', () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const [slow, quick] = pair(seed);
+      const [slow, quick] = createStores(seed);
       for (const store of [slow, quick]) store.compact(40);
       let steps = 1;
       do {
@@ -59,7 +59,7 @@ describe('a compaction', () => {
   it('continues after a restart, and never changes a snapshot (K11)', () => {
     const storage = new MemoryStorage();
     const log: Entry[] = [];
-    const witness = new KvStateMachine();
+    const reference = new KvStateMachine();
     const open = (): DurableKvStateMachine => {
       const machine = new DurableKvStateMachine({ storage });
       machine.open(1, 'store-0-0');
@@ -72,20 +72,20 @@ describe('a compaction', () => {
       const origin = { member: 1, boot: 1, sequence: log.length + 1, acknowledgedThrough: log.length };
       const entry = { term: 1, index: log.length + 1, origin, command: encodeKvRequest(request) };
       log.push(entry);
-      for (const each of [machine, witness]) each.apply(entry);
+      for (const each of [machine, reference]) each.apply(entry);
     };
     for (let n = 0; n < 12_000; n++) apply({ type: 'put', key: utf8(`${n % 10}`), value: utf8('v') });
     apply({ type: 'compact', revision: 12_000 });
-    const bytes = witness.openSnapshot().rest();
-    expect(witness.versions.past.size).toBeLessThan(20);
+    const bytes = reference.openSnapshot().rest();
+    expect(reference.versions.past.size).toBeLessThan(20);
     expect(machine.versions.past.size).toBeGreaterThan(5_000);
     machine.checkpoint(2, 1);
     storage.deliver('done');
     machine.settle('done');
     machine = open();
     while (machine.continueCompaction());
-    expect(machine.versions.past.size).toBe(witness.versions.past.size);
-    expect(machine.sizeBytes()).toBe(witness.sizeBytes());
+    expect(machine.versions.past.size).toBe(reference.versions.past.size);
+    expect(machine.sizeBytes()).toBe(reference.sizeBytes());
     expect(machine.openSnapshot().rest()).toEqual(bytes);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Removes compacted versions from `past`, in steps of a few milliseconds. Nobody can see them any more, so members may
- * differ in how far they are. A restarted member does not know how far it was, and begins again.
+ * Removes compacted versions from `past`, in steps of a few milliseconds. They are no longer visible, so members may
+ * differ in their progress. Progress is not saved, so a restarted member begins again.
  */
 import { compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
@@ -9,13 +9,13 @@ import { beforeGeneration, generationOf } from './past-key.ts';
 import { sizeOf } from './reading.ts';
 import { isCompacted, type Version } from './version.ts';
 
-/** What one step reads. A version counts as `VERSION_BYTES` more than its key and value. */
+/** Bytes that one step reads. Each version counts as `VERSION_BYTES` plus its key and value. */
 const STEP_BYTES = 1024 * 1024;
 const VERSION_BYTES = 200;
 
 export class Compaction {
   readonly #stepBytes: number;
-  /** The key at which the next step begins; null: there is nothing to remove. */
+  /** The key at which the next step begins, or null if there is nothing to remove. */
   #next: Uint8Array | null = null;
 
   constructor(stepBytes = STEP_BYTES) {
@@ -26,7 +26,7 @@ export class Compaction {
     return this.#next === null;
   }
 
-  /** Begins after the store was compacted. `previous`: the revision to which it was compacted before. */
+  /** Starts the removal after a compaction. `previous` is the revision of the compaction before it. */
   begin(previous: number): void {
     // An earlier compaction empties all generations before its own.
     const start = beforeGeneration(generationOf(Math.max(0, previous)));
@@ -38,7 +38,7 @@ export class Compaction {
     this.#next = EMPTY_BYTES;
   }
 
-  /** There is nothing to remove, because the versions come from a snapshot. */
+  /** Cancels the removal, because the versions were replaced by those of a snapshot. */
   reset(): void {
     this.#next = null;
   }

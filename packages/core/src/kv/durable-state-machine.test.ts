@@ -15,7 +15,7 @@ import { KvStateMachine } from './state-machine.ts';
 const FIRST = 'store-0-0';
 const LEASE = 2n ** 62n;
 
-/** `'raise'`: the cluster agrees on the rules that store large values apart. */
+/** With `'raise'`, the entry raises the rules to the version that stores large values separately. */
 function entry(index: number, request: KvRequest | 'raise'): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: 0 };
   return { term: 3, index, origin, command: request === 'raise' ? encodeRaise(3) : encodeKvRequest(request) };
@@ -96,12 +96,12 @@ describe('a durable state machine', () => {
         const storage = new MemoryStorage();
         let machine = open(storage);
         const log: Entry[] = [];
-        const witness = new KvStateMachine();
+        const reference = new KvStateMachine();
         let writing = false;
         for (const step of list) {
           if (typeof step === 'object' || step === 'raise') {
             log.push(entry(log.length + 1, step));
-            expect(machine.apply(log.at(-1) as Entry)).toEqual(witness.apply(log.at(-1) as Entry));
+            expect(machine.apply(log.at(-1) as Entry)).toEqual(reference.apply(log.at(-1) as Entry));
           } else if (step === 'checkpoint' && !writing && machine.appliedIndex() > machine.durable.index) {
             machine.checkpoint(2, 3);
             writing = true;
@@ -118,7 +118,7 @@ describe('a durable state machine', () => {
             for (const missed of log.slice(index)) machine.apply(missed);
             writing = false;
           }
-          expect(equalBytes(bytesOf(machine), bytesOf(witness))).toBe(true);
+          expect(equalBytes(bytesOf(machine), bytesOf(reference))).toBe(true);
         }
       }),
       { numRuns: 50 },
@@ -206,7 +206,7 @@ describe('a durable state machine', () => {
     expect(machine.mayApply).toBe(true);
   });
 
-  it('refuses a store of another format (T4)', () => {
+  it('rejects a store of another format (T4)', () => {
     const storage = new MemoryStorage();
     storage.stores.set(FIRST, [{ changes: new Map(), record: new Uint8Array([99]) }]);
     expect(() => open(storage)).toThrow(expect.objectContaining({ code: 'UnknownFormat' }));
@@ -251,7 +251,7 @@ describe('large values', () => {
     expect([valueAt(store, 2), valueAt(store, 3)]).toEqual([large('first'), large('second')]);
   });
 
-  it('go with their versions, whether or not these were ever on the disk (T9)', () => {
+  it('are removed with their versions, whether or not they reached the disk (T9)', () => {
     const store = new Store();
     store.apply('raise', putLarge('on the disk'));
     store.checkpoint();
@@ -273,7 +273,7 @@ describe('large values', () => {
     expect(late.rest()).toEqual(early);
   });
 
-  it('stay where older programs find them until the cluster has agreed on the rules (T9)', () => {
+  it('stay inline for older releases until the cluster has agreed on the rules (T9)', () => {
     const store = new Store();
     store.apply(putLarge('first'), putLarge('second'));
     store.checkpoint();

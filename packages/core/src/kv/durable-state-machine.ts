@@ -23,14 +23,17 @@ import type { VersionedStore } from './versioned-store.ts';
 const MAX_OVERLAY_BYTES = 64 * 1024 * 1024;
 
 /**
- * A checkpoint that is being written counts as no more than this. Otherwise one entry that deletes a million keys would stop
- * all others until its checkpoint is finished.
+ * A checkpoint in progress counts as at most this size. Otherwise one entry that deletes a million keys would block all
+ * others until its checkpoint is finished.
  */
 const MAX_WRITTEN_BYTES = MAX_OVERLAY_BYTES * 0.75;
 
 /** Size of the changes in memory at which compaction waits for the next checkpoint. */
 const COMPACTION_BYTES = 4 * 1024 * 1024;
-/** Number of steps between two checkpoints that are allowed even then. Otherwise many puts could prevent compaction. */
+/**
+ * Compaction steps per checkpoint that are allowed even above `COMPACTION_BYTES`, so that heavy writes cannot starve
+ * compaction.
+ */
 const COMPACTION_STEPS = 4;
 
 /** Size of the entries that are indexed before the first read. The owner calls `buildIndexes` for the rest. */
@@ -40,11 +43,11 @@ export interface DurableKvOptions {
   readonly storage: Storage;
   /** With this much in memory, no entry is applied until a checkpoint has finished. Default: 64 MiB. Only a single entry can exceed it. */
   readonly maxOverlayBytes?: number;
-  /** The newest version of the rules that this member can execute. Default: the newest that the program knows. */
+  /** The newest rules version that this member can execute. Default: the newest that the program knows. */
   readonly supportedRules?: number;
-  /** Called from within the read that finds a store damaged, so that the owner schedules a turn of its driver. */
+  /** Called from within the read that finds a store damaged, so that the owner schedules a driver iteration. */
   readonly onDamage?: () => void;
-  /** Replaced only by the zoo. */
+  /** Only the zoo replaces these, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
 }
 
@@ -68,7 +71,7 @@ interface Staging {
 }
 
 /** Answers queries before the store is open. It never changes. */
-const NOTHING = new KvStateMachine();
+const EMPTY_MACHINE = new KvStateMachine();
 
 const IDLE: Job = { type: 'idle' };
 const JOBS = [
@@ -101,7 +104,7 @@ function readJob(reader: ByteReader): Job {
 
 const CANNOT_SET_ASIDE = 'The store is damaged, and its storage cannot set it aside. Replace the member.';
 
-function storeIsLost(): PolderError {
+function storeLostError(): PolderError {
   return new PolderError(
     'CorruptStore',
     'The store of this member is damaged and is being repaired. Ask another member.',
@@ -112,11 +115,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   readonly #storage: Storage;
   readonly #maxOverlayBytes: number;
   readonly #storeOptions: OpenStoreOptions;
-  /** The current store; null: not opened yet, or set aside. */
+  /** The current store, or null if it is not open yet or was quarantined. */
   #opened: OpenStore | null = null;
   /** Name of the current store, even if it could not be opened. */
   #name = '';
-  /** Whether the store was set aside, and no snapshot has replaced it yet. */
+  /** Whether the store was quarantined, and no snapshot has replaced it yet. */
   #isLost = false;
   #staging: Staging | null = null;
   /** A peer's snapshot that is complete and durable, and can be adopted. */
@@ -151,9 +154,9 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#opened?.engine.isNew === true;
   }
 
-  /** The first evidence that the current store is damaged; null: there is none. */
+  /** The first evidence that the current store is damaged, or null if there is none. */
   get damage(): PolderError | null {
-    return this.#isLost ? storeIsLost() : (this.#opened?.damage ?? null);
+    return this.#isLost ? storeLostError() : (this.#opened?.damage ?? null);
   }
 
   /** Records evidence that the current store is damaged. */
@@ -161,7 +164,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     if (!this.#isLost) this.#store.reportDamage(error);
   }
 
-  /** The current store, for its background checks; null: not opened yet. */
+  /** The current store, for its background checks, or null if it is not open yet. */
   get openStore(): OpenStore | null {
     return this.#opened;
   }
@@ -193,12 +196,12 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     if (this.#storage.setAside === undefined) throw this.damage ?? new PolderError('CorruptStore', CANNOT_SET_ASIDE);
     const opened = this.#opened;
     // An empty store stands in for a missing one after a restart. It must not overwrite the quarantined file.
-    const keeps = opened === null || opened.durable.index > 0 || opened.damage !== null;
+    const keepFile = opened === null || opened.durable.index > 0 || opened.damage !== null;
     this.#opened = null;
     this.#isLost = true;
     this.#job = { type: 'settingAside' };
     opened?.close();
-    this.#storage.setAside(token, this.#name, keeps);
+    this.#storage.setAside(token, this.#name, keepFile);
   }
 
   checkpoint(token: number, term: number): void {
@@ -248,7 +251,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     this.#staged?.close();
     this.#staging = null;
     this.#staged = null;
-    // The partial snapshot may have filled the disk, so its store is removed at once.
+    // The partial snapshot may have filled the disk, so its store is removed immediately.
     this.#storage.keepOnly(this.store);
   }
 
@@ -326,11 +329,11 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   /** An empty machine before the store is open. */
   get #machine(): KvStateMachine {
-    return this.#opened?.machine ?? NOTHING;
+    return this.#opened?.machine ?? EMPTY_MACHINE;
   }
 
   /** Throws `CorruptStore` once the store is known to be damaged, because an entry may be half applied. */
-  get #readable(): KvStateMachine {
+  get #intactMachine(): KvStateMachine {
     const { damage } = this;
     if (damage !== null) throw damage;
     return this.#machine;
@@ -373,8 +376,8 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
     return this.#machine.auth;
   }
 
-  refusal(...asked: Parameters<KvStateMachine['refusal']>): ReturnType<KvStateMachine['refusal']> {
-    return this.#machine.refusal(...asked);
+  refusal(...args: Parameters<KvStateMachine['refusal']>): ReturnType<KvStateMachine['refusal']> {
+    return this.#machine.refusal(...args);
   }
 
   sizeBytes(): number {
@@ -394,19 +397,19 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
   }
 
   query(query: KvRequest): KvResult {
-    return this.#readable.query(query);
+    return this.#intactMachine.query(query);
   }
 
   /** Pauses when the next checkpoint has enough to write. */
   continueCompaction(): boolean {
-    const pauses = this.overlayBytes >= COMPACTION_BYTES && this.#compactionSteps >= COMPACTION_STEPS;
-    if (pauses || this.#opened === null) return false;
+    const shouldPause = this.overlayBytes >= COMPACTION_BYTES && this.#compactionSteps >= COMPACTION_STEPS;
+    if (shouldPause || this.#opened === null) return false;
     this.#compactionSteps++;
     return this.#opened.machine.continueCompaction();
   }
 
   read(query: KvRequest): KvResult | LongRange | LongQuery {
-    return this.#readable.read(query);
+    return this.#intactMachine.read(query);
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
@@ -423,7 +426,7 @@ export class DurableKvStateMachine implements DurableStateMachine<KvResult, KvRe
 
   /** Returns the same bytes as a machine in memory with the same state. */
   openSnapshot(): SnapshotSource {
-    return this.#readable.openSnapshot();
+    return this.#intactMachine.openSnapshot();
   }
 
   stageSnapshot(): SnapshotStage {

@@ -23,7 +23,7 @@ export interface Tree {
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void;
   /** May take time in proportion to the result. */
   count(from: Uint8Array, to: Uint8Array | null): number;
-  /** Returns the key after the first `keys` ones of [from, to); null: the range has fewer. Needs little time per key. */
+  /** Returns the key after the first `keys` keys of [from, to), or null if the range has fewer. Cheap per key. */
   skip(from: Uint8Array, to: Uint8Array | null, keys: number): Uint8Array | null;
   /** Returns the same tree, to be closed separately. Later transactions do not change it. */
   snapshot(): Tree;
@@ -32,7 +32,7 @@ export interface Tree {
 
 export interface Change {
   readonly key: Uint8Array;
-  /** null: the key is deleted. */
+  /** Null if the key is deleted. */
   readonly bytes: Uint8Array | null;
   /** Whether the tree had the key before this change. */
   readonly existed: boolean;
@@ -45,9 +45,7 @@ export interface Transaction {
   readonly record: Uint8Array;
 }
 
-/**
- * A transaction that is still to be encoded. Its changes can be read once, in steps, until the transaction settles.
- */
+/** A transaction that is encoded lazily. Its changes can be iterated once, until the transaction settles. */
 export interface NewTransaction {
   readonly changes: ReadonlyMap<string, Iterable<Change>>;
   /** Must be read after all changes, because it has their digests. */
@@ -57,20 +55,23 @@ export interface NewTransaction {
 export interface Engine {
   /** Returns the tree after the last settled transaction. */
   tree(name: string): Tree;
-  /** The record of the last settled transaction; null: there was none. */
+  /** The record of the last settled transaction, or null if there was none. */
   readonly record: Uint8Array | null;
-  /** Whether the engine's file was missing or empty when it was opened. Missing: unknown. */
+  /** Whether the engine's file was missing or empty when it was opened. Absent if the engine cannot tell. */
   readonly isNew?: boolean;
   /** Size on disk. */
   readonly sizeBytes: number;
   /**
-   * Memory in which the changes of a transaction are encoded. The engine reuses it for the next one. Missing: the engine keeps the
-   * changes, so they need memory of their own.
+   * A reusable buffer for encoding a transaction's changes. Absent if the engine retains the changes, which then need
+   * their own memory.
    */
   readonly memory?: ByteWriter;
   /** A native CRC-32 for large values, as zlib's `crc32`. */
   readonly crc32?: (bytes: Uint8Array, previous: number) => number;
-  /** A secret for hashes of keys in memory, so that clients cannot choose keys that collide. Missing: a constant. */
+  /**
+   * A secret seed for in-memory key hashes, so that clients cannot choose keys that collide. If absent, a constant is
+   * used.
+   */
   readonly hashSeed?: readonly [number, number];
   /** Damage that the engine has found outside of reads, with the code `CorruptStore`. */
   readonly damage?: PolderError | null;

@@ -10,16 +10,16 @@ import type { VersionedStore } from './versioned-store.ts';
 export function holds(store: VersionedStore, compare: Compare): boolean {
   const to = upperBound(compare.key, compare.rangeEnd);
   const { versions } = store.range(compare.key, to, store.revision, 0);
-  return versions.length === 0 ? holdsForNone(compare) : versions.every((version) => holdsFor(compare, version));
+  return versions.length === 0 ? holdsForMissingKey(compare) : versions.every((version) => holdsFor(compare, version));
 }
 
 /** Whether the comparison holds for a missing key, which has version 0 and revision 0, but no value. */
-export function holdsForNone(compare: Compare): boolean {
+export function holdsForMissingKey(compare: Compare): boolean {
   return compare.target !== 'value' && holdsFor(compare, null);
 }
 
 export function holdsFor(compare: Compare, version: Version | null): boolean {
-  const difference = differenceOf(compare, version);
+  const difference = compareTarget(compare, version);
   switch (compare.result) {
     case 'equal':
       return difference === 0;
@@ -32,7 +32,7 @@ export function holdsFor(compare: Compare, version: Version | null): boolean {
   }
 }
 
-function differenceOf(compare: Compare, version: Version | null): number {
+function compareTarget(compare: Compare, version: Version | null): number {
   switch (compare.target) {
     case 'version':
       return (version?.version ?? 0) - compare.version;

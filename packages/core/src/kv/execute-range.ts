@@ -12,30 +12,30 @@ export const MAX_FOUND_KEYS = 2_000_000;
 type Sortable = Pick<Version, 'key' | 'version' | 'createRevision' | 'modRevision' | 'value'>;
 
 /** Whether a read would return or sort more keys than one read may. */
-export function findsTooMuch(store: VersionedStore, request: RangeRequest): boolean {
+export function exceedsKeyLimit(store: VersionedStore, request: RangeRequest): boolean {
   if (request.countOnly === true || (request.rangeEnd?.length ?? 0) === 0) return false;
-  if (!isReadWhole(request) && (request.limit ?? 0) <= MAX_FOUND_KEYS) return false;
+  if (!needsFullScan(request) && (request.limit ?? 0) <= MAX_FOUND_KEYS) return false;
   return store.count(request.key, upperBound(request.key, request.rangeEnd), store.revision) > MAX_FOUND_KEYS;
 }
 
 /** Whether all keys in the range must be read: without a limit, or before sorting or filtering. */
-function isReadWhole(request: RangeRequest): boolean {
+function needsFullScan(request: RangeRequest): boolean {
   return (request.limit ?? 0) <= 0 || (request.sortOrder ?? 'none') !== 'none' || hasFilter(request);
 }
 
 export function range(store: VersionedStore, request: RangeRequest): RangeResponse {
   const header = { revision: store.revision };
   const to = upperBound(request.key, request.rangeEnd);
-  const asked = request.revision ?? 0;
-  const revision = asked > 0 ? asked : store.revision;
+  const requestedRevision = request.revision ?? 0;
+  const revision = requestedRevision > 0 ? requestedRevision : store.revision;
   if (request.countOnly === true) {
     return { type: 'range', header, kvs: [], more: false, count: store.count(request.key, to, revision) };
   }
   const limit = Math.max(0, request.limit ?? 0);
-  // One key more than asked for shows whether there is more.
-  const found = store.range(request.key, to, revision, isReadWhole(request) ? 0 : limit + 1);
-  let versions = hasFilter(request) ? found.versions.filter((version) => passes(request, version)) : found.versions;
-  versions = sorted(request, versions);
+  // Reads one key beyond the limit, to find out whether there are more.
+  const found = store.range(request.key, to, revision, needsFullScan(request) ? 0 : limit + 1);
+  let versions = hasFilter(request) ? found.versions.filter((version) => passesFilters(request, version)) : found.versions;
+  versions = sortVersions(request, versions);
   const more = limit > 0 && versions.length > limit;
   if (more) versions = versions.slice(0, limit);
   const kvs = versions.map((version) => keyValue(version, request.keysOnly === true));
@@ -48,7 +48,7 @@ export function hasFilter(request: RangeRequest): boolean {
 }
 
 /** Whether the version fits the revision filters. A bound of 0 does not apply. */
-export function passes(request: RangeRequest, version: Version): boolean {
+export function passesFilters(request: RangeRequest, version: Version): boolean {
   const { minModRevision = 0, maxModRevision = 0, minCreateRevision = 0, maxCreateRevision = 0 } = request;
   if (minModRevision !== 0 && version.modRevision < minModRevision) return false;
   if (maxModRevision !== 0 && version.modRevision > maxModRevision) return false;
@@ -56,13 +56,13 @@ export function passes(request: RangeRequest, version: Version): boolean {
   return maxCreateRevision === 0 || version.createRevision <= maxCreateRevision;
 }
 
-function sorted(request: RangeRequest, versions: Version[]): Version[] {
-  if ((request.sortTarget ?? 'key') !== 'key') return versions.sort(comparisonOf(request));
+function sortVersions(request: RangeRequest, versions: Version[]): Version[] {
+  if ((request.sortTarget ?? 'key') !== 'key') return versions.sort(createComparator(request));
   return request.sortOrder === 'descend' ? versions.reverse() : versions;
 }
 
-/** Returns how the request sorts. Versions that are equal by this stay in the order of their keys. */
-export function comparisonOf({ sortTarget = 'key', sortOrder }: RangeRequest): (a: Sortable, b: Sortable) => number {
+/** Returns the comparator for the request's sort order. Ties stay in key order. */
+export function createComparator({ sortTarget = 'key', sortOrder }: RangeRequest): (a: Sortable, b: Sortable) => number {
   const compare = (a: Sortable, b: Sortable): number => {
     switch (sortTarget) {
       case 'key':

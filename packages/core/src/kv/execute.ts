@@ -7,11 +7,11 @@ import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
 import type { AuthTable } from './auth/auth-table.ts';
 import { executeAuth } from './auth/execute.ts';
-import { denialOf } from './auth/rights.ts';
+import { checkPermission } from './auth/rights.ts';
 import { upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
 import { holds } from './execute-compare.ts';
-import { findsTooMuch, keyValue, MAX_FOUND_KEYS, range } from './execute-range.ts';
+import { exceedsKeyLimit, keyValue, MAX_FOUND_KEYS, range } from './execute-range.ts';
 import { KeyIntervals } from './key-intervals.ts';
 import { executeLease } from './lease/execute.ts';
 import { type LeaseId, NO_LEASE } from './lease/lease.ts';
@@ -42,8 +42,8 @@ export interface KvState {
 }
 
 /**
- * A request that has read this much may not start another read. So it can read everything once, or a little a thousand
- * times. Reading everything a thousand times would block every member, or use up its memory, again at each start.
+ * A request that has read this much may not start another read. It can therefore scan the whole store once, but not a
+ * thousand times, which would block every member or exhaust its memory, and again on each replay.
  */
 const MAX_SCANNED_BYTES = 256 * 1024 * 1024;
 /** Fixed cost of reading a range, even an empty one: recently deleted keys are skipped one by one. */
@@ -51,11 +51,11 @@ const RANGE_BYTES = 512 * 1024;
 /** Maximum number of keys that one request deletes. Each takes about 1.3 KB of memory until the change is on disk. */
 export const MAX_DELETED_KEYS = 500_000;
 
-/** `at`: the entry that contains the request. A query has none. */
+/** `at` is the log entry that contains the request. Queries pass a placeholder. */
 export function execute(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): KvResult {
   const { store } = state;
   if (request.type === 'client') {
-    const refusal = denialOf(state, request.caller, request.request);
+    const refusal = checkPermission(state, request.caller, request.request);
     return refusal === null ? execute(state, request.request, at) : { type: 'error', code: refusal };
   }
   if (request.type === 'compact') return compact(store, request.revision);
@@ -66,11 +66,11 @@ export function execute(state: KvState, request: KvRequest, at: Pick<Entry, 'ind
   }
   if (!isRequestOp(request)) return executeLease(state, request, at);
   const budget = new ScanBudget(store);
-  const plan = planOf(store, request, budget);
-  const problem = planProblem(state, plan, { inTxn: false, deleted: new KeyIntervals(), budget });
+  const plan = buildPlan(store, request, budget);
+  const problem = checkPlan(state, plan, { inTxn: false, deleted: new KeyIntervals(), budget });
   if (problem !== null) return { type: 'error', code: problem };
   if (budget.isExceeded) return { type: 'error', code: 'requestTooLarge' };
-  if (operationsIn(plan) > 1) store.operations.txn++;
+  if (countOperations(plan) > 1) store.operations.txn++;
   const response = run(state, plan);
   store.commit();
   // The revision of a whole transaction is known only after its last operation.
@@ -111,8 +111,8 @@ class ScanBudget {
 
   onDelete({ key, rangeEnd }: DeleteRangeRequest): void {
     if (!this.allow(rangeEnd)) return;
-    const isOne = (rangeEnd?.length ?? 0) === 0;
-    this.#deletedKeys += isOne ? 1 : this.#store.count(key, upperBound(key, rangeEnd), this.#store.revision);
+    const isSingleKey = (rangeEnd?.length ?? 0) === 0;
+    this.#deletedKeys += isSingleKey ? 1 : this.#store.count(key, upperBound(key, rangeEnd), this.#store.revision);
     this.isExceeded = this.#deletedKeys > MAX_DELETED_KEYS;
   }
 
@@ -125,16 +125,16 @@ class ScanBudget {
   }
 }
 
-function planOf(store: VersionedStore, op: RequestOp, budget: ScanBudget): Plan {
+function buildPlan(store: VersionedStore, op: RequestOp, budget: ScanBudget): Plan {
   if (op.type !== 'txn') return { type: 'single', op };
   const succeeded = op.compare.every((compare) => budget.allow(compare.rangeEnd) && holds(store, compare));
   const branch = succeeded ? op.success : op.failure;
-  return { type: 'branch', succeeded, plans: branch.map((child) => planOf(store, child, budget)) };
+  return { type: 'branch', succeeded, plans: branch.map((child) => buildPlan(store, child, budget)) };
 }
 
 /** Returns the number of operations that the plan executes. */
-function operationsIn(plan: Plan): number {
-  return plan.type === 'single' ? 1 : plan.plans.reduce((sum, child) => sum + operationsIn(child), 0);
+function countOperations(plan: Plan): number {
+  return plan.type === 'single' ? 1 : plan.plans.reduce((sum, child) => sum + countOperations(child), 0);
 }
 
 interface Context {
@@ -144,16 +144,16 @@ interface Context {
   readonly budget: ScanBudget;
 }
 
-function planProblem(state: KvState, plan: Plan, context: Context): KvErrorCode | null {
-  if (plan.type === 'single') return opProblem(state, plan.op, context);
+function checkPlan(state: KvState, plan: Plan, context: Context): KvErrorCode | null {
+  if (plan.type === 'single') return checkOperation(state, plan.op, context);
   for (const child of plan.plans) {
-    const problem = planProblem(state, child, { ...context, inTxn: true });
+    const problem = checkPlan(state, child, { ...context, inTxn: true });
     if (problem !== null) return problem;
   }
   return null;
 }
 
-function opProblem(state: KvState, op: Exclude<RequestOp, TxnRequest>, context: Context): KvErrorCode | null {
+function checkOperation(state: KvState, op: Exclude<RequestOp, TxnRequest>, context: Context): KvErrorCode | null {
   const { store } = state;
   const { inTxn, deleted, budget } = context;
   switch (op.type) {
@@ -163,14 +163,14 @@ function opProblem(state: KvState, op: Exclude<RequestOp, TxnRequest>, context: 
       if (revision > 0 && revision < store.compacted) return 'compacted';
       // A single read in a small store cannot find too much. In a transaction the count is charged to the budget, so it
       // always runs.
-      if ((inTxn || store.keyCount > MAX_FOUND_KEYS) && findsTooMuch(store, op)) return 'requestTooLarge';
+      if ((inTxn || store.keyCount > MAX_FOUND_KEYS) && exceedsKeyLimit(store, op)) return 'requestTooLarge';
       // Executes the read once before anything changes, to find out how much it reads.
       if (inTxn && budget.allow(op.rangeEnd)) range(store, op);
       return null;
     }
     case 'put':
       budget.onPut(op);
-      return putProblem(state, op, context);
+      return checkPut(state, op, context);
     case 'deleteRange':
       deleted.add(op.key, upperBound(op.key, op.rangeEnd));
       budget.onDelete(op);
@@ -178,7 +178,7 @@ function opProblem(state: KvState, op: Exclude<RequestOp, TxnRequest>, context: 
   }
 }
 
-function putProblem({ store, leases }: KvState, put: PutRequest, { inTxn, deleted }: Context): KvErrorCode | null {
+function checkPut({ store, leases }: KvState, put: PutRequest, { inTxn, deleted }: Context): KvErrorCode | null {
   const { lease: id = NO_LEASE } = put;
   const lease: KvErrorCode | null = id === NO_LEASE || leases.get(id) !== undefined ? null : 'leaseNotFound';
   const needsKey = put.ignoreValue === true || put.ignoreLease === true;
@@ -209,20 +209,20 @@ function runBranch(state: KvState, succeeded: boolean, plans: readonly Plan[]): 
 }
 
 function put({ store, leases }: KvState, request: PutRequest): PutResponse {
-  const lease = leaseOf(store, request);
-  const asked = request.prevKv === true ? store.get(request.key) : undefined;
-  const previous = store.put(request.key, valueOf(store, request), lease);
+  const lease = resolveLease(store, request);
+  const prevVersion = request.prevKv === true ? store.get(request.key) : undefined;
+  const previous = store.put(request.key, resolveValue(store, request), lease);
   leases.moveKey(request.key, previous?.lease ?? NO_LEASE, lease);
-  const prevKv = asked === undefined ? null : keyValue(asked, false);
+  const prevKv = prevVersion === undefined ? null : keyValue(prevVersion, false);
   return { type: 'put', header: { revision: store.revision }, prevKv };
 }
 
-function valueOf(store: VersionedStore, { key, value, ignoreValue }: PutRequest): Uint8Array {
+function resolveValue(store: VersionedStore, { key, value, ignoreValue }: PutRequest): Uint8Array {
   if (ignoreValue !== true) return value ?? EMPTY_BYTES;
   return defined(store.get(key)?.value ?? undefined, 'a missing key was refused before');
 }
 
-function leaseOf(store: VersionedStore, { key, lease = NO_LEASE, ignoreLease }: PutRequest): LeaseId {
+function resolveLease(store: VersionedStore, { key, lease = NO_LEASE, ignoreLease }: PutRequest): LeaseId {
   return ignoreLease === true ? defined(store.get(key)?.lease, 'a missing key was refused before') : lease;
 }
 
@@ -230,7 +230,7 @@ function deleteRange(state: KvState, request: DeleteRangeRequest): DeleteRangeRe
   const { store } = state;
   const { versions } = store.range(request.key, upperBound(request.key, request.rangeEnd), store.revision, 0);
   deleteVersions(state, versions);
-  return answerDeletion(store, request, versions.length, versions);
+  return deleteRangeResponse(store, request, versions.length, versions);
 }
 
 export function deleteVersions(
@@ -243,8 +243,8 @@ export function deleteVersions(
   }
 }
 
-/** `versions`: the deleted ones, which are needed only if the request asks for them. */
-export function answerDeletion(
+/** Builds the response. `versions` are the deleted versions, which are needed only with `prevKv`. */
+export function deleteRangeResponse(
   store: VersionedStore,
   request: DeleteRangeRequest,
   deleted: number,

@@ -1,4 +1,4 @@
-/** Counts the keys of a range in limited steps, and remembers counts that reads of following pages need again. */
+/** Counts the keys of a range in bounded steps, and caches the counts that later pages need. */
 import type { KeyRange } from './bounds.ts';
 import type { StepSize } from './step-size.ts';
 import { VersionWalk } from './version-walk.ts';
@@ -7,7 +7,7 @@ import type { VersionsView } from './versioned-store.ts';
 export class KeyCount {
   readonly #size: StepSize;
   readonly #revision: number;
-  /** Reads the versions, because only the newest ones can be counted without that. */
+  /** Used at past revisions, where counting requires reading the versions. */
   readonly #walk: VersionWalk;
   readonly #to: Uint8Array | null;
   #from: Uint8Array | null;
@@ -37,25 +37,25 @@ export class KeyCount {
   }
 }
 
-/** Maximum number of remembered counts, and maximum size of their keys. */
+/** Maximum number of cached counts, and maximum size of their keys. */
 const MAX_COUNTS = 1_000;
 const MAX_BYTES = 1_024;
 
 /**
- * Remembers counts by revision and range. They never become wrong, because a revision never changes. So a client that
- * reads a range page by page at one revision pays for one count, not for one per page.
+ * Caches counts by revision and range. They never go stale, because a revision is immutable. So a client that pages
+ * through a range at one revision pays for one count, not for one per page.
  */
-export class KnownCounts {
+export class CountCache {
   readonly #counts = new Map<string, number>();
 
   get(revision: number, range: KeyRange): number | undefined {
-    return this.#counts.size === 0 || isLong(range) ? undefined : this.#counts.get(nameOf(revision, range));
+    return this.#counts.size === 0 || isLong(range) ? undefined : this.#counts.get(cacheKey(revision, range));
   }
 
   add(revision: number, range: KeyRange, count: number): void {
     if (isLong(range)) return;
-    const name = nameOf(revision, range);
-    // The least recently added count is forgotten first.
+    const name = cacheKey(revision, range);
+    // The least recently added count is evicted first.
     this.#counts.delete(name);
     this.#counts.set(name, count);
     const [oldest] = this.#counts.keys();
@@ -67,7 +67,7 @@ function isLong({ from, to }: KeyRange): boolean {
   return from.length + (to?.length ?? 0) > MAX_BYTES;
 }
 
-function nameOf(revision: number, { from, to }: KeyRange): string {
+function cacheKey(revision: number, { from, to }: KeyRange): string {
   const bytes = to === null ? from : [...from, ...to];
   return `${revision} ${to === null ? 'end' : from.length} ${String.fromCharCode(...bytes)}`;
 }

@@ -3,7 +3,7 @@ import { compareBytes } from '../base/bytes.ts';
 
 interface Interval {
   readonly from: Uint8Array;
-  /** Exclusive; null: no end. */
+  /** Exclusive end, or null if unbounded. */
   readonly to: Uint8Array | null;
 }
 
@@ -34,7 +34,10 @@ export class KeyIntervals {
     return this.endAround(key) !== undefined;
   }
 
-  /** Returns the exclusive end of the interval that contains `key`; null: it has no end; undefined: there is none. */
+  /**
+   * Returns the exclusive end of the interval that contains `key` (null if unbounded), or undefined if no interval
+   * does.
+   */
   endAround(key: Uint8Array): Uint8Array | null | undefined {
     for (let i = this.#firstEndingAtOrAfter(key); i < this.#intervals.length; i++) {
       const { from, to } = this.#intervals[i] as Interval;
@@ -44,7 +47,7 @@ export class KeyIntervals {
     return undefined;
   }
 
-  /** Whether the set contains all of [from, to). null: no end. */
+  /** Whether the set contains all of [from, to). A null `to` means unbounded. */
   covers(from: Uint8Array, to: Uint8Array | null): boolean {
     for (let i = this.#firstEndingAtOrAfter(from); i < this.#intervals.length; i++) {
       const { from: first, to: end } = this.#intervals[i] as Interval;

@@ -6,9 +6,9 @@
  * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
  */
 import { assert, defined } from '../base/assert.ts';
-import type { Counted, OrderedStore, Visit } from './ordered-store.ts';
+import type { PartialCount, OrderedStore, Visit } from './ordered-store.ts';
 import type { OverlayStore, ValueCodec } from './overlay-store.ts';
-import { revisionKey, revisionKeyIn } from './past-key.ts';
+import { revisionKey, extractRevisionKey } from './past-key.ts';
 import { STORED_APART, type Version, type VersionStores } from './version.ts';
 
 /** From about this size on, LMDB gives a value pages of its own anyway. */
@@ -27,7 +27,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
   readonly #values: OverlayStore<Uint8Array>;
   readonly #mayStoreApart: () => boolean;
 
-  /** `mayStoreApart`: false while an older program may still have to open the store. */
+  /** `mayStoreApart` returns false while an older release may still have to open the store. */
   constructor(
     name: keyof VersionStores,
     versions: OrderedStore<Version>,
@@ -46,7 +46,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
 
   get(key: Uint8Array): Version | undefined {
     const version = this.#versions.get(key);
-    return version === undefined ? undefined : this.#whole(version);
+    return version === undefined ? undefined : this.#resolveValue(version);
   }
 
   put(key: Uint8Array, version: Version): void {
@@ -55,7 +55,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
 
   /** Adds a superseded version. If its value is stored separately, it stays there. */
   add(key: Uint8Array, version: Version): void {
-    const isApart = isLarge(version) && this.#values.has(keyOf(version));
+    const isApart = isLarge(version) && this.#values.has(valueKey(version));
     this.#versions.add(key, isApart ? withValue(version, STORED_APART) : version);
   }
 
@@ -64,7 +64,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
     this.#versions.update(key, (previous) => {
       const version = change(previous);
       if (!isLarge(version) || !this.#mayStoreApart()) return version;
-      this.#values.add(keyOf(version), version.value);
+      this.#values.add(valueKey(version), version.value);
       return withValue(version, STORED_APART);
     });
   }
@@ -81,22 +81,22 @@ export class VersionsWithValues implements OrderedStore<Version> {
    */
   remove(key: Uint8Array): void {
     this.#versions.remove(key);
-    if (this.#name === 'past' && this.#values.size > 0) this.#values.delete(revisionKeyIn(key));
+    if (this.#name === 'past' && this.#values.size > 0) this.#values.delete(extractRevisionKey(key));
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Version>): void {
-    this.#versions.scan(from, to, this.#withWhole(visit));
+    this.#versions.scan(from, to, this.#resolvingVisitor(visit));
   }
 
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Version>): void {
-    this.#versions.scanBackward(from, to, this.#withWhole(visit));
+    this.#versions.scanBackward(from, to, this.#resolvingVisitor(visit));
   }
 
   count(from: Uint8Array, to: Uint8Array | null): number {
     return this.#versions.count(from, to);
   }
 
-  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): Counted {
+  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount {
     return this.#versions.countSome(from, to, maxCount);
   }
 
@@ -104,7 +104,7 @@ export class VersionsWithValues implements OrderedStore<Version> {
     return new VersionsWithValues(this.#name, this.#versions.snapshot(), this.#values.snapshot());
   }
 
-  /** A fork stores all values inline, so `join` has no separate values to take over. */
+  /** A fork stores all values inline, so `join` has no separate values to merge. */
   fork(): VersionsWithValues {
     return new VersionsWithValues(this.#name, this.#versions.fork(), this.#values.snapshot());
   }
@@ -115,19 +115,19 @@ export class VersionsWithValues implements OrderedStore<Version> {
     fork.#values.close();
   }
 
-  /** Only for snapshots and forks. The stores of the others are closed by their owner. */
+  /** Call only on snapshots and forks. Otherwise the owner of the underlying stores closes them. */
   close(): void {
     this.#versions.close();
     this.#values.close();
   }
 
-  #withWhole(visit: Visit<Version>): Visit<Version> {
-    return this.#values.size === 0 ? visit : (key, version) => visit(key, this.#whole(version));
+  #resolvingVisitor(visit: Visit<Version>): Visit<Version> {
+    return this.#values.size === 0 ? visit : (key, version) => visit(key, this.#resolveValue(version));
   }
 
-  #whole(version: Version): Version {
+  #resolveValue(version: Version): Version {
     if (version.value !== STORED_APART) return version;
-    return withValue(version, defined(this.#values.get(keyOf(version)), 'a marked version has its value'));
+    return withValue(version, defined(this.#values.get(valueKey(version)), 'a marked version has its value'));
   }
 }
 
@@ -135,7 +135,7 @@ function isLarge(version: Version): version is Version & { readonly value: Uint8
   return version.value !== null && version.value.length >= LARGE_VALUE_BYTES;
 }
 
-function keyOf({ modRevision, sub }: Version): Uint8Array {
+function valueKey({ modRevision, sub }: Version): Uint8Array {
   return revisionKey(modRevision, sub);
 }
 

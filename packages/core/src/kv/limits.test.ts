@@ -45,22 +45,22 @@ function times<Item>(count: number, item: Item): Item[] {
 }
 
 describe('limits for one request', () => {
-  test('a transaction may read everything once, but not again and again (K17)', () => {
+  test('a transaction may read everything once, but not repeatedly (K17)', () => {
     for (const name of 'abcdefghijklmnopqrst') apply({ type: 'put', key: utf8(name), value: new Uint8Array(MIB) });
     const revision = machine.revision();
     apply({ type: 'put', key: utf8('a') });
     const isEqual = { ...all, target: 'version', result: 'greater', version: 0 } as const;
-    const looks: readonly RequestOp[] = [
+    const reads: readonly RequestOp[] = [
       { type: 'range', ...all },
       { type: 'range', ...all, revision },
       { type: 'txn', compare: [isEqual], success: [], failure: [] },
     ];
     const before = machine.revision();
-    for (const look of looks) {
-      expect(apply(txn([...times(60, look), put]))).toBe('requestTooLarge');
+    for (const read of reads) {
+      expect(apply(txn([...times(60, read), put]))).toBe('requestTooLarge');
       expect(machine.revision()).toBe(before);
     }
-    expect(apply(txn([...times(3, looks[0] as RequestOp), put]))).toBe('ok');
+    expect(apply(txn([...times(3, reads[0] as RequestOp), put]))).toBe('ok');
   });
 
   test('one read returns no more than fits into a member’s memory (K17)', () => {
@@ -87,11 +87,11 @@ describe('limits for one request', () => {
     expect(machine.keyCount()).toBe(0);
   });
 
-  test('a transaction may not read its own large writes again and again (K17)', () => {
+  test('a transaction may not read its own large writes repeatedly (K17)', () => {
     const large: RequestOp = { type: 'put', key: utf8('a'), value: new Uint8Array(MIB) };
-    const look: RequestOp = { type: 'range', key: utf8('a') };
-    expect(apply(txn([large, ...times(120, look)]))).toBe('ok');
-    const many = times(4, txn(times(100, look)));
+    const read: RequestOp = { type: 'range', key: utf8('a') };
+    expect(apply(txn([large, ...times(120, read)]))).toBe('ok');
+    const many = times(4, txn(times(100, read)));
     expect(apply(txn([large, ...many]))).toBe('requestTooLarge');
   });
 
@@ -120,9 +120,9 @@ describe('limits for one request', () => {
     const range: RequestOp = { type: 'range', key: utf8('a') };
     const nested = (each: number): RequestOp => txn(times(42, txn(times(42, txn(times(each, range))))));
     expect(checkKvRequest(nested(40))).toBe('requestTooLarge');
-    const most = -(2 ** 53 - 1);
-    const revisions = { minModRevision: most, maxModRevision: most, minCreateRevision: most, maxCreateRevision: most };
-    const longest: RequestOp = { ...range, limit: most, revision: most, ...revisions };
+    const longestInteger = -(2 ** 53 - 1);
+    const revisions = { minModRevision: longestInteger, maxModRevision: longestInteger, minCreateRevision: longestInteger, maxCreateRevision: longestInteger };
+    const longest: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
     const admitted = txn(times(42, txn(times(42, txn(times(11, longest))))));
     expect(checkKvRequest(admitted)).toBeNull();
     expect(encodeKvRequest(admitted).length).toBeLessThan(MAX_REQUEST_BYTES);

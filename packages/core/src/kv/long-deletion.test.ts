@@ -12,12 +12,12 @@ const KEYS = 3_200;
 const LEASE = 7n;
 const RANGE = { key: utf8('k'), rangeEnd: utf8('l') };
 
-function entryOf(index: number, request: KvRequest): Entry {
+function toEntry(index: number, request: KvRequest): Entry {
   const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
   return { term: 1, index, origin, command: encodeKvRequest(request) };
 }
 
-/** A member on disk, one in memory, and one that executes each entry in one go. */
+/** Three machines: one on disk, one in memory, and a reference that executes each entry in one step. */
 class Members {
   readonly storage = new MemoryStorage();
   readonly durable = new DurableKvStateMachine({ storage: this.storage });
@@ -49,7 +49,7 @@ class Members {
 
   /** Calls `between` after each step of a long deletion. Returns the number of steps. */
   apply(request: KvRequest, between: (step: number) => void = () => undefined): number {
-    const entry = entryOf(this.witness.appliedIndex() + 1, request);
+    const entry = toEntry(this.witness.appliedIndex() + 1, request);
     const expected = this.witness.apply(entry);
     let steps = 0;
     for (const machine of [this.durable, this.memory]) {
@@ -76,12 +76,12 @@ const deletions: readonly KvRequest[] = [
 ];
 
 describe('a deletion of many keys', () => {
-  it('happens in steps, shows nothing before its end, and has the same result as in one go (K2, K7)', () => {
+  it('happens in steps, is invisible until it completes, and gives the same result as a single step (K2, K7)', () => {
     for (const request of deletions) {
       const members = new Members();
       const seen = new Set<number>();
       const steps = members.apply(request, () => {
-        // The machine in memory has its turn when the other one is done.
+        // The in-memory machine runs after the durable one has finished.
         seen.add(members.memory.keyCount());
         if (members.durable.revision() === members.memory.revision()) seen.add(members.durable.keyCount());
       });
@@ -92,7 +92,7 @@ describe('a deletion of many keys', () => {
     }
   });
 
-  it('begins again if its member writes a checkpoint meanwhile, even a failed one (R29)', () => {
+  it('restarts if its member writes a checkpoint meanwhile, even a failed one (R29)', () => {
     for (const outcome of ['done', 'error'] as const) {
       const members = new Members();
       members.apply(deletions[2] as KvRequest, (step) => {
@@ -106,7 +106,7 @@ describe('a deletion of many keys', () => {
     }
   });
 
-  it('begins again if a snapshot needs the rest of a compaction meanwhile (K11)', () => {
+  it('restarts if a snapshot needs the rest of a compaction meanwhile (K11)', () => {
     const members = new Members();
     members.fill();
     members.fill();
@@ -144,10 +144,10 @@ describe('a deletion of many keys', () => {
     expect(events).toBe(KEYS);
   });
 
-  it('is refused or ignored like any other if it may not be executed (K9, K10)', () => {
+  it('is rejected or deduplicated like any other request (K9, K10)', () => {
     const members = new Members();
     expect(members.apply({ type: 'leaseRevoke', id: LEASE, expired: { grantedAt: 1, term: 2 } })).toBe(1);
-    const entry = entryOf(members.memory.appliedIndex() + 1, deletions[2] as KvRequest);
+    const entry = toEntry(members.memory.appliedIndex() + 1, deletions[2] as KvRequest);
     const repeated = { ...entry, origin: { member: 1, boot: 1, sequence: 5, acknowledgedThrough: 4 } };
     while (!members.memory.prepare(repeated));
     expect(members.memory.apply(repeated)).toBeNull();

@@ -1,12 +1,12 @@
 /**
- * Deletes many keys in steps of a few milliseconds, before the entry that asks for it is applied. The steps change a
- * fork of the state, so nobody sees a part of the deletion, and dropping it does no harm.
+ * Deletes many keys in steps of a few milliseconds, before the entry that requests it is applied. The steps change a
+ * fork of the state, so a partial deletion is never visible and can be dropped safely.
  */
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import type { Entry } from '../consensus/replica.ts';
-import { denialOf } from './auth/rights.ts';
+import { checkPermission } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
-import { answerDeletion, deleteVersions, type KvState, MAX_DELETED_KEYS } from './execute.ts';
+import { deleteRangeResponse, deleteVersions, type KvState, MAX_DELETED_KEYS } from './execute.ts';
 import { endLease, leaseToRevoke } from './lease/execute.ts';
 import type { DeleteRangeRequest, KvRequest, KvResult, LeaseRevokeRequest } from './request.ts';
 import type { Version } from './version.ts';
@@ -20,7 +20,7 @@ export class LongDeletion {
   readonly #request: Deletion;
   readonly #fork: Pick<KvState, 'store' | 'leases'>;
   #deleted = 0;
-  /** The deleted versions, if the answer contains them. Otherwise they are garbage soon, which is much cheaper. */
+  /** The deleted versions, kept only if the response contains them. Otherwise they die young, which is much cheaper. */
   readonly #versions: Version[] = [];
   #next: Uint8Array | null;
 
@@ -31,29 +31,29 @@ export class LongDeletion {
     this.#next = request.type === 'deleteRange' ? request.key : EMPTY_BYTES;
   }
 
-  /** Returns null if the request is rejected, or short enough to be executed in one go. */
+  /** Returns null if the request is rejected, or small enough to be executed in one step. */
   static begin(state: KvState, request: KvRequest, at: Pick<Entry, 'index' | 'term'>): LongDeletion | null {
     if (request.type === 'client') {
-      const isRefused = denialOf(state, request.caller, request.request) !== null;
-      return isRefused ? null : LongDeletion.begin(state, request.request, at);
+      const isDenied = checkPermission(state, request.caller, request.request) !== null;
+      return isDenied ? null : LongDeletion.begin(state, request.request, at);
     }
     return isLong(state, request, at) ? new LongDeletion(state, request) : null;
   }
 
-  /** Deletes some more keys. Returns whether there are others. */
+  /** Deletes the next batch of keys. Returns whether more remain. */
   step(): boolean {
     if (this.#next === null) return false;
     const versions = this.#versionsFrom(this.#next);
     deleteVersions(this.#fork, versions);
     this.#deleted += versions.length;
-    const isAsked = this.#request.type === 'deleteRange' && this.#request.prevKv === true;
-    if (isAsked) for (const version of versions) this.#versions.push(version);
+    const wantsPrevKv = this.#request.type === 'deleteRange' && this.#request.prevKv === true;
+    if (wantsPrevKv) for (const version of versions) this.#versions.push(version);
     const last = versions.length < STEP_KEYS ? undefined : versions.at(-1);
     this.#next = last === undefined || this.isRefused ? null : successor(last.key);
     return this.#next !== null;
   }
 
-  /** The request deletes more keys than is allowed, so it must be executed like any other, and rejected. */
+  /** Whether the request deletes too many keys. It must then take the normal path, which rejects it. */
   get isRefused(): boolean {
     return this.#request.type === 'deleteRange' && this.#deleted > MAX_DELETED_KEYS;
   }
@@ -65,7 +65,7 @@ export class LongDeletion {
     leases.join(this.#fork.leases);
     if (this.#request.type === 'leaseRevoke') return endLease(this.#state, this.#request);
     store.operations.deleteRange++;
-    const response = answerDeletion(store, this.#request, this.#deleted, this.#versions);
+    const response = deleteRangeResponse(store, this.#request, this.#deleted, this.#versions);
     store.commit();
     return { type: 'ok', response };
   }

@@ -4,7 +4,7 @@
  */
 import { assert, defined } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
-import type { Counted, OrderedStore, Visit } from './ordered-store.ts';
+import type { PartialCount, OrderedStore, Visit } from './ordered-store.ts';
 
 const CHUNK_KEYS = 256;
 
@@ -20,15 +20,15 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   #chunks: Chunk<Value>[] = [];
   #size = 0;
   #owner: object = {};
-  /** The chunk of the last change. The next one is often there too, because many changes come in the order of keys. */
-  #changed = 0;
+  /** Index of the last chunk that changed. Changes often come in key order, so it is tried first. */
+  #lastChangedChunk = 0;
 
   get size(): number {
     return this.#size;
   }
 
   get(key: Uint8Array): Value | undefined {
-    const chunk = this.#chunks[this.#chunkOf(key)];
+    const chunk = this.#chunks[this.#findChunk(key)];
     if (chunk === undefined) return undefined;
     const at = lowerBound(chunk.keys, key);
     const found = chunk.keys[at];
@@ -50,9 +50,9 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
       this.#size = 1;
       return;
     }
-    const index = this.#isIn(this.#changed, key) ? this.#changed : this.#chunkOf(key);
-    this.#changed = index;
-    const chunk = this.#owned(index);
+    const index = this.#isInChunk(this.#lastChangedChunk, key) ? this.#lastChangedChunk : this.#findChunk(key);
+    this.#lastChangedChunk = index;
+    const chunk = this.#ownChunk(index);
     const last = chunk.keys.length - 1;
     const at = compareBytes(chunk.keys[last] as Uint8Array, key) < 0 ? last + 1 : lowerBound(chunk.keys, key);
     const found = chunk.keys[at];
@@ -68,13 +68,13 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   }
 
   delete(key: Uint8Array): boolean {
-    const index = this.#chunkOf(key);
+    const index = this.#findChunk(key);
     const chunk = this.#chunks[index];
     if (chunk === undefined) return false;
     const at = lowerBound(chunk.keys, key);
     const found = chunk.keys[at];
     if (found === undefined || compareBytes(found, key) !== 0) return false;
-    const owned = this.#owned(index);
+    const owned = this.#ownChunk(index);
     owned.keys.splice(at, 1);
     owned.values.splice(at, 1);
     this.#size--;
@@ -89,7 +89,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
-    for (let index = this.#chunkOf(from); index < this.#chunks.length; index++) {
+    for (let index = this.#findChunk(from); index < this.#chunks.length; index++) {
       const chunk = defined(this.#chunks[index], 'chunk in bounds');
       const start = lowerBound(chunk.keys, from);
       const end = to === null ? chunk.keys.length : lowerBound(chunk.keys, to);
@@ -102,7 +102,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void {
     const last = this.#chunks.length - 1;
-    for (let index = to === null ? last : Math.min(last, this.#chunkOf(to)); index >= 0; index--) {
+    for (let index = to === null ? last : Math.min(last, this.#findChunk(to)); index >= 0; index--) {
       const chunk = defined(this.#chunks[index], 'chunk in bounds');
       const start = lowerBound(chunk.keys, from);
       const end = to === null ? chunk.keys.length : lowerBound(chunk.keys, to);
@@ -115,7 +115,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
   count(from: Uint8Array, to: Uint8Array | null): number {
     let count = 0;
-    for (let index = this.#chunkOf(from); index < this.#chunks.length; index++) {
+    for (let index = this.#findChunk(from); index < this.#chunks.length; index++) {
       const { keys } = defined(this.#chunks[index], 'chunk in bounds');
       // Only the first and the last chunk need a search. The others are inside the range.
       const first = defined(keys[0], 'no chunk is empty');
@@ -128,8 +128,8 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return count;
   }
 
-  /** Counts all, because `count` only looks at the first key of each chunk. */
-  countSome(from: Uint8Array, to: Uint8Array | null): Counted {
+  /** Always counts the whole range, which is cheap: `count` looks only at the ends of each chunk. */
+  countSome(from: Uint8Array, to: Uint8Array | null): PartialCount {
     return { count: this.count(from, to), next: null };
   }
 
@@ -170,19 +170,19 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
   }
 
   #firstNotBelow(from: Uint8Array): Position {
-    const chunk = this.#chunkOf(from);
+    const chunk = this.#findChunk(from);
     return { chunk, at: lowerBound(this.#chunks[chunk]?.keys ?? [], from) };
   }
 
   #lastBelow(end: Uint8Array | null): Position {
     const last = this.#chunks.length - 1;
-    const chunk = end === null ? last : Math.min(last, this.#chunkOf(end));
+    const chunk = end === null ? last : Math.min(last, this.#findChunk(end));
     const keys = this.#chunks[chunk]?.keys ?? [];
     return { chunk, at: (end === null ? keys.length : lowerBound(keys, end)) - 1 };
   }
 
   /** Returns the chunk to which `key` belongs: the last one that starts at or before it. */
-  #chunkOf(key: Uint8Array): number {
+  #findChunk(key: Uint8Array): number {
     let low = 0;
     let high = this.#chunks.length;
     while (low < high) {
@@ -194,14 +194,14 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     return low === 0 ? 0 : low - 1;
   }
 
-  #isIn(index: number, key: Uint8Array): boolean {
+  #isInChunk(index: number, key: Uint8Array): boolean {
     const first = this.#chunks[index]?.keys[0];
     if (first === undefined || compareBytes(first, key) > 0) return false;
     const next = this.#chunks[index + 1]?.keys[0];
     return next === undefined || compareBytes(next, key) > 0;
   }
 
-  #owned(index: number): Chunk<Value> {
+  #ownChunk(index: number): Chunk<Value> {
     const chunk = defined(this.#chunks[index], 'chunk in bounds');
     if (chunk.owner === this.#owner) return chunk;
     const copy = { keys: chunk.keys.slice(), values: chunk.values.slice(), owner: this.#owner };
@@ -211,7 +211,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
 
   /** After an insertion at the end only the new key moves, so that loading keys in order creates full chunks. */
   #split(index: number, insertedAt: number): void {
-    const chunk = this.#owned(index);
+    const chunk = this.#ownChunk(index);
     const half = insertedAt === chunk.keys.length - 1 ? insertedAt : chunk.keys.length >>> 1;
     const keys = chunk.keys.splice(half);
     const values = chunk.values.splice(half);
@@ -223,7 +223,7 @@ export class MemoryStore<Value> implements OrderedStore<Value> {
     const left = index > 0 ? index - 1 : index;
     const next = this.#chunks[left + 1];
     if (next === undefined) return;
-    const chunk = this.#owned(left);
+    const chunk = this.#ownChunk(left);
     if (chunk.keys.length + next.keys.length > CHUNK_KEYS) return;
     chunk.keys.push(...next.keys);
     chunk.values.push(...next.values);
@@ -259,7 +259,7 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
     this.#within = within;
     this.#chunk = start.chunk;
     this.#at = start.at;
-    this.#settle();
+    this.#normalize();
   }
 
   get key(): Uint8Array | null {
@@ -274,11 +274,11 @@ class ChunkCursor<Value> implements StoreCursor<Value> {
   next(): void {
     assert(this.#key !== null, 'the cursor has not passed the last entry');
     this.#at += this.#step;
-    this.#settle();
+    this.#normalize();
   }
 
   /** Continues in the next chunk after the end of this one. */
-  #settle(): void {
+  #normalize(): void {
     const keys = this.#chunks[this.#chunk]?.keys ?? [];
     if (this.#at >= keys.length || this.#at < 0) {
       this.#chunk += this.#step;

@@ -84,7 +84,7 @@ const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ type: fc.constant('reload' as const) }) },
 );
 
-class Subject {
+class TestMachine {
   machine: KvStateMachine;
   #sequence = 0;
 
@@ -115,18 +115,18 @@ class Subject {
   }
 }
 
-function run(model: Model, subject: Subject, step: Step): void {
+function run(model: Model, subject: TestMachine, step: Step): void {
   switch (step.type) {
     case 'put':
       model.writes.push({ key: step.key, revision: ++model.revision, value: step.value });
       subject.apply({ type: 'put', key: utf8(step.key), value: utf8(step.value) });
       break;
     case 'delete': {
-      const dead = model.inRange(step.key, step.end, model.revision);
-      if (dead.length > 0) model.revision++;
-      for (const key of dead) model.writes.push({ key, revision: model.revision, value: null });
+      const deletedKeys = model.inRange(step.key, step.end, model.revision);
+      if (deletedKeys.length > 0) model.revision++;
+      for (const key of deletedKeys) model.writes.push({ key, revision: model.revision, value: null });
       const result = subject.apply({ type: 'deleteRange', key: utf8(step.key), rangeEnd: utf8(step.end) });
-      expect(result).toMatchObject({ response: { deleted: dead.length, header: { revision: model.revision } } });
+      expect(result).toMatchObject({ response: { deleted: deletedKeys.length, header: { revision: model.revision } } });
       break;
     }
     case 'txn': {
@@ -168,14 +168,14 @@ function run(model: Model, subject: Subject, step: Step): void {
   expect(subject.machine.keyCount()).toBe(model.at(model.revision).size);
 }
 
-function range(model: Model, subject: Subject, step: Extract<Step, { type: 'range' }>): void {
-  const asked = model.revision - step.back;
-  const revision = asked <= 0 ? model.revision : asked;
+function range(model: Model, subject: TestMachine, step: Extract<Step, { type: 'range' }>): void {
+  const requested = model.revision - step.back;
+  const revision = requested <= 0 ? model.revision : requested;
   const result = subject.machine.query({
     type: 'range',
     key: utf8(step.key),
     rangeEnd: utf8(step.end),
-    revision: asked,
+    revision: requested,
     limit: step.limit,
     sortOrder: step.descend ? 'descend' : 'none',
   });
@@ -206,7 +206,7 @@ describe('the store against a naive model of all versions', () => {
         fc.array(steps, { minLength: 1, maxLength: 60, size: 'max' }),
         (first, list) => {
           const model = new Model(first);
-          const subject = new Subject(first);
+          const subject = new TestMachine(first);
           for (const step of list) run(model, subject, step);
         },
       ),

@@ -16,11 +16,14 @@ import type { Storage } from './storage.ts';
 import { CURRENT_VERSIONS, PAST_VERSIONS, type Version } from './version.ts';
 
 const FORMAT = 4;
-/** Transactions name this tree only when they change it. An engine may create it then, since older programs reject it. */
+/**
+ * A transaction includes this tree only if it changes it. An engine should create it lazily, since older releases
+ * reject it.
+ */
 export const LARGE_VALUES_TREE = 'values';
 /** The trees that an engine must have. */
 export const KV_TREES: readonly string[] = ['current', 'past', 'leases', 'leased', LARGE_VALUES_TREE];
-/** The first version of the rules with that tree. */
+/** The first rules version that has `LARGE_VALUES_TREE`. */
 const LARGE_VALUES_RULES = 3;
 
 export interface Position {
@@ -34,7 +37,7 @@ export interface OpenStoreOptions {
   readonly supportedRules: number;
   /** Called once, from within the read that finds the first damage. It must not use the store. */
   readonly onDamage: () => void;
-  /** Replaced by injected bugs. */
+  /** Only the zoo replaces these, to inject bugs. */
   readonly integrityRules?: IntegrityRules;
 }
 
@@ -91,7 +94,7 @@ export class OpenStore {
     if (engine.record !== null) this.#loadChecked(engine.record);
   }
 
-  /** The first evidence that the data on disk is damaged, with the code `CorruptStore`; null: there is none. */
+  /** The first `CorruptStore` error found in the data on disk, or null. */
   get damage(): PolderError | null {
     return this.#damage;
   }
@@ -102,7 +105,7 @@ export class OpenStore {
     this.#onDamage();
   }
 
-  /** What the next checkpoints have to write. Adds up the sizes without a loop, because it is called for every entry. */
+  /** Size of what the next checkpoints must write. Summed without a loop, because it is called for every entry. */
   get overlayBytes(): number {
     const leasesBytes = this.#leases.overlayBytes + this.#leased.overlayBytes;
     const versionsBytes = this.#current.overlayBytes + this.#past.overlayBytes + this.#values.overlayBytes;

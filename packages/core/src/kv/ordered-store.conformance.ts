@@ -22,9 +22,9 @@ interface Pair {
   readonly value: Uint8Array;
 }
 
-interface Tried {
+interface StoreUnderTest {
   readonly store: OrderedStore<Uint8Array>;
-  /** Sorted. */
+  /** The reference contents, sorted by key. */
   readonly model: Pair[];
 }
 
@@ -37,78 +37,78 @@ export function* checkOrderedStore(
   numbers: readonly number[],
 ): Generator<number, void, void> {
   const draws = new Draws(numbers);
-  const tried: Tried[] = [{ store, model: [] }];
+  const subjects: StoreUnderTest[] = [{ store, model: [] }];
   while (draws.left) {
-    const one = tried[draws.below(tried.length)] as Tried;
+    const one = subjects[draws.below(subjects.length)] as StoreUnderTest;
     const kind = draws.below(16);
     if (kind < 4) put(one, draws.key(), draws.value());
     else if (kind < 5) add(one, draws.key(), draws.value());
     else if (kind < 6) update(one, draws.key(), draws.value());
     else if (kind < 8) remove(one, draws.key());
     else if (kind < 9) removeRange(one, draws.key());
-    else if (kind < 10) get(one, draws.key());
-    else if (kind < 13) range(one, draws.bound(), draws.below(4) === 0 ? null : draws.bound(), draws.below(5));
+    else if (kind < 10) checkGet(one, draws.key());
+    else if (kind < 13) checkRange(one, draws.bound(), draws.below(4) === 0 ? null : draws.bound(), draws.below(5));
     else if (kind < 14) yield draws.below(8);
-    else if (tried.length <= MAX_SNAPSHOTS) tried.push({ store: one.store.snapshot(), model: one.model.slice() });
-    else (tried.splice(1, 1)[0] as Tried).store.close();
+    else if (subjects.length <= MAX_SNAPSHOTS) subjects.push({ store: one.store.snapshot(), model: one.model.slice() });
+    else (subjects.splice(1, 1)[0] as StoreUnderTest).store.close();
     assert(one.store.size === one.model.length, 'size is the number of keys');
   }
-  for (const one of tried) everything(one);
-  for (const snapshot of tried.slice(1)) snapshot.store.close();
+  for (const one of subjects) checkEverything(one);
+  for (const snapshot of subjects.slice(1)) snapshot.store.close();
 }
 
-function put(tried: Tried, key: Uint8Array, value: Uint8Array): void {
-  tried.store.put(key, value);
-  remember(tried, key, value);
+function put(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
+  subjects.store.put(key, value);
+  modelPut(subjects, key, value);
 }
 
 /** Uses `add` only for a key that the store does not have. */
-function add(tried: Tried, key: Uint8Array, value: Uint8Array): void {
-  if (modelled(tried, key) !== undefined) return;
-  tried.store.add(key, value);
-  remember(tried, key, value);
+function add(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
+  if (modelGet(subjects, key) !== undefined) return;
+  subjects.store.add(key, value);
+  modelPut(subjects, key, value);
 }
 
-function update(tried: Tried, key: Uint8Array, value: Uint8Array): void {
-  const expected = modelled(tried, key);
-  tried.store.update(key, (previous) => {
-    assert(same(previous, expected), 'update shows what was put last');
+function update(subjects: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
+  const expected = modelGet(subjects, key);
+  subjects.store.update(key, (previous) => {
+    assert(isSame(previous, expected), 'update shows what was put last');
     return value;
   });
-  remember(tried, key, value);
+  modelPut(subjects, key, value);
 }
 
-function remember({ model }: Tried, key: Uint8Array, value: Uint8Array): void {
+function modelPut({ model }: StoreUnderTest, key: Uint8Array, value: Uint8Array): void {
   const at = lowerBound(model, key);
   const found = model[at];
   model.splice(at, found !== undefined && equalBytes(found.key, key) ? 1 : 0, { key, value });
 }
 
-function modelled({ model }: Tried, key: Uint8Array): Uint8Array | undefined {
+function modelGet({ model }: StoreUnderTest, key: Uint8Array): Uint8Array | undefined {
   const found = model[lowerBound(model, key)];
   return found !== undefined && equalBytes(found.key, key) ? found.value : undefined;
 }
 
 /** Uses `remove` for about half of the keys that the store has. */
-function remove({ store, model }: Tried, key: Uint8Array): void {
+function remove({ store, model }: StoreUnderTest, key: Uint8Array): void {
   const at = lowerBound(model, key);
   const found = model[at];
-  const was = found !== undefined && equalBytes(found.key, key);
-  if (was) model.splice(at, 1);
-  if (was && model.length % 2 === 0) store.remove(key);
-  else assert(store.delete(key) === was, 'delete says whether the key was there');
+  const existed = found !== undefined && equalBytes(found.key, key);
+  if (existed) model.splice(at, 1);
+  if (existed && model.length % 2 === 0) store.remove(key);
+  else assert(store.delete(key) === existed, 'delete says whether the key was there');
 }
 
 /** Deletes several adjacent keys, so that the store's structures shrink. */
-function removeRange(tried: Tried, from: Uint8Array): void {
-  for (const { key } of tried.model.slice(lowerBound(tried.model, from)).slice(0, 5)) remove(tried, key);
+function removeRange(subjects: StoreUnderTest, from: Uint8Array): void {
+  for (const { key } of subjects.model.slice(lowerBound(subjects.model, from)).slice(0, 5)) remove(subjects, key);
 }
 
-function get(tried: Tried, key: Uint8Array): void {
-  assert(same(tried.store.get(key), modelled(tried, key)), 'get gives what was put last');
+function checkGet(subjects: StoreUnderTest, key: Uint8Array): void {
+  assert(isSame(subjects.store.get(key), modelGet(subjects, key)), 'get gives what was put last');
 }
 
-function range({ store, model }: Tried, from: Uint8Array, to: Uint8Array | null, limit: number): void {
+function checkRange({ store, model }: StoreUnderTest, from: Uint8Array, to: Uint8Array | null, limit: number): void {
   const start = lowerBound(model, from);
   const expected = model.slice(start, Math.max(start, to === null ? model.length : lowerBound(model, to)));
   assert(store.count(from, to) === expected.length, 'count is the number of keys in the range');
@@ -120,7 +120,7 @@ function range({ store, model }: Tried, from: Uint8Array, to: Uint8Array | null,
   }
   for (const direction of ['scan', 'scanBackward'] as const) {
     const wanted = direction === 'scan' ? expected : expected.slice().reverse();
-    // limit 0: no end
+    // A limit of 0 means no limit.
     const shown = limit === 0 ? wanted : wanted.slice(0, limit);
     let visited = 0;
     store[direction](from, to, (key, value) => {
@@ -134,12 +134,12 @@ function range({ store, model }: Tried, from: Uint8Array, to: Uint8Array | null,
   }
 }
 
-function everything(tried: Tried): void {
-  range(tried, new Uint8Array(0), null, 0);
-  for (const { key } of tried.model) get(tried, key);
+function checkEverything(subjects: StoreUnderTest): void {
+  checkRange(subjects, new Uint8Array(0), null, 0);
+  for (const { key } of subjects.model) checkGet(subjects, key);
 }
 
-function same(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
+function isSame(a: Uint8Array | undefined, b: Uint8Array | undefined): boolean {
   return a === undefined || b === undefined ? a === b : equalBytes(a, b);
 }
 

@@ -15,7 +15,8 @@ export interface OrderedStore<Value> {
   /** Deletes a key that the store has. This is faster, because the store need not search for it. */
   remove(key: Uint8Array): void;
   /**
-   * Visits [from, to) in ascending order until `visit` returns false. null: no end. `visit` must not change the store.
+   * Visits [from, to) in ascending order until `visit` returns false. A null `to` means unbounded. `visit` must not
+   * change the store.
    */
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Value>): void;
   /** Visits the same keys in descending order. */
@@ -23,20 +24,20 @@ export interface OrderedStore<Value> {
   /** Returns the number of keys in [from, to). */
   count(from: Uint8Array, to: Uint8Array | null): number;
   /** Counts about the first `maxCount` keys of [from, to), which bounds the time that it takes. */
-  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): Counted;
+  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount;
   /** Returns a separate store with the same contents. Both can change afterwards. The caller closes it. */
   snapshot(): OrderedStore<Value>;
-  /** Returns a copy like `snapshot`. If only the copy changes from now on, `join` can take over its changes. */
+  /** Returns a copy like `snapshot`. If only the copy changes from now on, `join` can adopt its changes. */
   fork(): OrderedStore<Value>;
-  /** Atomically takes over the changes of a fork, and closes it. */
+  /** Atomically adopts the changes of a fork, and closes it. */
   join(fork: OrderedStore<Value>): void;
   /** Releases resources other than memory. The store must not be used afterwards; its snapshots still can. */
   close(): void;
 }
 
-export interface Counted {
+export interface PartialCount {
   readonly count: number;
-  /** Where to continue; null: all keys are counted. */
+  /** Where to continue, or null if all keys are counted. */
   readonly next: Uint8Array | null;
 }
 

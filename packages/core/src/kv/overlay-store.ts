@@ -9,10 +9,10 @@ import { assert } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import type { Change, Tree } from './engine.ts';
 import { type Direction, MemoryStore, type StoreCursor } from './memory-store.ts';
-import type { Counted, OrderedStore, Visit } from './ordered-store.ts';
+import type { PartialCount, OrderedStore, Visit } from './ordered-store.ts';
 
 export interface ValueCodec<Value> {
-  /** `memory`: where to encode the value; missing: in memory of its own. */
+  /** Encodes into `memory` if it is given, and otherwise into a new buffer. */
   encode(value: Value, memory?: ByteWriter): Uint8Array;
   decode(key: Uint8Array, bytes: Uint8Array): Value;
   /** Returns the approximate size of a value in memory. */
@@ -21,7 +21,7 @@ export interface ValueCodec<Value> {
 
 /** A key's change in one layer. */
 interface Cell<Value> {
-  /** null: deleted. */
+  /** Null for a deletion. */
   readonly value: Value | null;
   /** Whether the older layers and the tree together have the key. If not, deleting it needs no cell. */
   readonly below: boolean;
@@ -35,8 +35,8 @@ type Layer<Value> = MemoryStore<Cell<Value>>;
 /** Memory that a cell takes besides the bytes of its key and value. */
 const CELL_BYTES = 120;
 const LOWEST_KEY = new Uint8Array(1);
-/** `countSome` may count this many times the wanted number of keys. */
-const SMALL = 4;
+/** `countSome` counts a whole range if the tree has at most this multiple of `maxCount` keys. */
+const SMALL_TREE_FACTOR = 4;
 
 export class OverlayStore<Value> implements OrderedStore<Value> {
   readonly #codec: ValueCodec<Value>;
@@ -77,14 +77,14 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   /** Does not read the value. */
   has(key: Uint8Array): boolean {
     const cell = this.#active.get(key);
-    return cell === undefined ? this.#isBelow(key) : cell.value !== null;
+    return cell === undefined ? this.#existsBelow(key) : cell.value !== null;
   }
 
   put(key: Uint8Array, value: Value): void {
     this.#active.update(key, (old) => {
-      const below = old?.below ?? this.#isBelow(key);
+      const below = old?.below ?? this.#existsBelow(key);
       if (old === undefined ? !below : old.value === null) this.#size++;
-      return this.#replaced(key, old, { value, below });
+      return this.#accountReplacement(key, old, { value, below });
     });
   }
 
@@ -93,7 +93,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#active.update(key, (old) => {
       assert(old === undefined || old.value === null, 'an added key is new');
       this.#size++;
-      return this.#replaced(key, old, { value, below: old?.below ?? false });
+      return this.#accountReplacement(key, old, { value, below: old?.below ?? false });
     });
   }
 
@@ -102,13 +102,13 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
       const previous = old === undefined ? this.#getBelow(key) : (old.value ?? undefined);
       if (previous === undefined) this.#size++;
       const below = old?.below ?? previous !== undefined;
-      return this.#replaced(key, old, { value: change(previous), below });
+      return this.#accountReplacement(key, old, { value: change(previous), below });
     });
   }
 
   delete(key: Uint8Array): boolean {
     const old = this.#active.get(key);
-    const below = old?.below ?? this.#isBelow(key);
+    const below = old?.below ?? this.#existsBelow(key);
     if (old === undefined ? !below : old.value === null) return false;
     this.#size--;
     this.#setCell(key, old, below ? DELETED : null);
@@ -119,7 +119,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     let isBelow = true;
     this.#active.update(key, (old) => {
       isBelow = old?.below ?? true;
-      return this.#replaced(key, old, DELETED);
+      return this.#accountReplacement(key, old, DELETED);
     });
     this.#size--;
     if (!isBelow) this.#setCell(key, DELETED, null);
@@ -140,10 +140,10 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return this.#tree.count(from, to) + this.#countLayers(from, to);
   }
 
-  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): Counted {
-    // A small tree is counted at once, because skipping takes a search of its own.
+  countSome(from: Uint8Array, to: Uint8Array | null, maxCount: number): PartialCount {
+    // A small tree is counted in full, because skipping needs an extra search.
     const isPart = to === null ? compareBytes(from, LOWEST_KEY) > 0 : compareBytes(from, to) < 0;
-    const next = isPart && this.#tree.size > SMALL * maxCount ? this.#tree.skip(from, to, maxCount) : null;
+    const next = isPart && this.#tree.size > SMALL_TREE_FACTOR * maxCount ? this.#tree.skip(from, to, maxCount) : null;
     if (next === null) return { count: this.count(from, to), next };
     return { count: maxCount + this.#countLayers(from, next), next };
   }
@@ -169,7 +169,7 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return copy;
   }
 
-  /** `settled` does no harm to a fork, but `freeze` and `thaw` make it useless. */
+  /** A fork stays valid after `settled`, but `freeze` and `thaw` invalidate it. */
   fork(): OverlayStore<Value> {
     const copy = new OverlayStore(this.#tree.snapshot(), this.#codec);
     copy.#active = this.#active.snapshot();
@@ -192,8 +192,8 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
   }
 
   /**
-   * Returns the active layer's changes, by key. They are encoded when they are read, which must happen before `settled`
-   * or `thaw`. Reads of the store still see them. `memory`: where to encode them.
+   * Returns the active layer's changes, by key. They are encoded into `memory` when they are iterated, which must
+   * happen before `settled` or `thaw`. Reads of the store still see them.
    */
   freeze(memory?: ByteWriter): Iterable<Change> {
     assert(this.#frozen.length === 0, 'one layer is committed at a time');
@@ -202,10 +202,10 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     this.#frozenBytes = this.#activeBytes;
     this.#active = new MemoryStore();
     this.#activeBytes = 0;
-    return this.#changesOf(layer, memory);
+    return this.#encodeChanges(layer, memory);
   }
 
-  *#changesOf(layer: Layer<Value>, memory?: ByteWriter): Generator<Change> {
+  *#encodeChanges(layer: Layer<Value>, memory?: ByteWriter): Generator<Change> {
     for (const cells = layer.cursor(EMPTY_BYTES, null, 'ascending'); cells.key !== null; cells.next()) {
       const { value, below } = cells.value;
       yield { key: cells.key, bytes: value === null ? null : this.#codec.encode(value, memory), existed: below };
@@ -290,19 +290,19 @@ export class OverlayStore<Value> implements OrderedStore<Value> {
     return bytes === undefined ? undefined : this.#codec.decode(key, bytes);
   }
 
-  #isBelow(key: Uint8Array): boolean {
+  #existsBelow(key: Uint8Array): boolean {
     const cell = this.#frozenCell(key);
     return cell === undefined ? this.#tree.has(key) : cell.value !== null;
   }
 
   #setCell(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value> | null): void {
-    if (cell !== null) return this.#active.put(key, this.#replaced(key, old, cell));
+    if (cell !== null) return this.#active.put(key, this.#accountReplacement(key, old, cell));
     if (old !== undefined) this.#activeBytes -= this.#bytesOf(key, old);
     this.#active.delete(key);
   }
 
   /** Returns the new cell and updates the size of the layer. */
-  #replaced(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
+  #accountReplacement(key: Uint8Array, old: Cell<Value> | undefined, cell: Cell<Value>): Cell<Value> {
     if (old !== undefined) this.#activeBytes -= this.#bytesOf(key, old);
     this.#activeBytes += this.#bytesOf(key, cell);
     return cell;

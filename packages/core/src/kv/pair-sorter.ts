@@ -1,4 +1,4 @@
-/** Sorts keys and values in limited steps, because sorting a million of them at once would block a member. */
+/** Sorts key-value pairs in bounded steps, because sorting a million of them in one go would block a member. */
 import { compareBytes } from '../base/bytes.ts';
 import type { KeyValue } from './request.ts';
 
@@ -31,12 +31,15 @@ export class PairSorter {
     this.#maxCount = maxCount;
   }
 
-  /** Takes a few more pairs. Before that, `step` must have returned true. */
+  /** Adds a batch of pairs. The last call of `step` must have returned true. */
   add(pairs: KeyValue[]): void {
     this.#push(pairs.sort(this.#compare), 0);
   }
 
-  /** Does a limited part of the work. Returns whether it was the last one: `isLast` tells that no pairs will follow. */
+  /**
+   * Does a bounded part of the merging. Returns true if no merge is pending. `isLast` means that no more pairs will be
+   * added.
+   */
   step(isLast: boolean): boolean {
     this.#merge ??= this.#nextMerge(isLast);
     if (this.#merge === null) return true;

@@ -20,7 +20,7 @@ export function generationOf(revision: number): number {
  * So no key is a prefix of another, and the revision cannot be mistaken for a part of the key.
  */
 export function pastKey(generation: number, key: Uint8Array, main: number, sub: number): Uint8Array {
-  return endWithRevision(escaped(generation, key, REVISION_BYTES), main, sub);
+  return endWithRevision(escapeKey(generation, key, REVISION_BYTES), main, sub);
 }
 
 /** Returns the revision {main, sub} alone, as a key. */
@@ -29,7 +29,7 @@ export function revisionKey(main: number, sub: number): Uint8Array {
 }
 
 /** Returns the `revisionKey` of a past key. */
-export function revisionKeyIn(bytes: Uint8Array): Uint8Array {
+export function extractRevisionKey(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(bytes.length - REVISION_BYTES);
 }
 
@@ -72,7 +72,7 @@ export function readPastKey(bytes: Uint8Array): {
   }
   const high = readU32(bytes, end + 2);
   const low = readU32(bytes, end + 6);
-  // After one product with 2^32, V8 would allocate memory for the revisions of every version.
+  // Avoids multiplying by 2^32, after which V8 would heap-allocate the revisions of every version.
   const main = high === 0 ? low : high * 0x100000000 + low;
   return { key: length === key.length ? key : key.slice(0, length), main, sub: readU32(bytes, end + 10) };
 }
@@ -81,7 +81,7 @@ function malformed(): PolderError {
   return new PolderError('MalformedBytes', 'The store has a past version with an invalid key.');
 }
 
-/** Returns the first generation from this one on that has versions; null: there is none. */
+/** Returns the first generation from this one on that has versions, or null if there is none. */
 export function nextGeneration(past: Pick<OrderedStore<unknown>, 'scan'>, generation: number): number | null {
   let next: number | null = null;
   past.scan(beforeGeneration(generation), null, (bytes) => {
@@ -93,7 +93,7 @@ export function nextGeneration(past: Pick<OrderedStore<unknown>, 'scan'>, genera
 
 /** Returns a key that sorts just before all versions of `key` in this generation. */
 export function beforeRevisions(generation: number, key: Uint8Array): Uint8Array {
-  return escaped(generation, key, 0);
+  return escapeKey(generation, key, 0);
 }
 
 export function beforeGeneration(generation: number): Uint8Array {
@@ -108,14 +108,14 @@ function writeGeneration(bytes: Uint8Array, generation: number): void {
 }
 
 /**
- * Returns the generation, the escaped key and its end, followed by `more` unused bytes. Its loops count, because
- * `for (const byte of key)` takes twice as long.
+ * Returns the generation, the escaped key and its terminator, followed by `spareBytes` unused bytes. It uses index
+ * loops, because `for (const byte of key)` takes twice as long.
  */
-function escaped(generation: number, key: Uint8Array, more: number): Uint8Array {
+function escapeKey(generation: number, key: Uint8Array, spareBytes: number): Uint8Array {
   const { length } = key;
   let zeros = 0;
   for (let i = 0; i < length; i++) if (key[i] === 0) zeros++;
-  const bytes = smallBytes(GENERATION_BYTES + length + zeros + 2 + more);
+  const bytes = smallBytes(GENERATION_BYTES + length + zeros + 2 + spareBytes);
   writeGeneration(bytes, generation);
   let at = GENERATION_BYTES;
   for (let i = 0; i < length; i++) {

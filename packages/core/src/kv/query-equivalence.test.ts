@@ -1,4 +1,4 @@
-/** Queries have an implementation of their own, which works in steps. The same request in a log entry is the oracle. */
+/** Queries have a separate, incremental implementation. The same request in a log entry is the oracle. */
 import { beforeAll, expect, test } from 'vitest';
 import { assert, defined } from '../base/assert.ts';
 import { utf8 } from '../base/bytes.ts';
@@ -11,7 +11,7 @@ import {
   type RangeRequest,
   type TxnRequest,
 } from './index.ts';
-import { KnownCounts } from './key-count.ts';
+import { CountCache } from './key-count.ts';
 import type { PairStream } from './query.ts';
 
 const KEYS = 6_000;
@@ -74,7 +74,7 @@ test('a sorted long range cannot be read twice', () => {
 });
 
 test('the cache of counts evicts the least recently added one, and holds no long keys', () => {
-  const counts = new KnownCounts();
+  const counts = new CountCache();
   const range = { from: utf8('a'), to: null };
   for (let revision = 1; revision <= 1_000; revision++) counts.add(revision, range, revision);
   counts.add(1, range, 1);

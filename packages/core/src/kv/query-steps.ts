@@ -2,11 +2,11 @@
 import { AssertionError } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
 import type { AuthTable } from './auth/auth-table.ts';
-import { denialOf } from './auth/rights.ts';
+import { checkPermission } from './auth/rights.ts';
 import { successor, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { holdsFor, holdsForNone } from './execute-compare.ts';
-import type { KnownCounts } from './key-count.ts';
+import { holdsFor, holdsForMissingKey } from './execute-compare.ts';
+import type { CountCache } from './key-count.ts';
 import type { Lease } from './lease/lease.ts';
 import type { LeaseTable } from './lease/lease-table.ts';
 import { RangeReading } from './range-reading.ts';
@@ -37,7 +37,7 @@ export interface QueryState {
   leases: LeaseTable;
   readonly auth: AuthTable;
   readonly rules: number;
-  readonly known: KnownCounts;
+  readonly known: CountCache;
   readonly operations: OperationCounts;
 }
 
@@ -82,7 +82,7 @@ function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   for (let isLast = false; !isLast; ) {
     const next = state.leases.allAfter(leases.at(-1)?.id ?? null, STEP.versions);
     for (const lease of next) {
-      const refusal = caller === null ? null : denialOf(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
+      const refusal = caller === null ? null : checkPermission(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
       if (refusal !== null) return { type: 'error', code: refusal };
       leases.push(lease);
     }
@@ -92,7 +92,7 @@ function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   return { type: 'ok', response: { type: 'leaseList', header: { revision: state.store.revision }, leases } };
 }
 
-/** A read-only transaction. Everything it reads is of one moment. */
+/** Executes a read-only transaction in steps, against one consistent state. */
 class TxnSteps {
   readonly #state: QueryState;
   #foundBytes = 0;
@@ -144,11 +144,11 @@ class TxnSteps {
       }
       if (!walk.isDone) yield;
     }
-    return !isEmpty || holdsForNone(compare);
+    return !isEmpty || holdsForMissingKey(compare);
   }
 
   *#range(request: RangeRequest): Steps<RangeResponse | KvErrorCode> {
-    const problem = revisionProblem(this.#state.store, request);
+    const problem = checkRevision(this.#state.store, request);
     if (problem !== null) return problem;
     this.ranges++;
     const reading = new RangeReading(request, this.#state.store, this.#state.known);
@@ -167,8 +167,8 @@ class TxnSteps {
   }
 }
 
-/** Returns why the revision cannot be read; null: it can. */
-export function revisionProblem(store: VersionsView, { revision = 0 }: RangeRequest): KvErrorCode | null {
+/** Returns the error for a revision that cannot be read, or null. */
+export function checkRevision(store: VersionsView, { revision = 0 }: RangeRequest): KvErrorCode | null {
   if (revision > store.revision) return 'futureRevision';
   return revision > 0 && revision < store.compacted ? 'compacted' : null;
 }

@@ -28,28 +28,28 @@ function put(key: string, value = 'x', lease = 0n): TxnRequest['success'][number
   return { type: 'put', key: utf8(key), value: utf8(value), lease };
 }
 
-/** Does a query to its end. `between` is called after each of its steps. */
-function whole(request: KvRequest, between: () => void = () => undefined): { result: KvResult; steps: number } {
-  const begun = machine.read(request);
-  if (begun.type === 'ok' || begun.type === 'error') return { result: begun, steps: 0 };
+/** Runs a query to completion. `between` is called before each of its steps. */
+function runToEnd(request: KvRequest, between: () => void = () => undefined): { result: KvResult; steps: number } {
+  const reading = machine.read(request);
+  if (reading.type === 'ok' || reading.type === 'error') return { result: reading, steps: 0 };
   let steps = 0;
-  if (begun.type === 'steps') {
+  if (reading.type === 'steps') {
     let result: KvResult | null = null;
     for (; result === null; steps++) {
       between();
-      result = begun.next();
+      result = reading.next();
     }
-    begun.close();
+    reading.close();
     return { result, steps };
   }
   const kvs = [];
-  for (; !begun.isDone; steps++) {
+  for (; !reading.isDone; steps++) {
     between();
-    kvs.push(...begun.next());
+    kvs.push(...reading.next());
   }
-  const { more, count } = begun.outcome;
-  begun.close();
-  const header = { revision: begun.revision };
+  const { more, count } = reading.outcome;
+  reading.close();
+  const header = { revision: reading.revision };
   return { result: { type: 'ok', response: { type: 'range', header, kvs, more, count } }, steps };
 }
 
@@ -77,10 +77,10 @@ const LONG: [string, OwnRequest][] = [
 ];
 
 describe('a long query', () => {
-  test.each(LONG)('%s gives the answer of the moment when it began, although writes go on (K22)', (_, request) => {
+  test.each(LONG)('%s reads the state as of its start, despite concurrent writes (K22)', (_, request) => {
     const expected = machine.query(request);
     let writes = 0;
-    const { result, steps } = whole(request, () => {
+    const { result, steps } = runToEnd(request, () => {
       apply(put(`k${String(writes++).padStart(5, '0')}`, 'new') as KvRequest);
       apply({ type: 'leaseRevoke', id: BigInt(100 + MANY - writes) });
     });
@@ -89,10 +89,10 @@ describe('a long query', () => {
   });
 
   test('takes more steps if there are more keys, and a short one takes none', () => {
-    const steps = (end: string): number => whole({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
+    const steps = (end: string): number => runToEnd({ type: 'range', key: utf8('k0'), rangeEnd: utf8(end) }).steps;
     expect(steps('k00100')).toBe(0);
     expect(steps('k05900')).toBeGreaterThan(steps('k04000'));
     const gets: RangeRequest[] = Array.from({ length: 100 }, (_, at) => ({ type: 'range', key: utf8(`k000${at}`) }));
-    expect(whole({ type: 'txn', compare: [], success: gets, failure: [] }).steps).toBe(0);
+    expect(runToEnd({ type: 'txn', compare: [], success: gets, failure: [] }).steps).toBe(0);
   });
 });

@@ -1,34 +1,31 @@
 /** Answers queries, which read outside the log. Long ones are read in steps, so that others are served meanwhile. */
 import { assert } from '../base/assert.ts';
 import type { Caller } from './auth/auth.ts';
-import { denialOf, FOR_USERS } from './auth/rights.ts';
+import { checkPermission, FOR_USERS } from './auth/rights.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { hasFilter, keyValue } from './execute-range.ts';
-import type { KnownCounts } from './key-count.ts';
-import { answerInSteps, type QueryState, revisionProblem } from './query-steps.ts';
+import type { CountCache } from './key-count.ts';
+import { answerInSteps, type QueryState, checkRevision } from './query-steps.ts';
 import { RangeReading } from './range-reading.ts';
 import type { KeyValue, KvRequest, KvResult, OwnRequest, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-/** Queries are not log entries. */
+/** The placeholder log position of a query. */
 const NO_ENTRY = { index: 0, term: 0 };
-/** A query that needs no more steps is answered at once. */
-const FIRST_STEPS = 3;
+/** Steps that run synchronously. A query that finishes within them is answered immediately. */
+const INLINE_STEPS = 3;
 
-/** Pairs in the order of an answer. Each `next` takes a millisecond or so, and may find none. */
+/** Key-value pairs in response order. Each `next` takes about a millisecond, and may return none. */
 export interface PairStream {
   readonly isDone: boolean;
   next(): readonly KeyValue[];
 }
 
-/**
- * A range that is too long for one go. It shows the state of the moment when it began, which stays on disk and in memory
- * until `close`.
- */
+/** A range read that is too long for one step. It reads a snapshot of the state, which is retained until `close`. */
 export class LongRange implements PairStream {
   readonly type = 'long';
-  /** The store's revision at that moment. */
+  /** The store's revision when the read began. */
   readonly revision: number;
   readonly #reading: RangeReading;
   readonly #view: VersionsView;
@@ -67,8 +64,8 @@ export class LongRange implements PairStream {
   }
 
   /**
-   * Returns the pairs that `next` has not returned yet, to be read a second time before `close`. null: they are sorted,
-   * and would have to be sorted again.
+   * Returns a second stream of the pairs that `next` has not returned yet, to be read before `close`. Returns null for
+   * a sorted read, which would have to sort again.
    */
   again(): PairStream | null {
     const pairs = this.#reading.following();
@@ -95,7 +92,10 @@ export class LongRange implements PairStream {
   }
 }
 
-/** Another query that takes long. Its answer fits into memory. Like a long range, it shows the state of one moment. */
+/**
+ * A long query other than a range read. Its result fits into memory. Like `LongRange`, it reads a snapshot of the
+ * state.
+ */
 export class LongQuery {
   readonly type = 'steps';
   readonly #state: QueryState;
@@ -127,18 +127,18 @@ function closeVersions({ current, past }: VersionsView): void {
   past.close();
 }
 
-export function answer(state: KvState, query: KvRequest, known: KnownCounts): KvResult | LongRange | LongQuery {
-  if (query.type !== 'client') return answerOwn(state, query, known, null);
+export function runQuery(state: KvState, query: KvRequest, known: CountCache): KvResult | LongRange | LongQuery {
+  if (query.type !== 'client') return runAuthorizedQuery(state, query, known, null);
   const { caller, request } = query;
   // Whether a client may list all leases is checked together with the keys of each.
-  const refusal = denialOf(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
-  return refusal === null ? answerOwn(state, request, known, caller) : { type: 'error', code: refusal };
+  const refusal = checkPermission(state, caller, request.type === 'leaseList' ? FOR_USERS : request);
+  return refusal === null ? runAuthorizedQuery(state, request, known, caller) : { type: 'error', code: refusal };
 }
 
-function answerOwn(
+function runAuthorizedQuery(
   state: KvState,
   request: OwnRequest,
-  known: KnownCounts,
+  known: CountCache,
   caller: Caller | null,
 ): KvResult | LongRange | LongQuery {
   if (request.type === 'range') return readRange(state, request, known);
@@ -148,7 +148,7 @@ function answerOwn(
   const { store, leases, auth, rules } = state;
   const from: QueryState = { store, leases, auth, rules, known, operations: store.operations };
   const steps = answerInSteps(from, request, caller);
-  for (let step = 0; step < FIRST_STEPS; step++) {
+  for (let step = 0; step < INLINE_STEPS; step++) {
     const { done, value } = steps.next();
     if (done === true) return value;
   }
@@ -157,8 +157,8 @@ function answerOwn(
   return new LongQuery(from, steps);
 }
 
-function readRange({ store }: KvState, request: RangeRequest, known: KnownCounts): KvResult | LongRange {
-  const problem = revisionProblem(store, request);
+function readRange({ store }: KvState, request: RangeRequest, known: CountCache): KvResult | LongRange {
+  const problem = checkRevision(store, request);
   if (problem !== null) return { type: 'error', code: problem };
   store.operations.range++;
   const { key, rangeEnd, revision = 0 } = request;
@@ -166,17 +166,17 @@ function readRange({ store }: KvState, request: RangeRequest, known: KnownCounts
   if ((rangeEnd?.length ?? 0) === 0 && isCurrent && !hasFilter(request)) {
     const found = store.get(key);
     const kvs = found === undefined || request.countOnly === true ? [] : [keyValue(found, request.keysOnly === true)];
-    return rangeAnswer(store.revision, kvs, { more: false, count: found === undefined ? 0 : 1 });
+    return rangeResult(store.revision, kvs, { more: false, count: found === undefined ? 0 : 1 });
   }
   const reading = new RangeReading(request, store, known);
   const pairs: KeyValue[] = [];
-  for (let step = 0; step < FIRST_STEPS && !reading.isDone; step++) pairs.push(...reading.next(store));
+  for (let step = 0; step < INLINE_STEPS && !reading.isDone; step++) pairs.push(...reading.next(store));
   if (!reading.isDone) return new LongRange(reading, store.view(), pairs);
   if (reading.problem !== null) return { type: 'error', code: reading.problem };
-  return rangeAnswer(store.revision, pairs, reading);
+  return rangeResult(store.revision, pairs, reading);
 }
 
-function rangeAnswer(
+function rangeResult(
   revision: number,
   kvs: readonly KeyValue[],
   { more, count }: Pick<RangeResponse, 'more' | 'count'>,

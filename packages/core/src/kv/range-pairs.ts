@@ -1,8 +1,8 @@
-/** Finds the pairs that a range request asks for, in limited steps: in the order of their keys, or sorted. */
+/** Finds the key-value pairs of a range request in bounded steps, either in key order or sorted. */
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type KeyRange, successor } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { comparisonOf, hasFilter, keyValue, MAX_FOUND_KEYS, passes } from './execute-range.ts';
+import { createComparator, hasFilter, keyValue, MAX_FOUND_KEYS, passesFilters } from './execute-range.ts';
 import { PairSorter } from './pair-sorter.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import type { StepSize } from './step-size.ts';
@@ -14,17 +14,17 @@ export interface Pairs {
   next(view: VersionsView): readonly KeyValue[];
   readonly isDone: boolean;
   readonly isSorted: boolean;
-  /** Why the read is rejected; null: it is not. */
+  /** The error that rejects the read, or null. */
   readonly problem: KvErrorCode | null;
   /** Whether there are more pairs than the limit of the request. */
   readonly more: boolean;
-  /** Number of keys that were looked at. */
+  /** Number of keys scanned so far. */
   readonly walked: number;
-  /** The keys of the range that were not looked at. */
+  /** The part of the range that has not been scanned. */
   readonly rest: KeyRange;
-  /** What a client reads as its next page, and the number of keys before that; null: the pairs are not in order. */
+  /** The range of the client's next page, and the number of keys before it. Null if the pairs are not in key order. */
   readonly nextPage: { readonly range: KeyRange; readonly before: number } | null;
-  /** Returns the same pairs from here on. null: they are sorted, so they would have to be sorted again. */
+  /** Returns an independent stream from this position, or null for a sorted read, which would have to sort again. */
   copy(): Pairs | null;
 }
 
@@ -37,10 +37,10 @@ export interface PairsOptions {
   readonly size: StepSize;
 }
 
-export function pairsOf(request: RangeRequest, options: PairsOptions, view: VersionsView): Pairs {
+export function createPairs(request: RangeRequest, options: PairsOptions, view: VersionsView): Pairs {
   const { sortTarget = 'key', sortOrder = 'none' } = request;
   const isDescending = sortTarget === 'key' && sortOrder === 'descend';
-  // Past versions can only be walked through in ascending order.
+  // Past versions can be scanned only in ascending order.
   if (sortTarget !== 'key' || (isDescending && options.revision < view.revision))
     return new SortedPairs(request, options);
   return new PairsByKey(request, options, isDescending);
@@ -87,7 +87,7 @@ class PairsByKey implements Pairs {
     const wanted = hasFilter(request) ? NO_LIMIT : this.#limit - this.#found + 1;
     for (const version of this.#walk.next(view, wanted)) {
       this.walked++;
-      if (this.more || !passes(request, version)) continue;
+      if (this.more || !passesFilters(request, version)) continue;
       if (this.#found === this.#limit) {
         this.more = true;
         continue;
@@ -114,7 +114,7 @@ class SortedPairs implements Pairs {
   readonly #source: PairsByKey;
   readonly #sorter: PairSorter;
   readonly nextPage = null;
-  /** null: not sorted yet. */
+  /** Null until sorting is complete. */
   #sorted: readonly KeyValue[] | null = null;
   #at = 0;
   problem: KvErrorCode | null = null;
@@ -124,7 +124,7 @@ class SortedPairs implements Pairs {
     this.#limit = limitOf(request);
     this.#size = options.size;
     const { sortTarget, sortOrder = 'none', keysOnly = false } = request;
-    // Without an order, etcd sorts only the first keys by key.
+    // With sort order `none`, etcd sorts only the first `limit + 1` keys of the range.
     const isPart = sortOrder === 'none' && this.#limit < NO_LIMIT && !hasFilter(request);
     const source = {
       ...request,
@@ -132,7 +132,7 @@ class SortedPairs implements Pairs {
       keysOnly: keysOnly && sortTarget !== 'value',
     };
     this.#source = new PairsByKey(source, options);
-    this.#sorter = new PairSorter(comparisonOf(request), this.#limit + 1, options.size.sorted);
+    this.#sorter = new PairSorter(createComparator(request), this.#limit + 1, options.size.sorted);
   }
 
   get isDone(): boolean {

@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { text, utf8 } from '../base/bytes.ts';
 import { successor } from './bounds.ts';
 import { encodeKvRequest, type KeyValue, type KvRequest, type KvStateMachine, type RangeRequest } from './index.ts';
-import { KnownCounts } from './key-count.ts';
+import { CountCache } from './key-count.ts';
 import { RangeReading } from './range-reading.ts';
 import { END_OF_GENERATION, machineAt } from './revision.test-support.ts';
 import { STEP, type StepSize } from './step-size.ts';
@@ -21,7 +21,7 @@ interface Answer {
 }
 
 /** Reads in steps, and each time that a step has found pairs, reads the rest of them a second time. */
-function read(machine: KvStateMachine, request: RangeRequest, known: KnownCounts, size: StepSize): Answer {
+function read(machine: KvStateMachine, request: RangeRequest, known: CountCache, size: StepSize): Answer {
   const view = machine.versions.view();
   const reading = new RangeReading(request, view, known, size);
   const kvs: KeyValue[] = [];
@@ -77,7 +77,7 @@ describe('a range that is read in steps', () => {
         sizes,
         (first, written, asked, size) => {
           const machine = machineAt(first);
-          const known = new KnownCounts();
+          const known = new CountCache();
           for (const { key, value, times } of written) {
             for (let time = 0; time < times; time++) {
               if (value === null) apply(machine, { type: 'deleteRange', key: utf8(key) });
@@ -105,32 +105,32 @@ describe('a range that is read in steps', () => {
     );
   });
 
-  test('looks at little more than its own keys for a page, even at an old revision', () => {
+  test('scans little more than one page of keys per page, even at an old revision', () => {
     const keys = 3_000;
     const machine = machineAt(1);
     const name = (at: number): Uint8Array => utf8(`k${String(at).padStart(4, '0')}`);
     for (let at = 0; at < keys; at++) apply(machine, { type: 'put', key: name(at), value: utf8('old') });
     const revision = machine.revision();
     for (let at = 0; at < keys; at += 2) apply(machine, { type: 'put', key: name(at), value: utf8('new') });
-    const known = new KnownCounts();
+    const known = new CountCache();
     const view = machine.versions.view();
-    let looks = 0;
+    let visits = 0;
     for (const store of [view.current, view.past]) {
       const scan = store.scan.bind(store);
       vi.spyOn(store, 'scan').mockImplementation((from, to, visit) =>
         scan(from, to, (key, version) => {
-          looks++;
+          visits++;
           return visit(key, version);
         }),
       );
     }
     const page = (from: Uint8Array): { readonly kvs: KeyValue[]; readonly looks: number; readonly count: number } => {
-      looks = 0;
+      visits = 0;
       const request = { type: 'range', key: from, rangeEnd: utf8('l'), revision, limit: 100 } as const;
       const reading = new RangeReading(request, view, known, STEP);
       const kvs: KeyValue[] = [];
       while (!reading.isDone) kvs.push(...reading.next(view));
-      return { kvs, looks, count: reading.count };
+      return { kvs, looks: visits, count: reading.count };
     };
     let { kvs, count } = page(name(0));
     expect([kvs.length, count]).toEqual([100, keys]);

@@ -1,11 +1,11 @@
 /**
- * Answers a range request in steps of about a millisecond. `execute-range.ts` gives the same answer in one go, as entries
- * of the log need it.
+ * Answers a range request in steps of about a millisecond. `execute-range.ts` gives the same result in one step, for
+ * log entries.
  */
 import { isEmpty, type KeyRange, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { KeyCount, type KnownCounts } from './key-count.ts';
-import { type Pairs, pairsOf } from './range-pairs.ts';
+import { KeyCount, type CountCache } from './key-count.ts';
+import { type Pairs, createPairs } from './range-pairs.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import { STEP, type StepSize } from './step-size.ts';
 import type { VersionsView } from './versioned-store.ts';
@@ -15,20 +15,20 @@ const NO_PAIRS: readonly KeyValue[] = [];
 export class RangeReading {
   readonly #range: KeyRange;
   readonly #revision: number;
-  readonly #known: KnownCounts;
+  readonly #countCache: CountCache;
   readonly #size: StepSize;
-  /** null: only the number of keys is wanted. */
+  /** Null for a count-only request. */
   readonly #pairs: Pairs | null;
-  #counting: KeyCount | null = null;
+  #counter: KeyCount | null = null;
   #count: number | null = null;
 
-  constructor(request: RangeRequest, view: VersionsView, known: KnownCounts, size = STEP) {
+  constructor(request: RangeRequest, view: VersionsView, known: CountCache, size = STEP) {
     const { key, rangeEnd, revision = 0, countOnly = false } = request;
     this.#range = { from: key, to: upperBound(key, rangeEnd) };
     this.#revision = revision > 0 ? revision : view.revision;
-    this.#known = known;
+    this.#countCache = known;
     this.#size = size;
-    this.#pairs = countOnly ? null : pairsOf(request, { range: this.#range, revision: this.#revision, size }, view);
+    this.#pairs = countOnly ? null : createPairs(request, { range: this.#range, revision: this.#revision, size }, view);
   }
 
   /** Whether there are more pairs than the limit of the request. Known at the end, like `count` and `problem`. */
@@ -41,7 +41,7 @@ export class RangeReading {
     return this.#count ?? 0;
   }
 
-  /** Why the read is rejected; null: it is not. */
+  /** The error that rejects the read, or null. */
   get problem(): KvErrorCode | null {
     return this.#pairs?.problem ?? null;
   }
@@ -62,28 +62,28 @@ export class RangeReading {
     return pairs;
   }
 
-  /** Counts the keys that were not looked at for the pairs. */
+  /** Counts the keys that the scan for pairs did not reach. */
   #countRest(view: VersionsView): void {
     const { walked = 0, rest = this.#range } = this.#pairs ?? {};
-    if (this.#counting === null) {
-      const known = this.#known.get(this.#revision, this.#range);
-      if (known !== undefined) return this.#remember(known);
-      this.#counting = new KeyCount(rest, this.#revision, this.#size);
+    if (this.#counter === null) {
+      const known = this.#countCache.get(this.#revision, this.#range);
+      if (known !== undefined) return this.#cacheCount(known);
+      this.#counter = new KeyCount(rest, this.#revision, this.#size);
     }
-    if (!this.#counting.step(view)) return;
-    this.#count = walked + this.#counting.value;
-    if (this.#counting.steps > 1) this.#remember(this.#count);
+    if (!this.#counter.step(view)) return;
+    this.#count = walked + this.#counter.value;
+    if (this.#counter.steps > 1) this.#cacheCount(this.#count);
   }
 
-  /** Remembers a count that takes long, and the count for the client's next page. */
-  #remember(count: number): void {
+  /** Caches an expensive count, and the count for the client's next page. */
+  #cacheCount(count: number): void {
     this.#count = count;
-    this.#known.add(this.#revision, this.#range, count);
+    this.#countCache.add(this.#revision, this.#range, count);
     const next = this.#pairs?.more === true ? this.#pairs.nextPage : null;
-    if (next !== null) this.#known.add(this.#revision, next.range, count - next.before);
+    if (next !== null) this.#countCache.add(this.#revision, next.range, count - next.before);
   }
 
-  /** Returns the pairs that follow, to read them a second time; null: that would take too much time. */
+  /** Returns a second stream of the remaining pairs, or null if that would be too expensive. */
   following(): Pairs | null {
     return this.#pairs?.copy() ?? null;
   }

@@ -5,28 +5,28 @@ import { beforeGeneration, beforeRevisions, generationOf } from './past-key.ts';
 import { isCompacted, type Version } from './version.ts';
 import type { VersionsView } from './versioned-store.ts';
 
-export interface Found {
+export interface RangeResult {
   readonly versions: Version[];
   /** Number of keys in the range, even beyond the limit. */
   readonly count: number;
 }
 
 /** Fixed cost charged per version read or counted. */
-const LOOK_BYTES = 100;
+const VERSION_COST_BYTES = 100;
 
 export class VersionReader {
-  /** The total that `range` and `count` have read. */
+  /** Total bytes that `range` and `count` have scanned. */
   lookedAtBytes = 0;
 
-  /** Returns [from, to) at `revision`, ascending. `limit` 0: all versions. */
-  range(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): Found {
+  /** Returns [from, to) at `revision`, ascending. A `limit` of 0 means no limit. */
+  range(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
     assert(revision <= view.revision, 'a future revision cannot be read');
     assert(revision >= view.compacted, 'a compacted revision cannot be read');
     if (to !== null && compareBytes(from, to) >= 0) return { versions: [], count: 0 };
     if (revision < view.revision) return this.#pastRange(view, from, to, revision, limit);
     const versions: Version[] = [];
     view.current.scan(from, to, (_, version) => {
-      this.#look(version);
+      this.#charge(version);
       versions.push(version);
       return versions.length !== limit;
     });
@@ -40,15 +40,15 @@ export class VersionReader {
 
   #count(view: VersionsView, from: Uint8Array, to: Uint8Array | null): number {
     const count = view.current.count(from, to);
-    this.lookedAtBytes += count * LOOK_BYTES;
+    this.lookedAtBytes += count * VERSION_COST_BYTES;
     return count;
   }
 
-  #look(version: Version): void {
-    this.lookedAtBytes += LOOK_BYTES + sizeOf(version);
+  #charge(version: Version): void {
+    this.lookedAtBytes += VERSION_COST_BYTES + sizeOf(version);
   }
 
-  #pastRange(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): Found {
+  #pastRange(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
     const ended = this.#endedAfter(view, revision, from, to);
     const versions: Version[] = [];
     let count = 0;
@@ -58,7 +58,7 @@ export class VersionReader {
       if (limit === 0 || versions.length < limit) versions.push(version);
     };
     view.current.scan(from, to, (key, version) => {
-      this.#look(version);
+      this.#charge(version);
       if (version.modRevision > revision) return true;
       for (let other = ended[next]; other !== undefined && compareBytes(other.key, key) < 0; other = ended[next]) {
         add(other);
@@ -81,9 +81,10 @@ export class VersionReader {
     for (let generation = generationOf(revision + 1); generation <= last; generation++) {
       const end = to === null ? beforeGeneration(generation + 1) : beforeRevisions(generation, to);
       view.past.scan(beforeRevisions(generation, from), end, (_, version) => {
-        // Members differ in how many of these they still have, but not in what a read costs.
+        // Compacted versions are free, so that a read costs the same on members that have removed different numbers of
+        // them.
         if (isCompacted(version, view.compacted)) return true;
-        this.#look(version);
+        this.#charge(version);
         if (version.modRevision <= revision && version.endRevision > revision) found.push(version);
         return true;
       });

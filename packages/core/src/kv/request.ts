@@ -14,10 +14,10 @@ export type SortTarget = 'key' | 'version' | 'create' | 'mod' | 'value';
 export interface RangeRequest {
   readonly type: 'range';
   readonly key: Uint8Array;
-  /** Exclusive end of the range. Empty: only `key`. One zero byte: no end. */
+  /** Exclusive end of the range. Empty means only `key`, and a single zero byte means unbounded. */
   readonly rangeEnd?: Uint8Array;
   readonly limit?: number;
-  /** 0 or less: the current revision. */
+  /** The revision to read at; 0 or less for the current one. */
   readonly revision?: number;
   readonly sortOrder?: SortOrder;
   readonly sortTarget?: SortTarget;
@@ -114,7 +114,7 @@ export interface AuthRequest {
   readonly command: AuthCommand;
 }
 
-/** A request of the process itself, which needs no permission. */
+/** An internal request of the server, which needs no permission. */
 export type OwnRequest = RequestOp | CompactRequest | LeaseRequest | AuthRequest;
 
 /** A client's request. It is executed only if the caller has permission at that moment. */
@@ -132,7 +132,7 @@ export interface KeyValue {
   readonly modRevision: number;
   readonly version: number;
   readonly value: Uint8Array;
-  /** The key's lease; 0: none. */
+  /** The key's lease, or 0. */
   readonly lease: LeaseId;
 }
 
@@ -242,7 +242,7 @@ export function isReadOnly(request: KvRequest): boolean {
   }
 }
 
-/** Whether the client accepts an answer from this member's own state, which may be old. */
+/** Whether the client accepts a response from this member's own state, which may be stale. */
 export function isSerializable(request: KvRequest): boolean {
   switch (request.type) {
     case 'range':

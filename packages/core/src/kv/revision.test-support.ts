@@ -3,7 +3,7 @@ import { SessionTable } from '../consensus/sessions.ts';
 import { AuthTable } from './auth/auth-table.ts';
 import { KvStateMachine } from './state-machine.ts';
 
-/** A revision shortly before the next generation of the past starts. */
+/** A revision shortly before a generation boundary (past-key.ts). */
 export const END_OF_GENERATION = 16_370;
 
 /** Returns an empty store at this revision. */

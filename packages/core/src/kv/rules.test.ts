@@ -31,7 +31,7 @@ function apply(machine: Machine, command: Uint8Array): unknown {
   });
 }
 
-function filled<M extends Machine>(machine: M): M {
+function populate<M extends Machine>(machine: M): M {
   for (const request of REQUESTS) apply(machine, encodeKvRequest(request));
   return machine;
 }
@@ -60,14 +60,14 @@ const unsupported = expect.objectContaining({ code: 'UnsupportedRules' });
 
 describe('the version of the rules', () => {
   it('at version 0 a state has the same bytes as in the first release (K20)', () => {
-    const machine = filled(new KvStateMachine());
+    const machine = populate(new KvStateMachine());
     const record = new ByteWriter();
     machine.saveRecord(record);
     expect([crc32c(bytesOf(machine)), crc32c(record.finish())]).toEqual([1555032826, 1950563015]);
   });
 
   it('is part of snapshots and stores, so that a member executes later entries with it (K20)', () => {
-    const machine = filled(new KvStateMachine());
+    const machine = populate(new KvStateMachine());
     expect(apply(machine, encodeRaise(1))).toBeNull();
     expect(machine.rules.agreed).toBe(1);
     const copy = new KvStateMachine();
@@ -75,18 +75,18 @@ describe('the version of the rules', () => {
     expect(copy.rules.agreed).toBe(1);
 
     const storage = new MemoryStorage();
-    const durable = filled(open(storage, 1));
+    const durable = populate(open(storage, 1));
     apply(durable, encodeRaise(1));
     expect(bytesOf(durable)).toEqual(bytesOf(machine));
     checkpoint(durable, storage);
     expect(open(storage, 1).rules.agreed).toBe(1);
   });
 
-  it('an entry, snapshot or store with an unknown version is refused and changes nothing (K21)', () => {
-    const old = filled(new KvStateMachine(undefined, undefined, 0));
+  it('an entry, snapshot or store with an unknown version is rejected and changes nothing (K21)', () => {
+    const old = populate(new KvStateMachine(undefined, undefined, 0));
     const before = bytesOf(old);
     expect(() => apply(old, encodeRaise(1))).toThrow(unsupported);
-    const newer = filled(new KvStateMachine());
+    const newer = populate(new KvStateMachine());
     apply(newer, encodeRaise(1));
     expect(() => old.load(new ByteReader(bytesOf(newer)))).toThrow(unsupported);
     expect(bytesOf(old)).toEqual(before);

@@ -6,8 +6,8 @@ let slab = new Uint8Array(SLAB_BYTES);
 let used = 0;
 
 /**
- * Returns zeros, in memory that several results share. JavaScript needs about 240 bytes for a short array with memory of its
- * own, but 100 for a part of another one.
+ * Returns zeroed bytes from a shared slab. A short array with its own buffer takes about 240 bytes, and a view about
+ * 100.
  */
 export function smallBytes(length: number): Uint8Array {
   if (length > LARGE_BYTES) return new Uint8Array(length);

@@ -20,12 +20,12 @@ export function encodeBlock(
   return { block: writer.take(), crc };
 }
 
-/** Finds the blocks in pieces of any size. It keeps an incomplete block until the rest arrives. */
+/** Splits a byte stream into blocks. It buffers an incomplete block until the rest arrives. */
 export class BlockReader {
   #pending: Uint8Array = EMPTY_BYTES;
   #crc = 0;
 
-  /** Whether the last block is complete. */
+  /** Whether no incomplete block is buffered. */
   get isEmpty(): boolean {
     return this.#pending.length === 0;
   }

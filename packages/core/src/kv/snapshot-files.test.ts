@@ -12,7 +12,7 @@ function apply(machine: KvStateMachine, request: KvRequest): void {
   machine.apply({ term: 4, index, origin, command: encodeKvRequest(request) });
 }
 
-function used(): KvStateMachine {
+function createUsedMachine(): KvStateMachine {
   const machine = new KvStateMachine();
   machine.apply({ term: 1, index: 1, origin: null, command: encodeConfiguration(initialConfiguration([1, 2, 3])) });
   for (let i = 0; i < 90; i++) {
@@ -31,15 +31,15 @@ function bytesOf(machine: KvStateMachine): Uint8Array {
   return machine.openSnapshot().rest();
 }
 
-function inPieces(bytes: Uint8Array, sink: { write(piece: Uint8Array): void }): void {
+function writeInPieces(bytes: Uint8Array, sink: { write(piece: Uint8Array): void }): void {
   for (let at = 0; at < bytes.length; at += 777) sink.write(bytes.subarray(at, at + 777));
 }
 
 describe('inspecting a snapshot', () => {
   it('reports what a member would have after loading it (K16)', () => {
-    const machine = used();
+    const machine = createUsedMachine();
     const inspector = new KvSnapshotInspector();
-    inPieces(bytesOf(machine), inspector);
+    writeInPieces(bytesOf(machine), inspector);
     expect(inspector.whole).toBe(true);
     const summary = inspector.summary();
     expect(summary).toMatchObject({
@@ -52,63 +52,63 @@ describe('inspecting a snapshot', () => {
     expect(summary.pastVersions).toBeGreaterThan(30);
   });
 
-  it('refuses a damaged one, and reports an incomplete one (K16)', () => {
-    const bytes = bytesOf(used());
+  it('rejects a damaged one, and reports an incomplete one (K16)', () => {
+    const bytes = bytesOf(createUsedMachine());
     const cut = new KvSnapshotInspector();
-    inPieces(bytes.subarray(0, bytes.length - 1), cut);
+    writeInPieces(bytes.subarray(0, bytes.length - 1), cut);
     expect(cut.whole).toBe(false);
     const damaged = bytes.slice();
     damaged[bytes.length >> 1] = (damaged[bytes.length >> 1] as number) ^ 1;
-    expect(() => inPieces(damaged, new KvSnapshotInspector())).toThrow(
+    expect(() => writeInPieces(damaged, new KvSnapshotInspector())).toThrow(
       expect.objectContaining({ code: 'MalformedBytes' }),
     );
   });
 });
 
 describe('a snapshot for a new cluster', () => {
-  it('can skip the revisions that the old cluster made later, so that clients that saw one must read again (K16)', () => {
-    const machine = used();
+  it('can skip the old cluster’s later revisions, forcing clients that saw one to read again (K16)', () => {
+    const machine = createUsedMachine();
     apply(machine, { type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
     apply(machine, { type: 'put', key: utf8('leased'), value: utf8('x'), lease: 7n });
-    const founded = new KvStateMachine();
-    const stage = founded.stageSnapshot();
+    const restored = new KvStateMachine();
+    const stage = restored.stageSnapshot();
     const founder = new KvSnapshotFounder(stage, { skippedRevisions: 1_000 });
-    inPieces(bytesOf(machine), founder);
+    writeInPieces(bytesOf(machine), founder);
     expect(founder.whole).toBe(true);
     stage.install();
     const revision = machine.revision() + 1_000;
-    expect([founded.revision(), founded.compactRevision()]).toEqual([revision, revision]);
+    expect([restored.revision(), restored.compactRevision()]).toEqual([revision, revision]);
     const all: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
-    expect(keysOf(founded.query(all))).toEqual(keysOf(machine.query(all)));
-    expect(founded.query({ ...all, revision: revision - 1 })).toEqual({ type: 'error', code: 'compacted' });
+    expect(keysOf(restored.query(all))).toEqual(keysOf(machine.query(all)));
+    expect(restored.query({ ...all, revision: revision - 1 })).toEqual({ type: 'error', code: 'compacted' });
     // No past versions are left, so the new cluster does not have to store them.
     const inspector = new KvSnapshotInspector();
-    inspector.write(bytesOf(founded));
+    inspector.write(bytesOf(restored));
     expect(inspector.summary().pastVersions).toBe(0);
-    apply(founded, { type: 'put', key: utf8('leased'), value: utf8('y') });
-    apply(founded, { type: 'compact', revision: revision + 1 });
-    expect(founded.compactRevision()).toBe(revision + 1);
+    apply(restored, { type: 'put', key: utf8('leased'), value: utf8('y') });
+    apply(restored, { type: 'compact', revision: revision + 1 });
+    expect(restored.compactRevision()).toBe(revision + 1);
   });
 
   it('has all data with their revisions, but no members, sessions or index of the old cluster (R26, K16)', () => {
-    const machine = used();
-    const founded = new KvStateMachine();
-    const stage = founded.stageSnapshot();
+    const machine = createUsedMachine();
+    const restored = new KvStateMachine();
+    const stage = restored.stageSnapshot();
     const founder = new KvSnapshotFounder(stage);
-    inPieces(bytesOf(machine), founder);
+    writeInPieces(bytesOf(machine), founder);
     expect(founder.whole).toBe(true);
     stage.install();
-    expect(founded.appliedIndex()).toBe(1);
-    expect(founded.configuration().length).toBe(0);
-    expect(founded.contains(2, 5, 3)).toBe(false);
+    expect(restored.appliedIndex()).toBe(1);
+    expect(restored.configuration().length).toBe(0);
+    expect(restored.contains(2, 5, 3)).toBe(false);
     const all: KvRequest = { type: 'range', key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]) };
     for (const revision of [0, 25, 60]) {
-      expect(founded.query({ ...all, revision })).toEqual(machine.query({ ...all, revision }));
+      expect(restored.query({ ...all, revision })).toEqual(machine.query({ ...all, revision }));
     }
-    expect(founded.revision()).toBe(machine.revision());
+    expect(restored.revision()).toBe(machine.revision());
     // A new member's first request is accepted, because the old sessions are gone.
     const origin = { member: 2, boot: 1, sequence: 1, acknowledgedThrough: 0 };
     const command = encodeKvRequest({ type: 'put', key: utf8('new'), value: utf8('x') });
-    expect(founded.apply({ term: 2, index: 2, origin, command })).toMatchObject({ type: 'ok' });
+    expect(restored.apply({ term: 2, index: 2, origin, command })).toMatchObject({ type: 'ok' });
   });
 });

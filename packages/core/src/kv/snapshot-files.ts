@@ -15,7 +15,7 @@ type Sink = Pick<SnapshotStage, 'write' | 'whole'>;
 export interface KvSnapshotSummary {
   readonly appliedIndex: number;
   readonly revision: number;
-  /** 0: never compacted. */
+  /** 0 if the store was never compacted. */
   readonly compactRevision: number;
   readonly keys: number;
   /** Number of superseded versions and tombstones. */
@@ -30,7 +30,7 @@ export interface KvSnapshotVisitor {
   onVersion(version: Version): void;
 }
 
-/** Checks a snapshot in the same way as a member that loads it, but keeps only the numbers. */
+/** Validates a snapshot like a member that loads it, but keeps only statistics. */
 export class KvSnapshotInspector implements Sink {
   readonly #past: CountingStore<Version>;
   readonly #machine: KvStateMachine;
@@ -102,19 +102,19 @@ export class KvSnapshotFounder implements Sink {
   /** Throws `MalformedBytes`. */
   write(bytes: Uint8Array): void {
     this.#blocks.write(bytes, (content) => {
-      if (!this.#hasHead) this.#pass(this.#founding(content));
-      else if (this.#skippedRevisions === 0 || this.#isPresent(content)) this.#pass(content);
+      if (!this.#hasHead) this.#forward(this.#rewriteHead(content));
+      else if (this.#skippedRevisions === 0 || this.#isLiveBlock(content)) this.#forward(content);
       this.#hasHead = true;
     });
   }
 
-  #pass(content: Uint8Array): void {
+  #forward(content: Uint8Array): void {
     const { block, crc } = encodeBlock(content, this.#crc);
     this.#crc = crc;
     this.#to.write(block);
   }
 
-  #founding(head: Uint8Array): Uint8Array {
+  #rewriteHead(head: Uint8Array): Uint8Array {
     const old = decodeHead(head);
     const sessions = new SessionTable();
     const scalars = { ...old.scalars, appliedIndex: 1, configuration: EMPTY_BYTES, registers: null, sessions };
@@ -126,7 +126,7 @@ export class KvSnapshotFounder implements Sink {
   }
 
   /** Whether a block has leases or current versions. No block mixes them with past versions. */
-  #isPresent(content: Uint8Array): boolean {
+  #isLiveBlock(content: Uint8Array): boolean {
     if (this.#leasesLeft + this.#keysLeft === 0) return false;
     for (const reader = new ByteReader(content); reader.remaining > 0; ) {
       if (this.#leasesLeft > 0) {

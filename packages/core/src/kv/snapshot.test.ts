@@ -13,7 +13,7 @@ function put(machine: KvStateMachine, key: string, value: string): void {
 }
 
 /** A state with several blocks: keys with past versions, and one value that fills a block alone. */
-function filled(): KvStateMachine {
+function createFilledMachine(): KvStateMachine {
   const machine = new KvStateMachine();
   for (let i = 0; i < 60; i++) put(machine, `key ${i % 40}`, `${i}`.padEnd(1_000, '.'));
   put(machine, 'large', 'v'.repeat(70_000));
@@ -30,7 +30,7 @@ function* pieces(source: SnapshotSource, sizeMax: number): Generator<Uint8Array>
   for (let piece = source.read(sizeMax); piece.length > 0; piece = source.read(sizeMax)) yield piece;
 }
 
-function whole(machine: KvStateMachine, sizeMax: number): Uint8Array {
+function readSnapshot(machine: KvStateMachine, sizeMax: number): Uint8Array {
   const writer = new ByteWriter();
   for (const piece of pieces(machine.openSnapshot(), sizeMax)) writer.raw(piece);
   return writer.finish();
@@ -38,27 +38,27 @@ function whole(machine: KvStateMachine, sizeMax: number): Uint8Array {
 
 describe('a snapshot of the key-value state', () => {
   it('is transferred in pieces, and equal states give equal bytes, whatever the size of the pieces (R17, K15)', () => {
-    const machine = filled();
-    const bytes = whole(machine, 1_000_000);
-    for (const sizeMax of [7, 1_000, 32_768, 40_000]) expect(whole(machine, sizeMax)).toEqual(bytes);
+    const machine = createFilledMachine();
+    const bytes = readSnapshot(machine, 1_000_000);
+    for (const sizeMax of [7, 1_000, 32_768, 40_000]) expect(readSnapshot(machine, sizeMax)).toEqual(bytes);
     const other = new KvStateMachine();
     const stage = other.stageSnapshot();
     for (const piece of pieces(machine.openSnapshot(), 997)) stage.write(piece);
     expect(stage.whole).toBe(true);
     stage.install();
     expect(saved(other)).toEqual(saved(machine));
-    expect(whole(other, 5_000)).toEqual(bytes);
+    expect(readSnapshot(other, 5_000)).toEqual(bytes);
   });
 
   it('every piece except the last has the requested size (K15)', () => {
-    const sizes = [...pieces(filled().openSnapshot(), 10_000)].map((piece) => piece.length);
+    const sizes = [...pieces(createFilledMachine().openSnapshot(), 10_000)].map((piece) => piece.length);
     expect(sizes.slice(0, -1).every((size) => size === 10_000)).toBe(true);
     expect(sizes.length).toBeGreaterThan(5);
   });
 
   it('has the state at the moment when it was opened, even if the state changes later (R17, K15)', () => {
-    const machine = filled();
-    const before = whole(machine, 50_000);
+    const machine = createFilledMachine();
+    const before = readSnapshot(machine, 50_000);
     const source = machine.openSnapshot();
     const writer = new ByteWriter();
     for (let i = 0; ; i++) {
@@ -77,16 +77,16 @@ describe('a snapshot of the key-value state', () => {
     put(machine, 'own', 'state');
     const before = saved(machine);
     const stage = machine.stageSnapshot();
-    stage.write(whole(filled(), 1_000_000));
+    stage.write(readSnapshot(createFilledMachine(), 1_000_000));
     expect(saved(machine)).toEqual(before);
     stage.discard();
     expect(saved(machine)).toEqual(before);
   });
 
-  it('is incomplete if it is cut anywhere, and refused if it is damaged (R17, K15)', () => {
+  it('is incomplete if it is truncated anywhere, and rejected if it is damaged (R17, K15)', () => {
     const machine = new KvStateMachine();
     for (let i = 0; i < 8; i++) put(machine, `key ${i % 5}`, `${i}`);
-    const bytes = whole(machine, 1_000);
+    const bytes = readSnapshot(machine, 1_000);
     for (let length = 0; length < bytes.length; length++) {
       const stage = new KvStateMachine().stageSnapshot();
       stage.write(bytes.subarray(0, length));
@@ -110,8 +110,8 @@ describe('a snapshot of the key-value state', () => {
   });
 
   it('can be saved and loaded between two pieces, by sender and receiver (K15)', () => {
-    const machine = filled();
-    const bytes = whole(machine, 1_000_000);
+    const machine = createFilledMachine();
+    const bytes = readSnapshot(machine, 1_000_000);
     for (const at of [0, 5, 20_000, 90_000, bytes.length]) {
       const source = machine.openSnapshot();
       const stage = new KvStateMachine().stageSnapshot();

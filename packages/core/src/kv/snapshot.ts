@@ -27,7 +27,7 @@ import type { StagedVersions, VersionsView } from './versioned-store.ts';
 const FORMAT = 6;
 /** A block ends after the item that reaches this size. */
 const BLOCK_BYTES = 32 * 1024;
-/** Maximum memory that is reserved for a piece at first. Small states reserve this much for each item. */
+/** Maximum initial buffer size for a piece. A small state reserves only `ITEM_BYTES` per item. */
 const PIECE_BYTES = 512 * 1024;
 const ITEM_BYTES = 256;
 const SECTIONS = ['head', 'leases', 'current', 'past', 'end'] as const;
@@ -37,7 +37,7 @@ export interface KvScalars {
   readonly rules: number;
   readonly appliedIndex: number;
   readonly configuration: Uint8Array;
-  /** The members of the registers; null: the cluster's first members. Saved from version 2 of the rules on. */
+  /** The registers' membership, or null for the cluster's initial members. Saved from rules version 2 on. */
   readonly registers: Membership | null;
   readonly sessions: SessionTable;
   readonly auth: AuthTable;
@@ -154,7 +154,7 @@ export class KvSnapshotSource implements SnapshotSource {
       // A tree verifies its digest when a scan reaches its end, which must happen before the last item is sent.
       return writer.length < BLOCK_BYTES || at.items === store.size;
     });
-    // Such a snapshot could never be loaded, and the owner of a backup would learn that too late.
+    // A snapshot with missing items could never be loaded, and the owner of a backup would learn that too late.
     if (writer.length === 0 && at.items !== store.size) {
       const error = corruptStore('The store', `the tree "${at.section}" has ${at.items} keys instead of ${store.size}`);
       this.#onDamage(error);
@@ -294,7 +294,7 @@ export class KvSnapshotStage implements SnapshotStage {
 export interface Head {
   readonly scalars: KvScalars;
   readonly revision: number;
-  /** -1: never compacted. */
+  /** The compacted revision, or -1. */
   readonly compacted: number;
   readonly leaseCount: number;
   readonly currentCount: number;

@@ -148,7 +148,7 @@ describe('hostile bytes', () => {
   });
 });
 
-test('a request survives its encoding, with defaults filled in and 64-bit integers limited (K13)', () => {
+test('a request survives its encoding, with defaults filled in and 64-bit integers clamped (K13)', () => {
   const request: KvRequest = {
     type: 'range',
     key: utf8('k'),

@@ -10,22 +10,22 @@ import { SessionTable } from '../consensus/sessions.ts';
 import type { SnapshotSource, StateMachine } from '../consensus/state-machine.ts';
 import type { Caller } from './auth/auth.ts';
 import { AuthTable } from './auth/auth-table.ts';
-import { denialOf } from './auth/rights.ts';
+import { checkPermission } from './auth/rights.ts';
 import { checkKvRequest, DEFAULT_LIMITS, HIGHEST_LIMITS, type RequestLimits } from './check.ts';
 import { decodeKvRequest, isDeletion } from './codec.ts';
 import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
-import { KnownCounts } from './key-count.ts';
+import { CountCache } from './key-count.ts';
 import { type LeaseStores, LeaseTable, leaseStoresInMemory } from './lease/lease-table.ts';
 import { LongDeletion } from './long-deletion.ts';
-import { answer, type LongQuery, type LongRange } from './query.ts';
+import { runQuery, type LongQuery, type LongRange } from './query.ts';
 import { isReadOnly, type KvRequest, type KvResult, type OwnRequest } from './request.ts';
 import { KV_RULES } from './rules.ts';
 import { type Head, type KvScalars, KvSnapshotSource, KvSnapshotStage } from './snapshot.ts';
 import type { VersionStores } from './version.ts';
 import { storesInMemory, VersionedStore } from './versioned-store.ts';
 
-/** Queries are not log entries. */
+/** The placeholder log position of a query. */
 const NO_ENTRY = { index: 0, term: 0 };
 
 /** The stores that contain the state. */
@@ -45,8 +45,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   readonly #auth = new AuthTable();
   readonly #state: KvState;
   readonly #rules: RulesVersion;
-  readonly #knownCounts = new KnownCounts();
-  /** The next entry, if it deletes many keys. */
+  readonly #knownCounts = new CountCache();
+  /** The deletion in progress for the next entry, if that deletes many keys. */
   #prepared: { readonly index: number; readonly deletion: LongDeletion } | null = null;
   #sessions = new SessionTable();
   #appliedIndex = 0;
@@ -87,7 +87,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#rules;
   }
 
-  /** The version of the rules in the snapshot that is being staged; 0: there is none. */
+  /** The version of the rules in the snapshot that is being staged, or 0 if there is none. */
   get stagedRules(): number {
     return this.#stagedRules;
   }
@@ -106,7 +106,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#store;
   }
 
-  /** 0: never compacted. */
+  /** Returns 0 if the store was never compacted. */
   compactRevision(): number {
     return Math.max(0, this.#store.compacted);
   }
@@ -124,9 +124,9 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#auth;
   }
 
-  /** Returns why a client's request would be rejected now; null: it would be allowed. */
+  /** Returns why a client's request would be rejected now, or null if it would be allowed. */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
-    return denialOf(this.#state, caller, request);
+    return checkPermission(this.#state, caller, request);
   }
 
   /** Returns the size of leases and of the keys and values of all versions. The process uses more memory than that. */
@@ -161,8 +161,8 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
   }
 
   /**
-   * Throws, and changes nothing, if the entry cannot be decoded. It comes from a newer version of the program, and
-   * skipping it would make this member's state differ from the others.
+   * Throws, and changes nothing, if the entry cannot be decoded. It then comes from a newer release, and skipping it
+   * would make this member's state diverge.
    */
   apply(entry: Entry): KvResult | null {
     assert(entry.index === this.#appliedIndex + 1, 'entries are applied in index order, each once');
@@ -179,7 +179,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     if (isEpochChange(entry.command)) {
       this.#appliedIndex = entry.index;
       const isNew = this.#sessions.admit(entry.origin);
-      if (isNew && this.#hasMoves)
+      if (isNew && this.#supportsEpochs)
         this.#registers = applyEpochChange(this.#registers, entry.command, this.#configuration);
       return null;
     }
@@ -206,11 +206,11 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return problem === null ? execute(this.#state, query, NO_ENTRY) : { type: 'error', code: problem };
   }
 
-  /** Answers like `query`, but a long read is still to be done, in steps. The caller closes it. */
+  /** Like `query`, but returns a long read unfinished. The caller then runs its steps and closes it. */
   read(query: KvRequest): KvResult | LongRange | LongQuery {
     assert(isReadOnly(query), 'a query changes nothing');
     const problem = checkKvRequest(query, HIGHEST_LIMITS);
-    return problem === null ? answer(this.#state, query, this.#knownCounts) : { type: 'error', code: problem };
+    return problem === null ? runQuery(this.#state, query, this.#knownCounts) : { type: 'error', code: problem };
   }
 
   contains(member: number, boot: number, sequence: number): boolean {
@@ -221,12 +221,12 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#configuration;
   }
 
-  /** The members of the registers; null: the cluster's first members. */
+  /** The registers' membership, or null for the cluster's initial members. */
   get registers(): Membership | null {
     return this.#registers;
   }
 
-  get #hasMoves(): boolean {
+  get #supportsEpochs(): boolean {
     return this.#rules.agreed >= 2;
   }
 
@@ -235,7 +235,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     return this.#prepared === null && this.#store.continueCompaction();
   }
 
-  /** Takes long if a compaction has left many versions, because equal states give equal snapshots. */
+  /** First finishes any pending compaction, which can be slow, because equal states must give equal snapshots. */
   openSnapshot(): SnapshotSource {
     if (this.#store.isCompacting) this.dropPrepared();
     while (this.#store.continueCompaction());
@@ -300,7 +300,7 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#auth.save(writer);
     writer.bytes(this.#configuration);
     this.#store.saveScalars(writer);
-    if (this.#hasMoves) orNull(membershipCodec).encode(writer, this.#registers);
+    if (this.#supportsEpochs) orNull(membershipCodec).encode(writer, this.#registers);
   }
 
   /**
@@ -314,6 +314,6 @@ export class KvStateMachine implements StateMachine<KvResult, KvRequest, KvResul
     this.#auth.load(reader);
     this.#configuration = new Uint8Array(reader.bytes());
     this.#store.loadScalars(reader);
-    this.#registers = this.#hasMoves ? orNull(membershipCodec).decode(reader) : null;
+    this.#registers = this.#supportsEpochs ? orNull(membershipCodec).decode(reader) : null;
   }
 }

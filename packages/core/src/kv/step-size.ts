@@ -3,7 +3,7 @@ export interface StepSize {
   /** Number and size of the versions that are read. */
   readonly versions: number;
   readonly bytes: number;
-  /** Number of past versions that are read in all generations together, and at least in each of them. */
+  /** Number of past versions that are read in total, and the minimum per generation. */
   readonly past: number;
   readonly pastEach: number;
   /** Number of keys that are counted without being read. */

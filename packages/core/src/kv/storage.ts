@@ -9,10 +9,11 @@ export interface Storage {
   /** Returns an open engine. */
   engine(name: string): Engine;
   /**
-   * Closes an engine, if it is open, and durably frees its name. If `keeps`, its file becomes `damaged-store` and replaces an earlier one.
-   * A missing file is no error. Without this method, a member whose store is damaged stops.
+   * Quarantines an engine: closes it, if it is open, and durably frees its name. With `keepFile`, its file becomes
+   * `damaged-store` and replaces an earlier one. A missing file is no error. Without this method, a member whose store
+   * is damaged stops.
    */
-  setAside?(token: number, name: string, keeps: boolean): void;
+  setAside?(token: number, name: string, keepFile: boolean): void;
   /** Closes and removes every other engine soon. A failure only costs disk space until the next `open`. */
   keepOnly(name: string): void;
 }

@@ -55,7 +55,7 @@ export class VersionWalk {
     return versions;
   }
 
-  /** `last`: the key at which the step ended; null: the range ended before. */
+  /** `last` is the key at which the step ended, or null if it reached the end of the range. */
   #readCurrent(
     view: VersionsView,
     maxCount: number,

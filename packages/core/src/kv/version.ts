@@ -14,14 +14,13 @@ export interface Version {
   /** Orders the changes of one transaction, which share `modRevision`. */
   readonly sub: number;
   /**
-   * The revision that superseded or deleted this version; 0: it is the current one. A tombstone has its own revision
-   * here.
+   * The revision that superseded or deleted this version, or 0 if it is current. A tombstone has its own revision here.
    */
   readonly endRevision: number;
   readonly version: number;
-  /** null: a tombstone. */
+  /** Null for a tombstone. */
   readonly value: Uint8Array | null;
-  /** The key's lease. `NO_LEASE`: none, or a tombstone. */
+  /** The key's lease. `NO_LEASE` if it has none, and in a tombstone. */
   readonly lease: LeaseId;
 }
 
@@ -43,9 +42,9 @@ export const STORED_APART = new Uint8Array(0);
 
 const TOMBSTONE = 0;
 const VALUE = 1;
-/** A value after the id of its lease. */
+/** The kind of a value that is preceded by its lease id. */
 const LEASED = 2;
-/** Added to the kind of a version that does not contain its value. */
+/** Flag in the kind of a version whose value is stored separately. */
 const APART = 4;
 const VERSION_BYTES = 100;
 /** Shared memory for many versions, which are released together. */
@@ -58,16 +57,16 @@ export const CURRENT_VERSIONS: ValueCodec<Version> = {
     writer.u8(kindOf(version));
     writer.varint(version.modRevision);
     writer.varint(version.sub);
-    writeLiving(writer, version);
+    writeLiveFields(writer, version);
     return writer.take();
   },
   decode: (key, bytes) => {
     const reader = new ByteReader(bytes);
     const kind = reader.u8();
-    if (!isLiving(kind)) throw malformed();
+    if (!isLive(kind)) throw malformed();
     const modRevision = reader.varint();
     const sub = reader.varint();
-    return readLiving(reader, kind, { key, modRevision, sub, endRevision: 0 });
+    return readLiveFields(reader, kind, { key, modRevision, sub, endRevision: 0 });
   },
   sizeOf,
 };
@@ -77,7 +76,7 @@ export const PAST_VERSIONS: ValueCodec<Version> = {
     writer.clear();
     writer.u8(kindOf(version));
     writer.varint(version.endRevision - version.modRevision);
-    writeLiving(writer, version);
+    writeLiveFields(writer, version);
     return writer.take();
   },
   decode: (pastKey, bytes) => {
@@ -85,7 +84,7 @@ export const PAST_VERSIONS: ValueCodec<Version> = {
     const reader = new ByteReader(bytes);
     const kind = reader.u8();
     const endRevision = modRevision + reader.varint();
-    if (isLiving(kind)) return readLiving(reader, kind, { key, modRevision, sub, endRevision });
+    if (isLive(kind)) return readLiveFields(reader, kind, { key, modRevision, sub, endRevision });
     if (kind !== TOMBSTONE) throw malformed();
     return { key, createRevision: 0, modRevision, sub, endRevision, version: 0, value: null, lease: NO_LEASE };
   },
@@ -97,11 +96,11 @@ function kindOf({ value, lease }: Version): number {
   return (lease === NO_LEASE ? VALUE : LEASED) + (value === STORED_APART ? APART : 0);
 }
 
-function isLiving(kind: number): boolean {
+function isLive(kind: number): boolean {
   return (kind & ~APART) === VALUE || (kind & ~APART) === LEASED;
 }
 
-function writeLiving(writer: ByteWriter, version: Version): void {
+function writeLiveFields(writer: ByteWriter, version: Version): void {
   if (version.value === null) return;
   if (version.lease !== NO_LEASE) writer.raw(leaseIdBytes(version.lease));
   writer.varint(version.createRevision);
@@ -109,7 +108,7 @@ function writeLiving(writer: ByteWriter, version: Version): void {
   writer.raw(version.value);
 }
 
-function readLiving(
+function readLiveFields(
   reader: ByteReader,
   kind: number,
   { key, modRevision, sub, endRevision }: Pick<Version, 'key' | 'modRevision' | 'sub' | 'endRevision'>,

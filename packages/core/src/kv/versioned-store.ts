@@ -10,14 +10,14 @@ import { type LeaseId, NO_LEASE } from './lease/lease.ts';
 import { MemoryStore } from './memory-store.ts';
 import type { OrderedStore } from './ordered-store.ts';
 import { generationOf, pastKey } from './past-key.ts';
-import { type Found, sizeOf, VersionReader } from './reading.ts';
+import { type RangeResult, sizeOf, VersionReader } from './reading.ts';
 import type { Version, VersionStores } from './version.ts';
 import type { RecentChanges } from './watch/recent-changes.ts';
 
 /** The versions at one moment, from which a snapshot is made. */
 export interface VersionsView extends VersionStores {
   readonly revision: number;
-  /** -1: never compacted. */
+  /** The compacted revision, or -1. */
   readonly compacted: number;
 }
 
@@ -44,14 +44,14 @@ export class VersionedStore implements VersionsView {
   #past: OrderedStore<Version>;
   #revision = FIRST_REVISION;
   #compacted = NEVER_COMPACTED;
-  /** Changes of the open transaction. */
-  #changes = 0;
+  /** Number of changes in the open transaction. */
+  #changeCount = 0;
   #sizeBytes = 0;
   readonly #compaction: Compaction;
   readonly #reader = new VersionReader();
   /** For metrics only: it is not part of the state. */
   readonly operations: OperationCounts = { range: 0, put: 0, deleteRange: 0, txn: 0 };
-  /** Receives every change; null: there are no watches. */
+  /** Receives every change, or null if there are no watches. */
   #recent: RecentChanges | null = null;
   /** In a fork, the changes that `join` has to report. */
   #unreported: Version[] | null = null;
@@ -67,10 +67,10 @@ export class VersionedStore implements VersionsView {
 
   /** The revision that a read sees. After a write inside a transaction, this is the transaction's own revision. */
   get revision(): number {
-    return this.#changes > 0 ? this.#revision + 1 : this.#revision;
+    return this.#changeCount > 0 ? this.#revision + 1 : this.#revision;
   }
 
-  /** -1: never compacted. */
+  /** The compacted revision, or -1. */
   get compacted(): number {
     return this.#compacted;
   }
@@ -85,8 +85,8 @@ export class VersionedStore implements VersionsView {
   }
 
   /**
-   * The total that `range` and `count` have read. Execution depends on its growth, which must therefore be the same at
-   * all members for the same request.
+   * Total bytes that `range` and `count` have scanned. Execution depends on its growth, which must therefore be the
+   * same on all members for the same request.
    */
   get lookedAtBytes(): number {
     return this.#reader.lookedAtBytes;
@@ -119,8 +119,8 @@ export class VersionedStore implements VersionsView {
     return defined(this.get(key), 'the key exists');
   }
 
-  /** Returns [from, to) at `revision`, ascending. `limit` 0: all versions. */
-  range(from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): Found {
+  /** Returns [from, to) at `revision`, ascending. A `limit` of 0 means no limit. */
+  range(from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
     return this.#reader.range(this, from, to, revision, limit);
   }
 
@@ -135,12 +135,12 @@ export class VersionedStore implements VersionsView {
     let replaced: Version | undefined;
     this.#current.update(key, (previous) => {
       replaced = previous;
-      if (previous !== undefined) this.#end(previous, modRevision);
+      if (previous !== undefined) this.#supersede(previous, modRevision);
       const version = {
         key: previous?.key ?? key,
         createRevision: previous?.createRevision ?? modRevision,
         modRevision,
-        sub: this.#changes++,
+        sub: this.#changeCount++,
         endRevision: 0,
         version: (previous?.version ?? 0) + 1,
         value,
@@ -161,13 +161,13 @@ export class VersionedStore implements VersionsView {
       key,
       createRevision: 0,
       modRevision,
-      sub: this.#changes++,
+      sub: this.#changeCount++,
       endRevision: modRevision,
       version: 0,
       value: null,
       lease: NO_LEASE,
     };
-    this.#end(previous, modRevision);
+    this.#supersede(previous, modRevision);
     this.#past.add(pastKey(generationOf(modRevision), key, modRevision, tombstone.sub), tombstone);
     this.#current.remove(key);
     this.#recent?.add(tombstone);
@@ -176,14 +176,17 @@ export class VersionedStore implements VersionsView {
   }
 
   /** Moves a version to the past. */
-  #end({ key, createRevision, modRevision, sub, version, value, lease }: Version, endRevision: number): void {
+  #supersede({ key, createRevision, modRevision, sub, version, value, lease }: Version, endRevision: number): void {
     const ended = { key, createRevision, modRevision, sub, endRevision, version, value, lease };
     this.#past.add(pastKey(generationOf(endRevision), key, modRevision, sub), ended);
   }
 
-  /** Returns a copy in which keys can be deleted. If this store does not change meanwhile, `join` takes that over. */
+  /**
+   * Returns a copy in which keys can be deleted. If this store does not change meanwhile, `join` adopts the copy's
+   * changes.
+   */
   fork(): VersionedStore {
-    assert(this.#changes === 0, 'no fork inside a transaction');
+    assert(this.#changeCount === 0, 'no fork inside a transaction');
     const fork = new VersionedStore(() => ({ current: this.#current.fork(), past: this.#past.fork() }));
     fork.#revision = this.#revision;
     fork.#compacted = this.#compacted;
@@ -191,12 +194,12 @@ export class VersionedStore implements VersionsView {
     return fork;
   }
 
-  /** Makes the changes of a fork the first ones of a transaction. */
+  /** Adopts the changes of a fork as the start of a transaction. */
   join(fork: VersionedStore): void {
-    assert(this.#changes === 0, 'the changes of a fork come first');
+    assert(this.#changeCount === 0, 'the changes of a fork come first');
     this.#current.join(fork.#current);
     this.#past.join(fork.#past);
-    this.#changes = fork.#changes;
+    this.#changeCount = fork.#changeCount;
     this.#sizeBytes += fork.#sizeBytes;
     this.#recent?.addAll(fork.#unreported ?? []);
   }
@@ -209,14 +212,14 @@ export class VersionedStore implements VersionsView {
 
   /** Ends a transaction. If it changed anything, the revision rises by one. */
   commit(): void {
-    if (this.#changes > 0) this.#revision++;
-    this.#changes = 0;
+    if (this.#changeCount > 0) this.#revision++;
+    this.#changeCount = 0;
     assert(Number.isSafeInteger(this.#revision), 'revisions stay safe integers');
   }
 
-  /** Ends reads and watches before `revision`. The versions that only they need are removed then, in steps. */
+  /** Makes revisions before `revision` unreadable. The versions that only they need are then removed in steps. */
   compact(revision: number): void {
-    assert(this.#changes === 0, 'no compaction inside a transaction');
+    assert(this.#changeCount === 0, 'no compaction inside a transaction');
     assert(revision > this.#compacted && revision <= this.#revision, 'compaction moves forward, not into the future');
     this.#compaction.begin(this.#compacted);
     this.#compacted = revision;
@@ -230,7 +233,7 @@ export class VersionedStore implements VersionsView {
 
   /** Removes some more compacted versions. Returns whether there are others. */
   continueCompaction(): boolean {
-    assert(this.#changes === 0, 'no compaction inside a transaction');
+    assert(this.#changeCount === 0, 'no compaction inside a transaction');
     this.#sizeBytes -= this.#compaction.step(this.#past, this.#compacted);
     return this.isCompacting;
   }
@@ -240,7 +243,7 @@ export class VersionedStore implements VersionsView {
    * closes the stores.
    */
   view(): VersionsView {
-    assert(this.#changes === 0, 'no snapshot inside a transaction');
+    assert(this.#changeCount === 0, 'no snapshot inside a transaction');
     const [current, past] = [this.#current.snapshot(), this.#past.snapshot()];
     return { revision: this.#revision, compacted: this.#compacted, current, past };
   }
@@ -251,13 +254,13 @@ export class VersionedStore implements VersionsView {
     this.#past = staged.stores.past;
     this.#revision = staged.revision;
     this.#compacted = staged.compacted;
-    this.#changes = 0;
+    this.#changeCount = 0;
     this.#sizeBytes = staged.sizeBytes;
     this.#compaction.reset();
     this.#recent?.restart(this.#revision);
   }
 
-  /** Starts to take in the versions of a snapshot. Throws `MalformedBytes`. */
+  /** Starts receiving the versions of a snapshot. Throws `MalformedBytes`. */
   stage(revision: number, compacted: number): StagedVersions {
     if (revision < FIRST_REVISION || compacted > revision) throw malformed('its revisions contradict each other');
     return new StagedVersions(this.#createStores(), revision, compacted);
@@ -265,7 +268,7 @@ export class VersionedStore implements VersionsView {
 
   /** Saves everything except the contents of the stores, which outlive this object. */
   saveScalars(writer: ByteWriter): void {
-    assert(this.#changes === 0, 'no saving inside a transaction');
+    assert(this.#changeCount === 0, 'no saving inside a transaction');
     writer.varint(this.#revision);
     writer.varint(this.#compacted + 1);
     writer.varint(this.#sizeBytes);

@@ -218,16 +218,16 @@ describe('a leader', () => {
     leader.propose(1);
     leader.persisted();
     leader.appended(2, 6);
-    const rejects = (): RaftEffect[] => {
+    const deliverRejection = (): RaftEffect[] => {
       const { round, previousIndex } = leader.sent('append', 2).at(-1) as MessageOf<'append'>;
       return leader.receive(2, { type: 'conflict', term: 2, round, previousIndex, hintTerm: 0, hintIndex: 4 });
     };
     for (let beats = 0; beats < 10; beats++) {
       leader.pass(HEARTBEAT_US);
-      expect(of(rejects(), 'warning')).toEqual([]);
+      expect(of(deliverRejection(), 'warning')).toEqual([]);
     }
     leader.pass(HEARTBEAT_US);
-    const effects = rejects();
+    const effects = deliverRejection();
     expect(of(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
     expect(sends(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
     // Two other members and the lost copy would be a majority, even more so if the network duplicates an old

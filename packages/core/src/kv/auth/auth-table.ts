@@ -17,9 +17,9 @@ export class AuthTable extends Archived {
   #revision = FIRST_REVISION;
   #users = new Map<string, User>();
   #roles = new Map<string, Role>();
-  /** Computed permissions of the users that have sent a request since the last change. */
-  readonly #rights = new Map<string, Rights>();
-  /** The version of the rules with which they were computed. */
+  /** Cache of the effective permissions of users that have sent a request since the last change. */
+  readonly #rightsCache = new Map<string, Rights>();
+  /** The rules version for which the cache was computed. */
   #rightsRules = 0;
 
   get enabled(): boolean {
@@ -40,25 +40,25 @@ export class AuthTable extends Archived {
   }
 
   users(): User[] {
-    return inOrder(this.#users);
+    return sortedByName(this.#users);
   }
 
   roles(): Role[] {
-    return inOrder(this.#roles);
+    return sortedByName(this.#roles);
   }
 
-  /** Returns the caller's permissions at this version of the rules; null: the user is gone or has a new password. */
+  /** Returns the caller's permissions at this rules version, or null if the user was deleted or has a new password. */
   rightsOf({ user: name, since }: Caller, rules: number): Rights | null {
     const user = this.#users.get(name);
     if (user === undefined || user.since !== since) return null;
-    if (rules !== this.#rightsRules) this.#rights.clear();
+    if (rules !== this.#rightsRules) this.#rightsCache.clear();
     this.#rightsRules = rules;
-    let rights = this.#rights.get(name);
+    let rights = this.#rightsCache.get(name);
     if (rights === undefined) {
       const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
-      // A permission for the empty key grants nothing, because no key is empty. The first release took it for all keys.
+      // A permission for the empty key grants nothing, because no key is empty. The first release read it as all keys.
       rights = new Rights(user, rules >= 1 ? permissions.filter(({ key }) => key.length > 0) : permissions);
-      this.#rights.set(name, rights);
+      this.#rightsCache.set(name, rights);
     }
     return rights;
   }
@@ -70,10 +70,10 @@ export class AuthTable extends Archived {
 
   disable(): void {
     this.#enabled = false;
-    this.#changed();
+    this.#onChanged();
   }
 
-  /** Returns false, and changes nothing, if there is no space. */
+  /** Returns false, and changes nothing, if this would exceed `MAX_AUTH_BYTES`. */
   putUser(user: User): boolean {
     return this.#put(this.#users, user);
   }
@@ -84,30 +84,30 @@ export class AuthTable extends Archived {
 
   deleteUser(name: string): void {
     this.#users.delete(name);
-    this.#changed();
+    this.#onChanged();
   }
 
-  /** Also takes the role from its users. */
+  /** Also revokes the role from its users. */
   deleteRole(name: string): void {
     this.#roles.delete(name);
     for (const user of this.#users.values()) {
       if (!user.roles.includes(name)) continue;
       this.#users.set(user.name, { ...user, roles: user.roles.filter((role) => role !== name) });
     }
-    this.#changed();
+    this.#onChanged();
   }
 
   archive(field: Archive): void {
     this.#enabled = field(bool, this.#enabled);
     this.#revision = field(varint, this.#revision);
-    this.#users = byName(field(list(USER), this.users()));
-    this.#roles = byName(field(list(ROLE), this.roles()));
+    this.#users = indexByName(field(list(USER), this.users()));
+    this.#roles = indexByName(field(list(ROLE), this.roles()));
   }
 
   /** Throws `MalformedBytes`. */
   override load(reader: ByteReader): void {
     super.load(reader);
-    this.#rights.clear();
+    this.#rightsCache.clear();
   }
 
   /** Replaces all users and roles. */
@@ -116,15 +116,15 @@ export class AuthTable extends Archived {
     this.#revision = staged.#revision;
     this.#users = staged.#users;
     this.#roles = staged.#roles;
-    this.#rights.clear();
+    this.#rightsCache.clear();
   }
 
   #put<Entry extends User | Role>(entries: Map<string, Entry>, entry: Entry): boolean {
     const previous = entries.get(entry.name);
-    const more = sizeOf(entry) - (previous === undefined ? 0 : sizeOf(previous));
-    if (more > 0 && this.#sizeBytes() + more > MAX_AUTH_BYTES) return false;
+    const addedBytes = sizeOf(entry) - (previous === undefined ? 0 : sizeOf(previous));
+    if (addedBytes > 0 && this.#sizeBytes() + addedBytes > MAX_AUTH_BYTES) return false;
     entries.set(entry.name, entry);
-    this.#changed();
+    this.#onChanged();
     return true;
   }
 
@@ -133,17 +133,17 @@ export class AuthTable extends Archived {
     return all.reduce((sum, entry) => sum + sizeOf(entry), 0);
   }
 
-  #changed(): void {
+  #onChanged(): void {
     this.#revision++;
-    this.#rights.clear();
+    this.#rightsCache.clear();
   }
 }
 
-function byName<Entry extends User | Role>(entries: readonly Entry[]): Map<string, Entry> {
+function indexByName<Entry extends User | Role>(entries: readonly Entry[]): Map<string, Entry> {
   return new Map(entries.map((entry) => [entry.name, entry]));
 }
 
-function inOrder<Entry extends User | Role>(entries: ReadonlyMap<string, Entry>): Entry[] {
+function sortedByName<Entry extends User | Role>(entries: ReadonlyMap<string, Entry>): Entry[] {
   return [...entries.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 

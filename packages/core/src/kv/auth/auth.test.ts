@@ -14,8 +14,8 @@ const error = (code: string) => ({ type: 'error', code });
 const DENIED = error('permissionDenied');
 const LEASE = 2n ** 62n + 1n;
 
-/** A member with the users `root`, who may do everything, and `ann`, who gets her permissions from each test. */
-class Subject {
+/** A state machine with the users `root`, who may do everything, and `ann`, whose permissions each test grants. */
+class TestMachine {
   machine = new KvStateMachine();
   #sequence = 0;
 
@@ -35,13 +35,13 @@ class Subject {
     return { user, since: this.machine.auth.user(user)?.since ?? 0 };
   }
 
-  /** Returns a client's answer. Requests that change something are applied, others are queries. */
+  /** Executes a request as this caller: writes as log entries, reads as queries. */
   as(caller: Caller, request: OwnRequest): KvResult {
-    const asked = { type: 'client', caller, request } as const;
+    const clientRequest = { type: 'client', caller, request } as const;
     const isRead = request.type === 'range' || request.type === 'leaseGet' || request.type === 'leaseList';
-    if (!isRead) return this.apply(asked);
-    const result = this.machine.query(asked);
-    expect(this.machine.read(asked)).toEqual(result);
+    if (!isRead) return this.apply(clientRequest);
+    const result = this.machine.query(clientRequest);
+    expect(this.machine.read(clientRequest)).toEqual(result);
     return result;
   }
 
@@ -61,10 +61,10 @@ class Subject {
   }
 }
 
-let subject: Subject;
+let subject: TestMachine;
 
 beforeEach(() => {
-  subject = new Subject();
+  subject = new TestMachine();
   for (const command of [
     { do: 'addUser', user: 'root', password: utf8('#root') },
     { do: 'addRole', role: 'root' },
@@ -101,7 +101,7 @@ test('a permission for an empty key grants nothing, once the cluster has agreed 
 
 describe('authentication', () => {
   test('cannot be switched on before root exists and has its role (AU1)', () => {
-    const fresh = new Subject();
+    const fresh = new TestMachine();
     expect(fresh.auth({ do: 'enable' })).toEqual(error('rootUserMissing'));
     fresh.auth({ do: 'addUser', user: 'root', password: null });
     expect(fresh.auth({ do: 'enable' })).toEqual(error('rootRoleMissing'));
@@ -110,17 +110,17 @@ describe('authentication', () => {
   });
 
   test('while it is on, root can neither be deleted nor lose its role (AU1)', () => {
-    const refused: AuthCommand[] = [
+    const forbidden: AuthCommand[] = [
       { do: 'deleteUser', user: 'root' },
       { do: 'deleteRole', role: 'root' },
       { do: 'revokeRole', user: 'root', role: 'root' },
     ];
-    for (const command of refused) expect(subject.auth(command)).toEqual(error('invalidAuthManagement'));
+    for (const command of forbidden) expect(subject.auth(command)).toEqual(error('invalidAuthManagement'));
     subject.auth({ do: 'disable' });
     expect(subject.auth({ do: 'deleteUser', user: 'root' })).toMatchObject(DONE);
   });
 
-  test('if off, checks nobody; if on, checks everybody except the process itself, which ends leases (etcd issue 13975) (AU2)', () => {
+  test('when on, checks all clients but not internal requests such as lease expiry (etcd issue 13975) (AU2)', () => {
     expect(subject.as(NOBODY, put('a'))).toEqual(error('userEmpty'));
     subject.apply({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
     const expired = { grantedAt: subject.machine.appliedIndex(), term: 1 };
@@ -170,8 +170,8 @@ describe('permissions of a client', () => {
     expect(
       [range('a'), range('a', 'c'), put('x1'), del('x', { rangeEnd: utf8('y') })].map((r) => subject.ann(r)),
     ).toEqual(Array(4).fill(expect.objectContaining(DONE)));
-    const refused = [range('a', 'd'), range('a', '\0'), range('c'), range('x'), put('a'), del('a'), put('y')];
-    for (const request of refused) expect(subject.ann(request), JSON.stringify(request)).toEqual(DENIED);
+    const forbidden = [range('a', 'd'), range('a', '\0'), range('c'), range('x'), put('a'), del('a'), put('y')];
+    for (const request of forbidden) expect(subject.ann(request), JSON.stringify(request)).toEqual(DENIED);
   });
 
   test('adjacent ranges count as one range, and a gap between ranges is not granted (AU5)', () => {
@@ -208,7 +208,7 @@ describe('permissions of a client', () => {
     expect(subject.machine.revision()).toBe(5);
   });
 
-  test('ending a lease, or adding a key to it, needs write permission for all its keys (etcd pull 8031, 21677) (AU7)', () => {
+  test('revoking a lease, or adding a key to it, needs write permission for all its keys (etcd pull 8031, 21677) (AU7)', () => {
     subject.grant('readWrite', 'a');
     expect(subject.ann({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 })).toMatchObject(DONE);
     expect(subject.ann(put('a', { lease: LEASE }))).toMatchObject(DONE);
@@ -232,7 +232,7 @@ describe('permissions of a client', () => {
   });
 
   test('managing users and roles and compacting need root; all users may read their own roles (GHSA-q8m4-xhhv-38mg) (AU8)', () => {
-    const refused: AuthRequest['command'][] = [
+    const forbidden: AuthRequest['command'][] = [
       { do: 'disable' },
       { do: 'status' },
       { do: 'listUsers' },
@@ -242,7 +242,7 @@ describe('permissions of a client', () => {
       { do: 'changePassword', user: 'ann', password: utf8('#mine') },
       { do: 'letIn', user: 'root', since: subject.caller('root').since, token: utf8('#forged') },
     ];
-    for (const command of refused) expect(subject.ann({ type: 'auth', command }), command.do).toEqual(DENIED);
+    for (const command of forbidden) expect(subject.ann({ type: 'auth', command }), command.do).toEqual(DENIED);
     expect(subject.ann({ type: 'compact', revision: 2 })).toEqual(DENIED);
     expect(subject.ann({ type: 'auth', command: { do: 'getUser', user: 'ann' } })).toMatchObject(DONE);
     expect(subject.ann({ type: 'auth', command: { do: 'getRole', role: 'some' } })).toMatchObject(DONE);
@@ -299,7 +299,7 @@ describe('users and roles', () => {
     expect(() => decodeKvRequest(encodeKvRequest(twice as unknown as KvRequest))).toThrow(/two clients/);
   });
 
-  test('answer like etcd if something is missing, exists already, or is empty (AU12)', () => {
+  test('return etcd’s errors if something is missing, exists already, or is empty (AU12)', () => {
     const permission: Permission = { access: 'read', key: utf8('k'), rangeEnd: utf8('') };
     const answers: [AuthCommand, string][] = [
       [{ do: 'addUser', user: '', password: null }, 'userEmpty'],

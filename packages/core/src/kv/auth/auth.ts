@@ -10,10 +10,11 @@ export const ROOT = 'root';
 export interface User {
   readonly name: string;
   /**
-   * The password's hash, in the format of the member that proposed it; null: the user cannot log in with a password.
+   * The password's hash, in the format of the member that proposed it, or null if the user cannot log in with a
+   * password.
    */
   readonly password: Uint8Array | null;
-  /** Names of roles, in order. */
+  /** Role names, sorted. */
   readonly roles: readonly string[];
   /** The index of the entry that set the password. Earlier logins are no longer valid. */
   readonly since: number;
@@ -23,7 +24,7 @@ const ACCESSES = ['read', 'write', 'readWrite'] as const;
 
 export interface Permission {
   readonly access: (typeof ACCESSES)[number];
-  /** The end of the range, as in a range request. */
+  /** The key range, as in a range request. */
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
 }
@@ -34,7 +35,7 @@ export interface Role {
   readonly permissions: readonly Permission[];
 }
 
-/** The user that sent a request. Requests of the process itself have none and need no permission. */
+/** The user that sent a request. The server's internal requests have no caller and need no permission. */
 export interface Caller {
   readonly user: string;
   /** The value of `User.since` at the time of the login. */
@@ -45,11 +46,11 @@ export interface Caller {
 export const NOBODY: Caller = { user: '', since: 0 };
 
 /** Decoding copies the bytes, because they outlive the buffer that they are read from. */
-export const KEPT_BYTES: Codec<Uint8Array> = {
+export const COPIED_BYTES: Codec<Uint8Array> = {
   encode: (writer, value) => writer.bytes(value),
   decode: (reader) => reader.bytes().slice(),
 };
-export const PASSWORD = orNull(KEPT_BYTES);
-export const PERMISSION = record<Permission>({ access: oneOf(ACCESSES), key: KEPT_BYTES, rangeEnd: KEPT_BYTES });
+export const PASSWORD = orNull(COPIED_BYTES);
+export const PERMISSION = record<Permission>({ access: oneOf(ACCESSES), key: COPIED_BYTES, rangeEnd: COPIED_BYTES });
 export const USER = record<User>({ name: string, password: PASSWORD, roles: list(string), since: varint });
 export const ROLE = record<Role>({ name: string, permissions: list(PERMISSION) });

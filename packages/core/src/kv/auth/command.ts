@@ -4,7 +4,7 @@ import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { PolderError } from '../../base/error.ts';
 import { string, varint } from '../../consensus/codecs.ts';
 import type { Codec } from '../../consensus/replica.ts';
-import { type Caller, KEPT_BYTES, PASSWORD, PERMISSION, type Permission } from './auth.ts';
+import { type Caller, COPIED_BYTES, PASSWORD, PERMISSION, type Permission } from './auth.ts';
 
 /** Commands that need an existing user. */
 export type UserCommand =
@@ -44,7 +44,7 @@ export type AuthAnswer =
 
 type Field = 'user' | 'role' | 'password' | 'permission' | 'key' | 'rangeEnd' | 'since' | 'token';
 
-/** In the log, a command's number is its position in this list. */
+/** A command's tag in the log is its index in this list. */
 const COMMANDS: readonly (readonly [AuthCommand['do'], ...Field[]])[] = [
   ['enable'],
   ['disable'],
@@ -70,10 +70,10 @@ const FIELDS: Readonly<Record<Field, Codec<unknown>>> = {
   role: string,
   password: PASSWORD,
   permission: PERMISSION,
-  key: KEPT_BYTES,
-  rangeEnd: KEPT_BYTES,
+  key: COPIED_BYTES,
+  rangeEnd: COPIED_BYTES,
   since: varint,
-  token: KEPT_BYTES,
+  token: COPIED_BYTES,
 };
 
 export function writeCommand(writer: ByteWriter, command: AuthCommand): void {

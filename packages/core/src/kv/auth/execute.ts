@@ -18,7 +18,7 @@ interface State {
   readonly rules: number;
 }
 
-/** `index` is the entry's. A rejected command changes nothing. */
+/** `index` is the log entry's index. A rejected command changes nothing. */
 export function executeAuth({ auth }: State, command: AuthCommand, index: number): Outcome {
   switch (command.do) {
     case 'enable':
@@ -33,24 +33,24 @@ export function executeAuth({ auth }: State, command: AuthCommand, index: number
     case 'listRoles':
       return { type: 'names', names: auth.roles().map(({ name }) => name) };
     case 'letIn':
-      return letIn(auth, command);
+      return recordLogin(auth, command);
     case 'addUser':
       return addUser(auth, command, index);
     case 'addRole':
       if (command.role === '') return 'roleEmpty';
       if (auth.role(command.role) !== undefined) return 'roleExists';
-      return stored(auth.putRole({ name: command.role, permissions: [] }));
+      return toPutOutcome(auth.putRole({ name: command.role, permissions: [] }));
     case 'getUser':
     case 'deleteUser':
     case 'changePassword':
     case 'grantRole':
     case 'revokeRole':
-      return ofUser(auth, command, index);
+      return executeUserCommand(auth, command, index);
     case 'getRole':
     case 'deleteRole':
     case 'grantPermission':
     case 'revokePermission':
-      return ofRole(auth, command);
+      return executeRoleCommand(auth, command);
     default:
       return unreachable(command);
   }
@@ -65,7 +65,7 @@ function enable(auth: AuthTable): Outcome {
 }
 
 /** Records a login, unless the password has changed since a member checked it. */
-function letIn(auth: AuthTable, { user, since, token }: Extract<AuthCommand, { do: 'letIn' }>): Outcome {
+function recordLogin(auth: AuthTable, { user, since, token }: Extract<AuthCommand, { do: 'letIn' }>): Outcome {
   if (!auth.enabled) return 'authNotEnabled';
   return auth.user(user)?.since === since ? { type: 'letIn', caller: { user, since }, token } : 'authFailed';
 }
@@ -77,10 +77,10 @@ function addUser(
 ): Outcome {
   if (name === '') return 'userEmpty';
   if (auth.user(name) !== undefined) return 'userExists';
-  return stored(auth.putUser({ name, password, roles: [], since: index }));
+  return toPutOutcome(auth.putUser({ name, password, roles: [], since: index }));
 }
 
-function ofUser(auth: AuthTable, command: UserCommand, index: number): Outcome {
+function executeUserCommand(auth: AuthTable, command: UserCommand, index: number): Outcome {
   const user = auth.user(command.user);
   if (user === undefined) return 'userNotFound';
   const { name, roles } = user;
@@ -94,21 +94,21 @@ function ofUser(auth: AuthTable, command: UserCommand, index: number): Outcome {
       return DONE;
     case 'changePassword':
       // A user that was created without a password never gets one.
-      return stored(auth.putUser({ ...user, password: user.password && command.password, since: index }));
+      return toPutOutcome(auth.putUser({ ...user, password: user.password && command.password, since: index }));
     case 'grantRole':
       if (command.role !== ROOT && auth.role(command.role) === undefined) return 'roleNotFound';
       if (roles.includes(command.role)) return DONE;
-      return stored(auth.putUser({ ...user, roles: [...roles, command.role].sort() }));
+      return toPutOutcome(auth.putUser({ ...user, roles: [...roles, command.role].sort() }));
     case 'revokeRole':
       if (isRoot && command.role === ROOT) return 'invalidAuthManagement';
       if (!roles.includes(command.role)) return 'roleNotGranted';
-      return stored(auth.putUser({ ...user, roles: roles.filter((role) => role !== command.role) }));
+      return toPutOutcome(auth.putUser({ ...user, roles: roles.filter((role) => role !== command.role) }));
     default:
       return unreachable(command);
   }
 }
 
-function ofRole(auth: AuthTable, command: RoleCommand): Outcome {
+function executeRoleCommand(auth: AuthTable, command: RoleCommand): Outcome {
   if (command.do === 'deleteRole' && auth.enabled && command.role === ROOT) return 'invalidAuthManagement';
   const role = auth.role(command.role);
   if (role === undefined) return 'roleNotFound';
@@ -123,18 +123,18 @@ function ofRole(auth: AuthTable, command: RoleCommand): Outcome {
     case 'grantPermission': {
       const permissions = [...without(command.permission), command.permission];
       permissions.sort((a, b) => compareBytes(a.key, b.key) || compareBytes(a.rangeEnd, b.rangeEnd));
-      return stored(auth.putRole({ ...role, permissions }));
+      return toPutOutcome(auth.putRole({ ...role, permissions }));
     }
     case 'revokePermission': {
       const permissions = without(command);
       if (permissions.length === role.permissions.length) return 'permissionNotGranted';
-      return stored(auth.putRole({ ...role, permissions }));
+      return toPutOutcome(auth.putRole({ ...role, permissions }));
     }
     default:
       return unreachable(command);
   }
 }
 
-function stored(hasRoom: boolean): Outcome {
+function toPutOutcome(hasRoom: boolean): Outcome {
   return hasRoom ? DONE : 'authFull';
 }

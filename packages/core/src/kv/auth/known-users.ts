@@ -5,9 +5,11 @@ import type { OwnRequest } from '../request.ts';
 import { KV_RULES } from '../rules.ts';
 import type { Caller } from './auth.ts';
 import { AuthTable } from './auth-table.ts';
-import { denialOf } from './rights.ts';
+import { checkPermission } from './rights.ts';
 
-/** Checks permissions with a copy of users and roles from `AuthTable.save`, at a member whose own state is older. */
+/**
+ * Checks permissions against a copy of the users and roles from `AuthTable.save`, on a member whose own state is stale.
+ */
 export class KnownUsers {
   readonly auth = new AuthTable();
   readonly #leases = new LeaseTable(leaseStoresInMemory());
@@ -21,6 +23,6 @@ export class KnownUsers {
 
   /** Works like the state machine's `refusal`. It executes nothing, so it can use the newest rules. */
   refusal(caller: Caller, request: OwnRequest): KvErrorCode | null {
-    return denialOf({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
+    return checkPermission({ auth: this.auth, leases: this.#leases, rules: KV_RULES }, caller, request);
   }
 }

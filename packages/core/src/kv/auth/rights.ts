@@ -1,7 +1,4 @@
-/**
- * Checks whether a client has permission at the moment when its request is executed (etcd:
- * server/etcdserver/apply/apply_auth.go).
- */
+/** Checks a client's permissions at the time its request is executed (etcd: server/etcdserver/apply/apply_auth.go). */
 import { unreachable } from '../../base/assert.ts';
 import { upperBound } from '../bounds.ts';
 import type { KvErrorCode } from '../errors.ts';
@@ -53,8 +50,8 @@ export class Rights {
   }
 }
 
-/** Returns why the request is rejected; null: it is allowed. */
-export function denialOf(state: State, caller: Caller, request: OwnRequest): KvErrorCode | null {
+/** Returns why the request is rejected, or null if it is allowed. */
+export function checkPermission(state: State, caller: Caller, request: OwnRequest): KvErrorCode | null {
   const { auth, rules } = state;
   if (!auth.enabled) return null;
   if (caller.user === '') return 'userEmpty';
@@ -93,7 +90,7 @@ function permits(rights: Rights, state: State, request: OwnRequest): boolean {
   }
 }
 
-/** A put with a lease also needs permission for the lease's other keys, because all keys end together. */
+/** A put with a lease also needs permission for the lease's other keys, because they all expire together. */
 function permitsPut(rights: Rights, { leases }: State, { key, prevKv, lease = NO_LEASE }: PutRequest): boolean {
   if (!rights.mayWrite(key) || (prevKv === true && !rights.mayRead(key))) return false;
   return lease === NO_LEASE || leases.hasKeysOnlyIn(rights.writable, lease);

@@ -1,10 +1,10 @@
-/** Answers reads of one version of a tree from whole buckets, each of which has matched its digest. */
+/** Serves reads of one version of a tree from whole buckets, each verified against its digest. */
 import { compareBytes, equalBytes } from '../../base/bytes.ts';
 import { isWithin, type KeyRange } from '../bounds.ts';
 import type { Visit } from '../ordered-store.ts';
-import type { Bucket, Fingerprinted, RangeDigests } from './range-digests.ts';
+import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
 
-export interface VerifiedEntry extends Fingerprinted {
+export interface VerifiedEntry extends FingerprintedEntry {
   readonly value: Uint8Array;
 }
 
@@ -48,7 +48,7 @@ export class BucketReader {
     return count;
   }
 
-  /** Returns the key after the first `keys` ones of the range; null: it has fewer. */
+  /** Returns the key after the first `keys` keys of the range, or null if it has fewer. */
   skip(range: KeyRange, keys: number): Uint8Array | null {
     let left = keys;
     let next: Uint8Array | null = null;

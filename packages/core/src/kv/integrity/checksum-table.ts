@@ -1,11 +1,11 @@
 /**
- * A multiset of pairs of a key's hash and an entry's checksum, in typed arrays with linear probing. Keys whose hashes collide simply
+ * A multiset of (key hash, entry checksum) pairs, in typed arrays with linear probing. Keys whose hashes collide simply
  * have a pair each. The table is sharded, so that no resize pauses the member for long.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import type { KeyHash } from './key-hash.ts';
 
-/** A slot has the hash's high word (0: the slot is free), its low word, and the checksum. */
+/** A slot holds the hash's high word (0 for a free slot), its low word, and the checksum. */
 const SLOT_WORDS = 3;
 const MIN_SLOTS = 4;
 const MAX_LOAD = 0.75;
@@ -17,7 +17,7 @@ type Pair = readonly [high: number, low: number, checksum: number];
 export class ChecksumTable {
   readonly #shards = new Array<Shard | undefined>(1 << SHARD_BITS);
 
-  /** `checksum` null: any. */
+  /** A null `checksum` matches any checksum. */
   has(hash: KeyHash, checksum: number | null): boolean {
     return (this.#shards[shardOf(hash)]?.find(hash, checksum) ?? -1) >= 0;
   }

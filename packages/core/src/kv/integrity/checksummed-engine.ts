@@ -10,7 +10,7 @@ import type { Change, Engine, NewTransaction } from '../engine.ts';
 import { corruptStore, isCorruptStore } from './damage.ts';
 import { EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
 import { EntryIndex } from './entry-index.ts';
-import type { Bucket, Fingerprinted } from './range-digests.ts';
+import type { Bucket, FingerprintedEntry } from './range-digests.ts';
 import { readBatch } from './read-batch.ts';
 import type { IntegrityRules } from './rules.ts';
 import { Scrub, type ScrubStep } from './scrub.ts';
@@ -28,7 +28,7 @@ import { VerifiedTree } from './verified-tree.ts';
 
 /** Maximum size of the existing entries that one transaction rewrites. */
 const BACKFILL_BYTES = 8 * 1024 * 1024;
-/** Size of the pieces in which a transaction reads them. */
+/** Size of the batches in which the backfill reads existing entries. */
 const BATCH_BYTES = 32 * 1024;
 
 /** Which entries on disk have checksums. */
@@ -41,7 +41,7 @@ export interface ChecksummedEngineOptions {
   readonly trees: readonly string[];
   /** The tree whose keys are looked up only because another tree refers to them. It needs no index. */
   readonly referencedTree: string;
-  /** The trees in which a key's value can be replaced by another one. Their indexes have each key. */
+  /** The trees in which a key's value can be overwritten. Their indexes hold a checksum per key. */
   readonly mutableTrees: readonly string[];
   /** Whether the start of a record says that it has a checksum. */
   readonly claimsChecksums: (record: Uint8Array) => boolean;
@@ -61,9 +61,11 @@ export class ChecksummedEngine {
   /** The watermark of the last settled transaction. */
   #watermark = NO_CHECKSUMS;
   /** The watermark of the next transaction. */
-  #planned: Watermark;
+  #plannedWatermark: Watermark;
   #plannedBytes = 0;
-  /** The record of the transaction in progress, which is final once the engine has read it; null: there is none. */
+  /**
+   * The record of the transaction in progress, which is final once the engine has read it, or null if there is none.
+   */
   #committing: Uint8Array | null = null;
   #hasVerifiedRecord = false;
   /** Number of transactions that this object has made durable. */
@@ -81,10 +83,10 @@ export class ChecksummedEngine {
     this.#digests = trees.map(() => 0);
     const evidence = this.#readRecord(engine.record);
     if (evidence !== null) throw corruptStore(options.store, evidence);
-    this.#planned = this.#watermark;
+    this.#plannedWatermark = this.#watermark;
   }
 
-  /** The verified state record; null: there was no transaction yet. */
+  /** The verified state record, or null if there was no transaction yet. */
   get record(): Uint8Array | null {
     return this.#record;
   }
@@ -95,7 +97,7 @@ export class ChecksummedEngine {
     return tree === 0 && key.length === 0 ? 'none' : 'partial';
   }
 
-  /** Whether a transaction that could have had checksums has found entries without them, and no backfill has begun. */
+  /** Whether the rules allow checksums, but the existing entries have none and no backfill has begun. */
   get awaitsBackfill(): boolean {
     return this.#hasVerifiedRecord && this.state === 'none';
   }
@@ -168,13 +170,13 @@ export class ChecksummedEngine {
 
   /** Moves the next transaction's watermark by about `maxBytes`. Returns false if it cannot move now. */
   planBackfill(maxBytes: number): boolean {
-    const { tree: index, key } = this.#planned;
+    const { tree: index, key } = this.#plannedWatermark;
     const name = this.#options.trees[index];
     if (name === undefined || this.#committing !== null || this.#plannedBytes >= BACKFILL_BYTES) return false;
     const tree = this.tree(name);
     try {
       const { sizeBytes, next } = readBatch(tree, key, null, maxBytes);
-      this.#planned = next === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: next };
+      this.#plannedWatermark = next === null ? { tree: index + 1, key: EMPTY_BYTES } : { tree: index, key: next };
       // Passing an empty tree needs a transaction too.
       this.#plannedBytes += Math.max(1, sizeBytes);
       return true;
@@ -183,20 +185,23 @@ export class ChecksummedEngine {
     }
   }
 
-  /** `sizes`: the number of keys in each tree after the transaction; null: an older program may still have to read the store. */
+  /**
+   * `sizes` is the number of keys in each tree after the transaction, or null if an older release may still have to
+   * read the store.
+   */
   commit(token: number, transaction: NewTransaction, sizes: readonly number[] | null): void {
     const { trees } = this.#options;
     const before = trees.map((name) => this.#sizeOf(name));
     const isNew = sizes !== null && before.every((size) => size === 0);
-    const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#planned;
+    const watermark = isNew ? { tree: trees.length, key: EMPTY_BYTES } : this.#plannedWatermark;
     this.#scrub.onCommit();
     const digests = [...this.#digests];
     const changes = new Map<string, Iterable<Change>>();
     for (const [index, name] of trees.entries()) {
       if (before[index] === 0 && index < watermark.tree) this.#indexes[index]?.onTreeEmpty();
       const own = transaction.changes.get(name);
-      const isPassed = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
-      const all = isPassed && before[index] !== 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
+      const isBackfilled = this.#plannedBytes > 0 && index >= this.#watermark.tree && index <= watermark.tree;
+      const all = isBackfilled && before[index] !== 0 ? merge(own ?? [], this.#backfill(index, watermark)) : own;
       if (all !== undefined) changes.set(name, this.#encode(index, all, watermark, digests));
     }
     const state = transaction.record;
@@ -227,12 +232,12 @@ export class ChecksummedEngine {
     const evidence = this.#readRecord(record);
     const damage = evidence === null ? (this.#engine.damage ?? null) : corruptStore(this.#options.store, evidence);
     if (damage !== null) this.#report(damage);
-    this.#planned = this.#watermark;
+    this.#plannedWatermark = this.#watermark;
     this.#plannedBytes = 0;
   }
 
   save(writer: ByteWriter): void {
-    writeWatermark(writer, this.#planned);
+    writeWatermark(writer, this.#plannedWatermark);
     writer.varint(this.#plannedBytes);
     writer.bool(this.#committing !== null);
     if (this.#committing !== null) writer.bytes(this.#committing);
@@ -241,7 +246,7 @@ export class ChecksummedEngine {
   }
 
   load(reader: ByteReader): void {
-    this.#planned = readWatermark(reader);
+    this.#plannedWatermark = readWatermark(reader);
     this.#plannedBytes = reader.varint();
     this.#committing = reader.bool() ? reader.bytes() : null;
     this.#scrub.load(reader);
@@ -271,7 +276,7 @@ export class ChecksummedEngine {
   }
 
   /** Returns null after it has reported damage, because a transaction must settle in any case. */
-  #readBucket(name: string, bucket: Bucket): readonly Fingerprinted[] | null {
+  #readBucket(name: string, bucket: Bucket): readonly FingerprintedEntry[] | null {
     if (bucket.keys === 0) return [];
     const tree = this.tree(name);
     try {
@@ -311,7 +316,7 @@ export class ChecksummedEngine {
     }
   }
 
-  /** Takes over the record of the last transaction. Returns the evidence if it is damaged. */
+  /** Adopts the record of the last transaction. Returns a description of the damage, or null if it is intact. */
   #readRecord(record: Uint8Array | null): string | null {
     const { trees, claimsChecksums } = this.#options;
     if (record === null || !(hasTrailer(record) || claimsChecksums(record))) {

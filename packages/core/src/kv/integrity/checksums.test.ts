@@ -56,7 +56,7 @@ function scrubAll(store: OpenStore): void {
 }
 
 /** Returns a store with entries in all trees. */
-function filled(rules: number): OpenStore {
+function createFilledStore(rules: number): OpenStore {
   const store = open();
   const requests: KvRequest[] = [
     ...Array.from({ length: 40 }, (_, n) => put(2 * n)),
@@ -72,7 +72,7 @@ function filled(rules: number): OpenStore {
 }
 
 /** Returns the engine's own arrays of keys and values. Changing one damages it in place. */
-function arraysOf(engine: MemoryEngine, trees = KV_TREES): Uint8Array[] {
+function storedArrays(engine: MemoryEngine, trees = KV_TREES): Uint8Array[] {
   const arrays: Uint8Array[] = [];
   for (const name of trees) engine.tree(name).scan(EMPTY_BYTES, null, (...entry) => arrays.push(...entry) > 0);
   return arrays;
@@ -93,7 +93,7 @@ const QUERIES: readonly KvRequest[] = [
   { type: 'leaseList' },
 ];
 
-/** Returns the queries that are answered, but differently from `expected`. */
+/** Returns the queries that succeed with a result other than `expected`. */
 function wrongAnswers(store: OpenStore, expected: readonly unknown[]): KvRequest[] {
   const print = (value: unknown) =>
     JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? `${each}` : each));
@@ -108,14 +108,14 @@ function wrongAnswers(store: OpenStore, expected: readonly unknown[]): KvRequest
 }
 
 describe('a store with checksums', () => {
-  const intact = filled(4);
+  const intact = createFilledStore(4);
   const expected = QUERIES.map((query) => intact.machine.query(query));
 
   it('gives the right answer or CorruptStore after any bit of a key or value flips, and its scrub finds the bit (I1 I2 I5)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(20_000), (which, bit) => {
         const engine = copyOf(intact);
-        const arrays = arraysOf(engine);
+        const arrays = storedArrays(engine);
         flip(arrays[which % arrays.length] as Uint8Array, bit);
         expect(wrongAnswers(open(engine), expected)).toEqual([]);
         expect(() => scrubAll(open(engine))).toThrow(corrupt);
@@ -124,7 +124,7 @@ describe('a store with checksums', () => {
     );
   });
 
-  it('misses no damaged key that it has written or indexed itself, although its index answers for absent ones (I2)', () => {
+  it('detects damage to any key that it has written or indexed, although misses are served from the index (I2)', () => {
     fc.assert(
       fc.property(fc.nat(), fc.nat(23), fc.array(fc.nat(400)), (which, bit, scrubSteps) => {
         const store = open(copyOf(intact));
@@ -134,7 +134,7 @@ describe('a store with checksums', () => {
           for (const each of [store, model]) apply(each.machine, put(2 * (maxBytes % 40) + (i % 2)));
           checkpoint(store);
         }
-        const keys = arraysOf(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
+        const keys = storedArrays(store.engine as MemoryEngine, ['current']).filter((_, i) => i % 2 === 0);
         const answers = QUERIES.map((query) => model.machine.query(query));
         flip(keys[which % keys.length] as Uint8Array, bit);
         expect(wrongAnswers(store, answers)).toEqual([]);
@@ -144,7 +144,7 @@ describe('a store with checksums', () => {
 
   it('would miss a damaged key without verifying the neighbours of a gap (I2)', () => {
     const engine = copyOf(intact);
-    flip(arraysOf(engine)[20] as Uint8Array, 16);
+    flip(storedArrays(engine)[20] as Uint8Array, 16);
     expect(wrongAnswers(open(engine, 4, { ...INTEGRITY_RULES, verifiesNeighbours: false }), expected)).not.toEqual([]);
   });
 
@@ -167,7 +167,7 @@ describe('a store with checksums', () => {
 
   it('puts no damaged value into a snapshot (I1)', () => {
     const engine = copyOf(intact);
-    flip(arraysOf(engine, ['values'])[1] as Uint8Array, 999);
+    flip(storedArrays(engine, ['values'])[1] as Uint8Array, 999);
     expect(() => snapshotOf(open(engine).machine)).toThrow(corrupt);
   });
 
@@ -196,7 +196,7 @@ describe('a store with checksums', () => {
     expect(() => open(copyOf(intact), 3)).toThrow(expect.objectContaining({ code: 'UnsupportedRules' }));
   });
 
-  it('has them from the first flush of a peer’s snapshot (I4)', () => {
+  it('has checksums from the first flush of a peer’s snapshot (I4)', () => {
     const staging = open();
     const stage = staging.machine.stageSnapshot();
     stage.write(new ByteReader(snapshotOf(intact.machine)).bytes());
@@ -209,8 +209,8 @@ describe('a store with checksums', () => {
 });
 
 describe('a store without checksums', () => {
-  it('gets none before the rules allow them, or before it is told to (I4)', () => {
-    const store = filled(3);
+  it('gets none before the rules allow them, or before a backfill is started (I4)', () => {
+    const store = createFilledStore(3);
     expect(store.addChecksums(1_000)).toBe(false);
     apply(store.machine, encodeRaise(4));
     checkpoint(store);
@@ -221,7 +221,7 @@ describe('a store without checksums', () => {
     const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(90)), { maxLength: 150, size: 'max' });
     fc.assert(
       fc.property(steps, (list) => {
-        let store = filled(3);
+        let store = createFilledStore(3);
         apply(store.machine, encodeRaise(4));
         const model = new KvStateMachine();
         model.load(new ByteReader(snapshotOf(store.machine)));

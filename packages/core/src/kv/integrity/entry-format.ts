@@ -6,8 +6,8 @@ import type { IntegrityRules } from './rules.ts';
 import type { Watermark } from './store-record.ts';
 
 const CHECKSUM_BYTES = 4;
-/** From this size on, a native CRC gains more than its call costs. */
-const NATIVE_BYTES = 256;
+/** Minimum value size at which the native CRC outweighs its call overhead. */
+const MIN_NATIVE_CRC_BYTES = 256;
 
 /** Returns the checksum at the end of an entry, as a signed integer. */
 export function storedChecksum(stored: Uint8Array): number {
@@ -17,8 +17,8 @@ export function storedChecksum(stored: Uint8Array): number {
 }
 
 /**
- * Returns what an entry contributes to its tree's digest; null: it has no checksum. Only a mutable tree's entries contribute their
- * values, so deleting from another tree needs no read.
+ * Returns what an entry contributes to its tree's digest, or null if it has no checksum. Only a mutable tree's entries
+ * contribute their values, so deleting from another tree needs no read.
  */
 export function fingerprintOf(
   format: EntryFormat,
@@ -80,8 +80,8 @@ export class EntryFormat {
   }
 
   #checksum(key: Uint8Array, value: Uint8Array): number {
-    const ofKey = this.keyChecksum(key);
-    const native = value.length >= NATIVE_BYTES ? this.#engine.crc32 : undefined;
-    return native === undefined ? crc32(value, 0, value.length, ofKey) : native(value, ofKey);
+    const keyCrc = this.keyChecksum(key);
+    const native = value.length >= MIN_NATIVE_CRC_BYTES ? this.#engine.crc32 : undefined;
+    return native === undefined ? crc32(value, 0, value.length, keyCrc) : native(value, keyCrc);
   }
 }

@@ -1,18 +1,17 @@
 /**
- * What a tree must contain as of the last settled transaction, in memory: the digests of its ranges and, if it is mutable, its entries'
- * checksums by the hashes of their keys. A damaged page can hide an entry or bring back an older copy of it, and a read notices that by
- * comparing with this index.
- *
- *   building ── a pass over the tree matches its digest, or the tree is empty ──► complete
+ * An in-memory index of what a tree must contain as of the last settled transaction: the digests of its ranges and, if
+ * it is mutable, each entry's checksum by key hash. A damaged page can hide an entry or bring back an older copy of it,
+ * which a read detects by comparing with this index. The index is complete once a pass over the tree has matched its
+ * digest, or the tree is empty.
  */
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
 import { ChecksumTable } from './checksum-table.ts';
 import { type HashSeed, hashKey, type KeyHash } from './key-hash.ts';
-import { type BucketSource, type Fingerprinted, RangeDigests } from './range-digests.ts';
+import { type BucketSource, type FingerprintedEntry, RangeDigests } from './range-digests.ts';
 import { type EntryChange, Tally } from './tally.ts';
 import type { VerifiedTree } from './verified-tree.ts';
 
-/** The history has more entries, and fewer short reads. */
+/** Target keys per bucket. The history's buckets are larger, because it has more entries and fewer short reads. */
 const BUCKET_KEYS = { mutable: 8, history: 16 } as const;
 
 export class EntryIndex {
@@ -21,8 +20,8 @@ export class EntryIndex {
   readonly #seed: HashSeed;
   readonly #table = new ChecksumTable();
   #ranges: RangeDigests;
-  /** The entries that the index has so far; null: it is complete. */
-  #built: Tally | null = new Tally();
+  /** The tally of the entries indexed so far, or null once the index is complete. */
+  #buildTally: Tally | null = new Tally();
   /** The changes of the transaction in progress. */
   #pending: (readonly [KeyHash | null, EntryChange])[] = [];
 
@@ -33,10 +32,10 @@ export class EntryIndex {
   }
 
   get isComplete(): boolean {
-    return this.#built === null;
+    return this.#buildTally === null;
   }
 
-  /** null until the index is complete. Later transactions do not change the result. */
+  /** Null until the index is complete. Later transactions do not change the result. */
   get ranges(): RangeDigests | null {
     return this.isComplete ? this.#ranges : null;
   }
@@ -45,52 +44,52 @@ export class EntryIndex {
     return hashKey(key, this.#seed);
   }
 
-  /** `checksum` null: any. False is certain, but true may be due to another key with the same hash. */
+  /** A null `checksum` matches any. False is definite; true may be a hash collision. */
   has(hash: KeyHash, checksum: number | null): boolean {
     return this.#table.has(hash, checksum);
   }
 
-  /** Returns the checksum of a key that exists; null: it must be read from the tree. */
+  /** Returns the checksum of a key that exists, or null if it must be read from the tree. */
   checksumOf(hash: KeyHash): number | null {
     return this.isComplete ? this.#table.soleChecksum(hash) : null;
   }
 
   /** Adds about `maxBytes` of the newest tree, also during a transaction. Returns their size. Throws `CorruptStore`. */
   build(tree: VerifiedTree, maxBytes: number): number {
-    if (this.#built === null) return 0;
-    const entries: Fingerprinted[] = [];
-    const { sizeBytes, isComplete } = tree.advance(this.#built, maxBytes, (entry) => {
+    if (this.#buildTally === null) return 0;
+    const entries: FingerprintedEntry[] = [];
+    const { sizeBytes, isComplete } = tree.advance(this.#buildTally, maxBytes, (entry) => {
       if (this.hasKeys && entry.fingerprint !== null) this.#table.add(this.hash(entry.key), entry.fingerprint);
       entries.push(entry);
     });
     this.#ranges.append(entries);
-    if (isComplete) this.#built = null;
+    if (isComplete) this.#buildTally = null;
     return sizeBytes;
   }
 
-  /** Completes the index without a pass. Whatever it had read so far was deleted from it again. */
+  /** Completes the index without a pass. Everything that it had indexed has been deleted since. */
   onTreeEmpty(): void {
-    this.#built = null;
+    this.#buildTally = null;
   }
 
   onChange(hash: KeyHash | null, change: EntryChange): void {
     this.#pending.push([hash, change]);
   }
 
-  /** `before` is the tree without the transaction's changes; null: the transaction has failed. */
+  /** `before` reads the tree without the transaction's changes. It is null if the transaction failed. */
   onSettled(before: BucketSource | null): void {
-    const built = this.#built;
-    const changes = built === null ? this.#pending : this.#pending.filter(([, { key }]) => built.hasPassed(key));
+    const buildTally = this.#buildTally;
+    const changes = buildTally === null ? this.#pending : this.#pending.filter(([, { key }]) => buildTally.hasPassed(key));
     this.#pending = [];
     if (before === null) return;
     // While the index is being built, its last bucket also covers entries that it has not counted yet.
-    const source: BucketSource = (bucket) => (built !== null && bucket.to === null ? null : before(bucket));
+    const source: BucketSource = (bucket) => (buildTally !== null && bucket.to === null ? null : before(bucket));
     this.#ranges = this.#ranges.after(
       changes.map(([, change]) => change),
       source,
     );
     for (const [hash, change] of changes) {
-      built?.apply(change);
+      buildTally?.apply(change);
       if (hash === null) continue;
       if (change.after !== null) this.#table.add(hash, change.after);
       if (change.before !== null) this.#table.remove(hash, change.before);
@@ -100,7 +99,7 @@ export class EntryIndex {
   save(writer: ByteWriter): void {
     this.#table.save(writer);
     this.#ranges.save(writer);
-    Tally.save(writer, this.#built);
+    Tally.save(writer, this.#buildTally);
     writer.varint(this.#pending.length);
     for (const [, { key, addedKeys, before, after }] of this.#pending) {
       writer.bytes(key);
@@ -109,11 +108,11 @@ export class EntryIndex {
     }
   }
 
-  /** The index must be new, and have the seed of the saved one. */
+  /** Call only on a newly constructed index with the same seed as the saved one. */
   load(reader: ByteReader): void {
     this.#table.load(reader);
     this.#ranges.load(reader);
-    this.#built = Tally.load(reader);
+    this.#buildTally = Tally.load(reader);
     const readChecksum = (): number | null => {
       const value = reader.varint();
       return value === 0 ? null : (value - 1) | 0;

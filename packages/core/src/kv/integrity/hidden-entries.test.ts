@@ -19,8 +19,8 @@ const put = (n: number, value = 'old'): KvRequest => ({ type: 'put', key: keyOf(
 const KEY = keyOf(7);
 const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
-/** `KEY` is hidden, or shown as it was before its last change. */
-function damaged(damage: 'hidden' | 'outdated' | 'resurrected'): { store: OpenStore; engine: MisleadingEngine } {
+/** Returns a store in which `KEY` is hidden, or shown as it was before its last change. */
+function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): { store: OpenStore; engine: MisleadingEngine } {
   const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeRaise(4), ...Array.from({ length: 20 }, (_, n) => put(n)));
@@ -51,24 +51,24 @@ describe.each(['hidden', 'outdated'] as const)('an entry that is %s', (damage) =
     ['a deletion', { type: 'deleteRange', key: KEY }],
     ['a comparison', { type: 'txn', compare: [isNew], success: [], failure: [] }],
   ])('fails %s of its key (I9)', (_, request) => {
-    const { store } = damaged(damage);
+    const { store } = createDamagedStore(damage);
     expect(() => apply(store.machine, request)).toThrow(corrupt);
     expect(store.damage).toEqual(corrupt);
   });
 
   it.each(Object.entries(WHOLE_READS))('is found by %s, without an index (I8)', (_, read) => {
-    const store = open(damaged(damage).engine);
+    const store = open(createDamagedStore(damage).engine);
     expect(() => read(store)).toThrow(corrupt);
     expect(store.damage).toEqual(corrupt);
   });
 });
 
 it('an outdated entry fails a range that includes it (I9)', () => {
-  expect(() => damaged('outdated').store.machine.query(ALL)).toThrow(corrupt);
+  expect(() => createDamagedStore('outdated').store.machine.query(ALL)).toThrow(corrupt);
 });
 
 it('a deleted key that comes back stays absent, and fails a range that includes it (I9)', () => {
-  const { machine } = damaged('resurrected').store;
+  const { machine } = createDamagedStore('resurrected').store;
   expect(machine.versions.get(KEY)).toBeUndefined();
   expect(() => machine.query(ALL)).toThrow(corrupt);
 });
@@ -76,7 +76,7 @@ it('a deleted key that comes back stays absent, and fails a range that includes 
 it.each([{}, { sortTarget: 'create', sortOrder: 'ascend', limit: 1 }] as const)(
   'a hidden entry fails a range %j over its directory (I9)',
   (options) => {
-    const { machine } = damaged('hidden').store;
+    const { machine } = createDamagedStore('hidden').store;
     expect(() => machine.query({ type: 'range', key: utf8('dir/'), rangeEnd: utf8('dir0'), ...options })).toThrow(
       corrupt,
     );
@@ -100,8 +100,8 @@ it('a hidden lease is not reported as expired (I9)', () => {
   expect(() => store.machine.query({ type: 'leaseGet', id: 7n, keys: false })).toThrow(corrupt);
 });
 
-it('overwriting an outdated entry before the index is complete leaves the evidence (I8)', () => {
-  const { engine } = damaged('outdated');
+it('overwriting an outdated entry before the index is complete does not hide the damage (I8)', () => {
+  const { engine } = createDamagedStore('outdated');
   const store = open(engine);
   checkpoint(store, { type: 'compact', revision: store.machine.revision() }, put(7, 'newest'));
   const healed = new MemoryEngine(() => undefined);
@@ -112,7 +112,7 @@ it('overwriting an outdated entry before the index is complete leaves the eviden
 it('a snapshot with an outdated entry is never complete, wherever its blocks and the changes in memory lie (I8)', () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(30), fc.constantFrom(-1, 1, 40_000))), (changes) => {
-      const { machine } = open(damaged('outdated').engine);
+      const { machine } = open(createDamagedStore('outdated').engine);
       for (const [n, size] of changes) {
         apply(machine, size < 0 ? { type: 'deleteRange', key: keyOf(n) } : put(n, 'x'.repeat(size)));
       }
@@ -126,7 +126,7 @@ it('a snapshot with an outdated entry is never complete, wherever its blocks and
 });
 
 it('a miss reads nothing from the engine', () => {
-  const { store, engine } = damaged('hidden');
+  const { store, engine } = createDamagedStore('hidden');
   const { lookups } = engine;
   expect([store.machine.versions.get(keyOf(99)), engine.lookups]).toEqual([undefined, lookups]);
 });
@@ -136,7 +136,7 @@ it('a short range reads one bucket, however the tree has grown', () => {
   const store = open(engine);
   checkpoint(store, encodeRaise(4));
   for (let n = 0; n < 400; n += 4) checkpoint(store, put(n), put(n + 1), put(n + 2), put(n + 3));
-  // Reading either of these would fail.
+  // Hides two distant entries. Reading their buckets would fail.
   engine.shown.set(
     'current',
     engine.entriesOf('current').filter((_, n) => Math.abs(n - 200) !== 50),
@@ -191,7 +191,7 @@ it('an intact store reports no damage through writes, old snapshots, failed chec
 });
 
 it('a durable machine has indexed a small store before its first read (I9)', () => {
-  const { engine } = damaged('outdated');
+  const { engine } = createDamagedStore('outdated');
   const machine = new DurableKvStateMachine({ storage: Object.assign(new MemoryStorage(), { engine: () => engine }) });
   machine.open(1, 'store-0-0');
   machine.settle('done');

@@ -23,7 +23,7 @@ const DAMAGES = ['hidden', 'repeated', 'reverted'] as const;
 
 type Below = (bound: number) => number;
 
-function randomOf(seed: number): Below {
+function seededRandom(seed: number): Below {
   let draws = 0;
   return (bound) => scaled(draw(seed, 1, 0, draws++), bound);
 }
@@ -39,7 +39,7 @@ function randomWrites(below: Below, count: number): KvRequest[] {
   });
 }
 
-/** What a request is about: some adjacent keys, and an earlier revision. */
+/** The target of a request: some adjacent keys, and an earlier revision. */
 interface Target {
   readonly key: Uint8Array;
   readonly rangeEnd: Uint8Array;
@@ -129,7 +129,7 @@ const SHAPES: Record<string, Shape> = {
 };
 
 /** Returns the answer together with the state's totals, which a wrongly applied entry would change. */
-function outcomeOf(shape: Shape, machine: KvStateMachine, target: Target): string {
+function runShape(shape: Shape, machine: KvStateMachine, target: Target): string {
   const outcome = [shape(machine, target), machine.revision(), machine.keyCount(), machine.sizeBytes()];
   return JSON.stringify(outcome, (_, value: unknown) =>
     typeof value === 'bigint' || value instanceof Uint8Array ? String(value) : value,
@@ -154,7 +154,7 @@ function damage(
 }
 
 /** Writes in several checkpoints. Even seeds restart in between, and build their indexes during further writes. */
-function filled(seed: number, below: Below) {
+function createFilledStore(seed: number, below: Below) {
   const engine = new MisleadingEngine();
   const model = new KvStateMachine();
   let store = open(engine);
@@ -182,8 +182,8 @@ function filled(seed: number, below: Below) {
 
 describe.each(SEEDS)('seed %i', (seed) => {
   it('every shape of request gives the right result, or fails with CorruptStore if entries are damaged (I9)', () => {
-    const below = randomOf(seed);
-    const { engine, older, model, copyStore, copyModel } = filled(seed, below);
+    const below = seededRandom(seed);
+    const { engine, older, model, copyStore, copyModel } = createFilledStore(seed, below);
     const current = engine.entriesOf('current');
     const at = 1 + below(current.length - 1);
     const key = current[at]?.[0] ?? EMPTY_BYTES;
@@ -198,15 +198,15 @@ describe.each(SEEDS)('seed %i', (seed) => {
     });
     let failures = 0;
     for (const [name, shape] of Object.entries(SHAPES)) {
-      const expected = outcomeOf(shape, copyModel(), target);
+      const expected = runShape(shape, copyModel(), target);
       engine.shown.clear();
-      expect(outcomeOf(shape, copyStore().machine, target), `${name}, intact`).toBe(expected);
+      expect(runShape(shape, copyStore().machine, target), `${name}, intact`).toBe(expected);
       for (const [tree, entries] of damaged) {
         engine.shown.clear();
         const store = copyStore();
         engine.shown.set(tree, entries);
         try {
-          expect(outcomeOf(shape, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
+          expect(runShape(shape, store.machine, target), `${name}, ${kind} in ${tree}`).toBe(expected);
         } catch (error) {
           if (!isCorruptStore(error)) throw error;
           expect(store.damage).not.toBeNull();
@@ -218,8 +218,8 @@ describe.each(SEEDS)('seed %i', (seed) => {
   });
 
   it('a view that is read after later checkpoints gives the right pairs and counts, and notices a hidden entry (I9)', () => {
-    const below = randomOf(seed);
-    const { engine, store, model } = filled(seed, below);
+    const below = seededRandom(seed);
+    const { engine, store, model } = createFilledStore(seed, below);
     const entries = engine.entriesOf('current');
     const [intact, misled] = [store.machine.versions.view(), store.machine.versions.view()];
     for (let round = 0; round < 2; round++) checkpoint(store, ...randomWrites(below, 300));

@@ -9,7 +9,10 @@ import type { KvStateMachine } from '../state-machine.ts';
 
 export type StoredEntry = readonly [key: Uint8Array, bytes: Uint8Array];
 
-/** Shows other contents than it has written, also in trees that are already open, and keeps the true numbers of keys. */
+/**
+ * An engine that returns other contents than it has written, even in trees that are already open, while reporting the
+ * true key counts.
+ */
 export class MisleadingEngine extends MemoryEngine {
   /** The entries to show in place of a tree's own. */
   readonly shown = new Map<string, readonly StoredEntry[]>();
@@ -26,7 +29,7 @@ export class MisleadingEngine extends MemoryEngine {
     return entries;
   }
 
-  /** `bytes` null: the entry is hidden. */
+  /** Overrides one entry, or hides it if `bytes` is null. */
   show(name: string, key: Uint8Array, bytes: Uint8Array | null): void {
     const entries = this.entriesOf(name).filter(([each]) => !equalBytes(each, key));
     if (bytes !== null) entries.push([key, bytes]);

@@ -1,6 +1,7 @@
 /**
- * Divides one version of a tree into buckets of adjacent keys, and has the number and the digest of each bucket's entries in memory. A read
- * of a range reads whole buckets and compares them, so it notices entries that a damaged page hides, repeats or reverts.
+ * Divides one version of a tree into buckets of adjacent keys, and keeps each bucket's key count and digest in memory.
+ * A range read reads whole buckets and verifies them, so it detects entries that a damaged page hides, duplicates or
+ * reverts.
  */
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { isWithin, type KeyRange, successor } from '../bounds.ts';
@@ -8,8 +9,8 @@ import { MemoryStore } from '../memory-store.ts';
 import { type EntryChange, updateDigest } from './tally.ts';
 
 /** A new bucket is full at this size, even with few keys. */
-const NEW_BYTES = 32 * 1024;
-/** A bucket that grows beyond this many times the keys of a new one is split, for which its earlier entries are read once. */
+const TARGET_BUCKET_BYTES = 32 * 1024;
+/** A bucket is split when it exceeds this multiple of the target key count. Splitting reads its entries once. */
 const MAX_GROWTH = 3;
 /** A bucket that shrinks below this is merged into the one before it, if that has room. */
 const MIN_KEYS = 4;
@@ -19,32 +20,38 @@ export interface Bucket extends KeyRange {
   readonly digest: number;
 }
 
-export interface Fingerprinted {
+export interface FingerprintedEntry {
   readonly key: Uint8Array;
   readonly fingerprint: number | null;
-  /** 0: unknown. */
+  /** The value's size, or 0 if unknown. */
   readonly valueBytes: number;
 }
 
-/** Returns a bucket's verified entries before a transaction; null: they cannot be read, so the bucket is not split. */
-export type BucketSource = (bucket: Bucket) => readonly Fingerprinted[] | null;
+/**
+ * Returns a bucket's verified entries from before a transaction, or null if they cannot be read, in which case the
+ * bucket is not split.
+ */
+export type BucketSource = (bucket: Bucket) => readonly FingerprintedEntry[] | null;
 
 const WHOLE_EMPTY: Bucket = { from: EMPTY_BYTES, to: null, keys: 0, digest: 0 };
 
 export class RangeDigests {
-  readonly #newKeys: number;
+  readonly #targetKeys: number;
   /** Keyed by `from`. The buckets cover all possible keys without overlap. */
   #buckets = new MemoryStore<Bucket>();
 
-  /** `newKeys`: the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down short reads. */
-  constructor(newKeys: number) {
-    this.#newKeys = newKeys;
+  /**
+   * `targetKeys` is the number of keys in a new bucket. Smaller buckets need more memory, and larger ones slow down
+   * short reads.
+   */
+  constructor(targetKeys: number) {
+    this.#targetKeys = targetKeys;
     this.#put(WHOLE_EMPTY);
   }
 
   /** Returns the bucket that covers `key`. */
   at(key: Uint8Array): Bucket {
-    return this.#before(successor(key));
+    return this.#bucketBefore(successor(key));
   }
 
   /** Visits the buckets that overlap [from, to), until `visit` returns false. */
@@ -57,19 +64,22 @@ export class RangeDigests {
   }
 
   /** Adds entries in place. They must be in order, and above all that were added before. */
-  append(entries: readonly Fingerprinted[]): void {
+  append(entries: readonly FingerprintedEntry[]): void {
     const first = entries[0];
     if (first === undefined) return;
-    const last = this.#before(null);
+    const last = this.#bucketBefore(null);
     const from = last.keys > 0 ? new Uint8Array(first.key) : last.from;
     if (last.keys > 0) this.#put({ ...last, to: from });
-    this.#divide({ from, to: null }, entries);
+    this.#split({ from, to: null }, entries);
   }
 
-  /** Returns the version after a transaction, and leaves this one to the readers of the old tree. `changes` are ordered by key. */
+  /**
+   * Returns a copy with a transaction's changes applied. Readers of the old tree keep using this one. `changes` are
+   * ordered by key.
+   */
   after(changes: readonly EntryChange[], source: BucketSource): RangeDigests {
     if (changes.length === 0) return this;
-    const next = new RangeDigests(this.#newKeys);
+    const next = new RangeDigests(this.#targetKeys);
     next.#buckets = this.#buckets.snapshot();
     for (let start = 0, end = 0; start < changes.length; start = end) {
       const old = this.at((changes[start] as EntryChange).key);
@@ -78,9 +88,9 @@ export class RangeDigests {
         keys += change.addedKeys;
         digest = updateDigest(digest, change.before, change.after);
       }
-      const entries = keys > MAX_GROWTH * this.#newKeys ? source(old) : null;
+      const entries = keys > MAX_GROWTH * this.#targetKeys ? source(old) : null;
       if (entries === null) next.#replace({ from: old.from, to: old.to, keys, digest });
-      else next.#divide(old, merge(entries, changes.slice(start, end)));
+      else next.#split(old, merge(entries, changes.slice(start, end)));
     }
     return next;
   }
@@ -95,7 +105,7 @@ export class RangeDigests {
     });
   }
 
-  /** The digests must be new. */
+  /** Call only on a newly constructed instance. */
   load(reader: ByteReader): void {
     let to: Uint8Array | null = null;
     for (let left = reader.varint(); left > 0; left--) {
@@ -105,7 +115,7 @@ export class RangeDigests {
     }
   }
 
-  #before(bound: Uint8Array | null): Bucket {
+  #bucketBefore(bound: Uint8Array | null): Bucket {
     let found = WHOLE_EMPTY;
     this.#buckets.scanBackward(EMPTY_BYTES, bound, (_, bucket) => {
       found = bucket;
@@ -119,19 +129,19 @@ export class RangeDigests {
   }
 
   #replace(bucket: Bucket): void {
-    const previous = bucket.keys < MIN_KEYS && bucket.from.length > 0 ? this.#before(bucket.from) : null;
-    if (previous === null || (bucket.keys > 0 && previous.keys >= this.#newKeys)) return this.#put(bucket);
+    const previous = bucket.keys < MIN_KEYS && bucket.from.length > 0 ? this.#bucketBefore(bucket.from) : null;
+    if (previous === null || (bucket.keys > 0 && previous.keys >= this.#targetKeys)) return this.#put(bucket);
     this.#buckets.delete(bucket.from);
     const digest = (previous.digest + bucket.digest) | 0;
     this.#put({ from: previous.from, to: bucket.to, keys: previous.keys + bucket.keys, digest });
   }
 
-  /** Covers a range, which has exactly these entries, with new buckets. */
-  #divide(range: KeyRange, entries: readonly Fingerprinted[]): void {
+  /** Splits a range into new buckets. `entries` must be all entries of the range. */
+  #split(range: KeyRange, entries: readonly FingerprintedEntry[]): void {
     let { from } = range;
     let [keys, digest, bytes] = [0, 0, 0];
     for (const { key, fingerprint, valueBytes } of entries) {
-      if (keys >= this.#newKeys || bytes >= NEW_BYTES) {
+      if (keys >= this.#targetKeys || bytes >= TARGET_BUCKET_BYTES) {
         // A copy, because the key may share the memory of a whole log entry.
         const to = new Uint8Array(key);
         this.#put({ from, to, keys, digest });
@@ -145,8 +155,8 @@ export class RangeDigests {
   }
 }
 
-function merge(entries: readonly Fingerprinted[], changes: readonly EntryChange[]): Fingerprinted[] {
-  const merged: Fingerprinted[] = [];
+function merge(entries: readonly FingerprintedEntry[], changes: readonly EntryChange[]): FingerprintedEntry[] {
+  const merged: FingerprintedEntry[] = [];
   let at = 0;
   for (const { key, after } of changes) {
     for (let entry = entries[at]; entry !== undefined; entry = entries[++at]) {

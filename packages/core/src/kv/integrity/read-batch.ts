@@ -7,7 +7,7 @@ export const ENTRY_BYTES = 64;
 export interface Batch {
   readonly entries: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
   readonly sizeBytes: number;
-  /** Where to continue; null: the range has no more entries. */
+  /** Where to continue, or null if the range has no more entries. */
   readonly next: Uint8Array | null;
 }
 

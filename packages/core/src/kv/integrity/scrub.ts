@@ -18,7 +18,7 @@ export class Scrub {
   readonly #open: (name: string) => VerifiedTree;
   #tree = 0;
   #tally = new Tally();
-  /** The tally after the transaction in progress; null: there is none. */
+  /** The tally after the transaction in progress, or null if there is none. */
   #tallyAfterCommit: Tally | null = null;
 
   constructor(trees: readonly string[], open: (name: string) => VerifiedTree) {

@@ -14,7 +14,7 @@ const TRAILER_BYTES = 8 + MAGIC.length;
 
 /** A position in the sequence of all trees. Entries before it have checksums, and the others have none. */
 export interface Watermark {
-  /** Index of a tree; the number of trees: all entries have checksums. */
+  /** Index of a tree. It equals the number of trees once all entries have checksums. */
   readonly tree: number;
   readonly key: Uint8Array;
 }

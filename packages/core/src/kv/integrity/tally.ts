@@ -8,9 +8,9 @@ import { successor } from '../bounds.ts';
 /** What a transaction does to one key. */
 export interface EntryChange {
   readonly key: Uint8Array;
-  /** 1: the key is added; -1: it is deleted. */
+  /** 1 if the key is added, -1 if it is deleted, otherwise 0. */
   readonly addedKeys: number;
-  /** The entry's fingerprints; null: it does not exist, or has no checksum. */
+  /** The entry's fingerprint before and after the change; null if it does not exist or has no checksum. */
   readonly before: number | null;
   readonly after: number | null;
 }
@@ -28,11 +28,11 @@ function mix(fingerprint: number | null): number {
   return twice ^ (twice >>> 16);
 }
 
-/** The number and the digest of a tree's entries up to a cursor. */
+/** The count and the digest of a tree's entries up to a cursor. */
 export class Tally {
   keys = 0;
   digest = 0;
-  /** The last key that was counted; empty: none. */
+  /** The last key that was counted, or empty. */
   #last: Uint8Array = EMPTY_BYTES;
 
   /** Where to continue reading. */

@@ -16,7 +16,7 @@ import { corruptStore, isCorruptStore } from './damage.ts';
 import { type EntryFormat, fingerprintOf, storedChecksum } from './entry-format.ts';
 import type { EntryIndex } from './entry-index.ts';
 import type { KeyHash } from './key-hash.ts';
-import type { Bucket, Fingerprinted, RangeDigests } from './range-digests.ts';
+import type { Bucket, FingerprintedEntry, RangeDigests } from './range-digests.ts';
 import { ENTRY_BYTES } from './read-batch.ts';
 import { Tally, updateDigest } from './tally.ts';
 
@@ -30,9 +30,11 @@ export interface TreeContext {
   /** Whether a key's value can be replaced by another one. */
   readonly isMutable: boolean;
   readonly digest: number;
-  /** Returns the complete index with the keys of exactly this version of the tree; null: there is none. */
+  /** Returns the complete index with the keys of exactly this version of the tree, or null if there is none. */
   readonly index: () => EntryIndex | null;
-  /** Returns the complete digests of this version's ranges, also after later transactions; null: there are none. */
+  /**
+   * Returns the complete digests of this version's ranges, also after later transactions, or null if there are none.
+   */
   readonly ranges: () => RangeDigests | null;
   readonly onDamage: (error: PolderError) => void;
 }
@@ -43,7 +45,7 @@ export interface TallyStep {
   readonly isComplete: boolean;
 }
 
-/** Two adjacent keys; null: the start or the end of the tree. */
+/** Two adjacent keys. Null stands for the start or the end of the tree. */
 interface Gap {
   readonly before: Uint8Array | null;
   readonly after: Uint8Array | null;
@@ -55,8 +57,8 @@ export class VerifiedTree implements Tree {
   readonly #verifiesGaps: boolean;
   /** The last verified gap. It stays empty, because the tree is immutable, and new keys often follow each other. */
   #gap: Gap | null = null;
-  /** What consecutive scans have read since one began at the first key. */
-  #scanned: Tally | null = null;
+  /** The tally of consecutive scans that started at the first key. */
+  #scanTally: Tally | null = null;
   #buckets: BucketReader | null = null;
   #isSnapshot = false;
 
@@ -81,15 +83,15 @@ export class VerifiedTree implements Tree {
       const stored = this.#tree.get(key);
       if (stored !== undefined) return this.#decode(key, stored, hash);
       // The index has the key's hash, so the entry is hidden unless hashes collide.
-      if (buckets !== null && buckets.get(key) !== undefined) throw this.#damage('a search misses an existing key');
-      if (this.#context.isReferenced) throw this.#damage('a value is missing');
+      if (buckets !== null && buckets.get(key) !== undefined) throw this.#damageError('a search misses an existing key');
+      if (this.#context.isReferenced) throw this.#damageError('a value is missing');
       if (!this.#verifiesGaps) return undefined;
       const gap = this.#gapAt(key);
-      if (!isInside(gap, key)) throw this.#damage('a search misses an existing key');
+      if (!isInside(gap, key)) throw this.#damageError('a search misses an existing key');
       this.#gap = gap;
       return undefined;
     } catch (error) {
-      throw this.#reported(error);
+      throw this.#reportIfDamage(error);
     }
   }
 
@@ -105,8 +107,8 @@ export class VerifiedTree implements Tree {
     const buckets = this.#bucketReader();
     if (buckets !== null) return this.#guard(() => buckets.scan({ from, to }, visit));
     this.#guard(() => {
-      if (from.length === 0) this.#scanned = new Tally();
-      const tally = this.#scanned;
+      if (from.length === 0) this.#scanTally = new Tally();
+      const tally = this.#scanTally;
       const isConsecutive = tally !== null && compareBytes(from, tally.next) <= 0;
       const end = this.#verifiesGaps ? null : to;
       if (this.#verifiesGaps) this.#keyBefore(from);
@@ -119,7 +121,7 @@ export class VerifiedTree implements Tree {
   }
 
   /** Adds about `maxBytes` of entries to a tally, which may have begun on an older version of the tree. */
-  advance(tally: Tally, maxBytes: number, visit?: (entry: Fingerprinted) => void): TallyStep {
+  advance(tally: Tally, maxBytes: number, visit?: (entry: FingerprintedEntry) => void): TallyStep {
     return this.#guard(() => {
       let sizeBytes = 0;
       const isComplete = this.#ascend(tally.next, null, (key, value, stored) => {
@@ -141,15 +143,15 @@ export class VerifiedTree implements Tree {
       let digest = 0;
       this.#tree.scan(bucket.from, bucket.to, (key, stored) => {
         const previous = entries.at(-1)?.key;
-        if (previous !== undefined && compareBytes(previous, key) >= 0) throw this.#damage('keys are out of order');
+        if (previous !== undefined && compareBytes(previous, key) >= 0) throw this.#damageError('keys are out of order');
         const [value, fingerprint] = [this.#verifyChecksum(key, stored), this.#fingerprint(key, stored)];
         entries.push({ key, value, fingerprint, valueBytes: value.length });
         digest = updateDigest(digest, null, fingerprint);
         return true;
       });
       if (entries.length !== bucket.keys)
-        throw this.#damage(`a range has ${entries.length} keys instead of ${bucket.keys}`);
-      if (digest !== bucket.digest) throw this.#damage('a range does not match its digest');
+        throw this.#damageError(`a range has ${entries.length} keys instead of ${bucket.keys}`);
+      if (digest !== bucket.digest) throw this.#damageError('a range does not match its digest');
       return entries;
     });
   }
@@ -185,7 +187,7 @@ export class VerifiedTree implements Tree {
     if (!this.#verifiesGaps) return next;
     return this.#guard(() => {
       const isRight = next === null ? this.count(from, to) <= keys : isSame(this.#keyFrom(next), next);
-      if (!isRight) throw this.#damage('keys are out of order');
+      if (!isRight) throw this.#damageError('keys are out of order');
       if (next !== null) this.#verifyCount(from, next, keys);
       return next;
     });
@@ -215,7 +217,7 @@ export class VerifiedTree implements Tree {
 
   /** A snapshot that has begun a tally of the whole tree continues without buckets, because only its end vouches for what was read. */
   #bucketReader(): BucketReader | null {
-    if (this.#buckets !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanned !== null))
+    if (this.#buckets !== null || !this.#verifiesGaps || (this.#isSnapshot && this.#scanTally !== null))
       return this.#buckets;
     const ranges = this.#context.ranges();
     if (ranges !== null) this.#buckets = new BucketReader(ranges, (bucket) => this.readBucket(bucket));
@@ -223,8 +225,8 @@ export class VerifiedTree implements Tree {
   }
 
   #verifyTally({ keys, digest }: Tally): void {
-    if (keys !== this.size) throw this.#damage(`there are ${keys} keys instead of ${this.size}`);
-    if (digest !== this.#context.digest) throw this.#damage('the entries do not match their digest');
+    if (keys !== this.size) throw this.#damageError(`there are ${keys} keys instead of ${this.size}`);
+    if (digest !== this.#context.digest) throw this.#damageError('the entries do not match their digest');
   }
 
   #fingerprint(key: Uint8Array, stored: Uint8Array): number | null {
@@ -234,10 +236,10 @@ export class VerifiedTree implements Tree {
   #verifyCount(from: Uint8Array, to: Uint8Array | null, count: number): void {
     const first = this.#gapAt(from).after;
     const isEmpty = first === null || !isBelow(first, to);
-    if (isEmpty !== (count === 0)) throw this.#damage('keys are out of order');
+    if (isEmpty !== (count === 0)) throw this.#damageError('keys are out of order');
     if (isEmpty) return;
     const last = to === null ? this.#keyBefore(null) : this.#gapAt(to).before;
-    if (!isSame(last, this.#tree.skip(from, null, count - 1))) throw this.#damage('keys are out of order');
+    if (!isSame(last, this.#tree.skip(from, null, count - 1))) throw this.#damageError('keys are out of order');
   }
 
   #gapAt(key: Uint8Array): Gap {
@@ -273,7 +275,7 @@ export class VerifiedTree implements Tree {
     let continues = true;
     this.#tree.scan(from, to, (key, stored) => {
       const isInOrder = previous === null ? compareBytes(from, key) <= 0 : compareBytes(previous, key) < 0;
-      if (!isInOrder) throw this.#damage('keys are out of order');
+      if (!isInOrder) throw this.#damageError('keys are out of order');
       previous = key;
       continues = visit(key, this.#decode(key, stored), stored);
       return continues;
@@ -284,7 +286,7 @@ export class VerifiedTree implements Tree {
   #descend(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     let previous = to;
     this.#tree.scanBackward(from, to, (key, stored) => {
-      if (!isBelow(key, previous)) throw this.#damage('keys are out of order');
+      if (!isBelow(key, previous)) throw this.#damageError('keys are out of order');
       previous = key;
       return visit(key, this.#decode(key, stored));
     });
@@ -294,17 +296,17 @@ export class VerifiedTree implements Tree {
     const value = this.#verifyChecksum(key, stored);
     const index = this.#context.index();
     if (index?.has(hash ?? index.hash(key), storedChecksum(stored)) === false)
-      throw this.#damage('an entry is outdated');
+      throw this.#damageError('an entry is outdated');
     return value;
   }
 
   #verifyChecksum(key: Uint8Array, stored: Uint8Array): Uint8Array {
     const value = this.#context.format.decode(key, stored);
-    if (value === null) throw this.#damage('an entry fails its checksum');
+    if (value === null) throw this.#damageError('an entry fails its checksum');
     return value;
   }
 
-  #damage(evidence: string): PolderError {
+  #damageError(evidence: string): PolderError {
     return corruptStore(this.#context.store, `${evidence} in the tree "${this.#context.name}"`);
   }
 
@@ -312,11 +314,11 @@ export class VerifiedTree implements Tree {
     try {
       return read();
     } catch (error) {
-      throw this.#reported(error);
+      throw this.#reportIfDamage(error);
     }
   }
 
-  #reported(error: unknown): unknown {
+  #reportIfDamage(error: unknown): unknown {
     if (isCorruptStore(error)) this.#context.onDamage(error);
     return error;
   }

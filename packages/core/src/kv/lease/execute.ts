@@ -56,7 +56,7 @@ function revoke(state: State, request: LeaseRevokeRequest, at: Position): KvResu
 /** Returns undefined if there is no lease to revoke. */
 export function leaseToRevoke({ leases }: State, { id, expired }: LeaseRevokeRequest, at: Position): Lease | undefined {
   const lease = leases.get(id);
-  return lease === undefined || (expired !== undefined && !stillHolds(expired, lease, at)) ? undefined : lease;
+  return lease === undefined || (expired !== undefined && !isExpiryValid(expired, lease, at)) ? undefined : lease;
 }
 
 /** Removes a lease whose keys are deleted. */
@@ -72,7 +72,7 @@ export function endLease({ store, leases }: State, { id, expired }: LeaseRevokeR
  * Whether a leader's report that a lease has expired is still valid. It applies to one grant, and only during that
  * leader's term: the next leader resets the TTL, and may have told a client that the lease is alive.
  */
-function stillHolds(
+function isExpiryValid(
   { grantedAt, term }: NonNullable<LeaseRevokeRequest['expired']>,
   lease: Lease,
   at: Position,

@@ -28,20 +28,20 @@ test('finds out whether a set of keys contains all keys of a lease (AU7)', () =>
   expect(Math.min(seen.true, seen.false)).toBeGreaterThan(50);
 });
 
-test('a check of a lease with many keys looks at only a few of them', () => {
+test('a check of a lease with many keys scans only a few of them', () => {
   const stores = leaseStoresInMemory();
   const table = new LeaseTable(stores);
   for (let i = 0; i < 10_000; i++) table.moveKey(utf8(`a/${i}`), NO_LEASE, 1n);
-  let looks = 0;
+  let visits = 0;
   const { leased } = stores;
   const scan = leased.scan.bind(leased);
   leased.scan = (from, to, visit) =>
     scan(from, to, (key, value) => {
-      looks++;
+      visits++;
       return visit(key, value);
     });
   const keys = new KeyIntervals();
   keys.add(utf8('a/'), utf8('a0'));
   expect(table.hasKeysOnlyIn(keys, 1n)).toBe(true);
-  expect(looks).toBeLessThan(5);
+  expect(visits).toBeLessThan(5);
 });

@@ -32,7 +32,7 @@ export const LEASES: ValueCodec<Lease> = {
   sizeOf: () => LEASE_BYTES,
 };
 
-/** The tree's key contains everything. */
+/** These entries have empty values, because the tree key holds both the lease id and the key. */
 export const LEASED_KEYS: ValueCodec<Uint8Array> = {
   encode: () => EMPTY_BYTES,
   decode: (treeKey) => treeKey.subarray(LEASE_ID_BYTES),
@@ -76,8 +76,8 @@ export class LeaseTable {
   /** Returns up to `maxCount` of the lease's keys in order, starting at `from`. */
   keysOf(id: LeaseId, from: Uint8Array = EMPTY_BYTES, maxCount = Number.POSITIVE_INFINITY): Uint8Array[] {
     const keys: Uint8Array[] = [];
-    const end = afterAll(leaseIdBytes(id));
-    this.#stores.leased.scan(treeKeyOf(id, from), end, (_, key) => keys.push(key) < maxCount);
+    const end = prefixEnd(leaseIdBytes(id));
+    this.#stores.leased.scan(leasedKey(id, from), end, (_, key) => keys.push(key) < maxCount);
     return keys;
   }
 
@@ -107,12 +107,12 @@ export class LeaseTable {
     assert(this.#stores.leases.delete(leaseIdBytes(id)), 'only existing leases are removed');
   }
 
-  /** Changes a key's lease. `NO_LEASE`: none. */
+  /** Moves a key from one lease to another. Either may be `NO_LEASE`. */
   moveKey(key: Uint8Array, from: LeaseId, to: LeaseId): void {
     if (from === to) return;
-    if (from !== NO_LEASE) this.#stores.leased.remove(treeKeyOf(from, key));
+    if (from !== NO_LEASE) this.#stores.leased.remove(leasedKey(from, key));
     if (to === NO_LEASE) return;
-    const bytes = treeKeyOf(to, key);
+    const bytes = leasedKey(to, key);
     this.#stores.leased.put(bytes, bytes.subarray(LEASE_ID_BYTES));
   }
 
@@ -127,7 +127,10 @@ export class LeaseTable {
     return new LeaseTable({ leases: leases.snapshot(), leased: leased.snapshot() });
   }
 
-  /** Returns a copy in which keys can be moved. If this table does not change meanwhile, `join` takes that over. */
+  /**
+   * Returns a copy in which keys can be moved. If this table does not change meanwhile, `join` adopts the copy's
+   * changes.
+   */
   fork(): LeaseTable {
     return new LeaseTable({ leases: this.#stores.leases.fork(), leased: this.#stores.leased.fork() });
   }
@@ -147,15 +150,15 @@ export class LeaseTable {
   }
 }
 
-function treeKeyOf(id: LeaseId, key: Uint8Array): Uint8Array {
+function leasedKey(id: LeaseId, key: Uint8Array): Uint8Array {
   const bytes = smallBytes(LEASE_ID_BYTES + key.length);
   bytes.set(leaseIdBytes(id));
   bytes.set(key, LEASE_ID_BYTES);
   return bytes;
 }
 
-/** Returns the lowest bytes above all that start with `prefix`; null: there are none. */
-function afterAll(prefix: Uint8Array): Uint8Array | null {
+/** Returns the lowest key above all keys that start with `prefix`, or null if there is none. */
+function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   const end = prefix.slice();
   for (let at = end.length - 1; at >= 0; at--) {
     end[at] = ((end[at] as number) + 1) & 0xff;

@@ -16,7 +16,7 @@ export interface Lease {
   readonly grantedAt: number;
 }
 
-/** Converts ids. A DataView of each id's own bytes would take longer than everything else that is done with them. */
+/** A shared scratch buffer for converting ids, because creating a DataView per id would dominate the cost. */
 const ID_BYTES = new Uint8Array(LEASE_ID_BYTES);
 const ID_VIEW = new DataView(ID_BYTES.buffer);
 

@@ -11,7 +11,7 @@ const A = 2n ** 62n + 1n;
 const B = A + 1n;
 const error = (code: string) => ({ type: 'error', code });
 
-class Subject {
+class TestMachine {
   machine = new KvStateMachine();
   #sequence = 0;
 
@@ -38,10 +38,10 @@ class Subject {
   }
 }
 
-let subject: Subject;
+let subject: TestMachine;
 
 beforeEach(() => {
-  subject = new Subject();
+  subject = new TestMachine();
 });
 
 function grant(id: bigint, ttlSeconds = 10): KvResult {
@@ -126,7 +126,7 @@ describe('a lease', () => {
     expect(subject.machine.query(greater)).toMatchObject({ response: { succeeded: true } });
   });
 
-  test('that is unknown, already exists, has no id or lasts too long is rejected with etcd’s texts, and nothing changes (LE3)', () => {
+  test('that is unknown, already exists, has no id or too long a TTL is rejected with etcd’s errors (LE3)', () => {
     grant(A);
     const before = subject.bytes();
     expect(put('a', { lease: B })).toEqual(error('leaseNotFound'));
@@ -134,21 +134,21 @@ describe('a lease', () => {
     expect(grant(A)).toEqual(error('leaseExists'));
     expect(grant(0n)).toEqual(error('leaseNotFound'));
     expect(grant(B, 9_000_000_001)).toEqual(error('leaseTtlTooLarge'));
-    const copy = new Subject();
+    const copy = new TestMachine();
     copy.machine.load(new ByteReader(before));
     expect([subject.machine.revision(), subject.machine.leaseCount()]).toEqual([1, 1]);
     expect(KV_ERRORS.leaseExists).toEqual({ grpc: 9, text: 'etcdserver: lease already exists' });
     expect(KV_ERRORS.leaseTtlTooLarge).toEqual({ grpc: 11, text: 'etcdserver: too large lease TTL' });
   });
 
-  test('that has expired is revoked only in the term and for the grant in which its time was measured (LE4)', () => {
+  test('expires only if the revocation matches the current term and grant (LE4)', () => {
     subject.apply({ type: 'leaseGrant', id: A, ttlSeconds: 2 }, 3);
     put('a', { lease: A });
     const expire = (grantedAt: number, term: number, inTerm: number) =>
       subject.apply({ type: 'leaseRevoke', id: A, expired: { grantedAt, term } }, inTerm);
-    // The next leader has restarted the lease's time.
+    // The next leader has reset the lease's TTL.
     expect(expire(1, 3, 4)).toEqual(error('leaseNotFound'));
-    // This is a new lease with an earlier id.
+    // The same id now belongs to a different grant.
     expect(expire(99, 4, 4)).toEqual(error('leaseNotFound'));
     expect(leaseOf('a')).toBe(A);
     expect(expire(1, 4, 4)).toMatchObject({ response: { expired: true } });
@@ -190,7 +190,7 @@ const steps = fc.array(
 test('leases and their keys are always the same as in a simple model, even after a reload (LE2, LE5, K11)', () => {
   fc.assert(
     fc.property(steps, (list) => {
-      subject = new Subject();
+      subject = new TestMachine();
       const leases = new Set<bigint>();
       const keys = new Map<string, bigint>();
       for (const step of list) {

@@ -30,74 +30,74 @@ function grant(nowUs: number, id: bigint, ttlSeconds: number): void {
   apply(nowUs, { type: 'leaseGrant', id, ttlSeconds });
 }
 
-/** Returns what the lessor proposes in a turn at that time. */
-function turn(nowUs: number, status: typeof LEADER | typeof FOLLOWER = LEADER): KvRequest[] {
+/** Runs one lessor iteration at that time, and returns what it proposes. */
+function tick(nowUs: number, status: typeof LEADER | typeof FOLLOWER = LEADER): KvRequest[] {
   return lessor.onTurn(nowUs, status, machine).map((command) => decodeKvRequest(command));
 }
 
 describe('a lessor', () => {
-  test('proposes to revoke a lease only after its whole time (LE6)', () => {
-    turn(0);
+  test('proposes to revoke a lease only after its full TTL (LE6)', () => {
+    tick(0);
     grant(SECOND, 7n, 10);
     expect(lessor.dueUs).toBe(11 * SECOND);
-    expect(turn(11 * SECOND - 1)).toEqual([]);
-    expect(turn(11 * SECOND)).toEqual([{ type: 'leaseRevoke', id: 7n, expired: { grantedAt: 1, term: 3 } }]);
+    expect(tick(11 * SECOND - 1)).toEqual([]);
+    expect(tick(11 * SECOND)).toEqual([{ type: 'leaseRevoke', id: 7n, expired: { grantedAt: 1, term: 3 } }]);
   });
 
-  test('restarts a lease’s time with each keep-alive (LE6)', () => {
-    turn(0);
+  test('resets a lease’s TTL with each keep-alive (LE6)', () => {
+    tick(0);
     grant(0, 7n, 10);
     expect(lessor.renew(9 * SECOND, 7n)).toBe(true);
     expect(lessor.remainingUs(10 * SECOND, 7n)).toBe(9 * SECOND);
-    expect(turn(10 * SECOND)).toEqual([]);
+    expect(tick(10 * SECOND)).toEqual([]);
     expect(lessor.dueUs).toBe(19 * SECOND);
-    expect(turn(19 * SECOND)).toHaveLength(1);
+    expect(tick(19 * SECOND)).toHaveLength(1);
     expect(lessor.renew(19 * SECOND, 7n)).toBe(false);
     expect(lessor.remainingUs(19 * SECOND, 7n)).toBe(0);
   });
 
-  test('does nothing at a member that does not lead, and restarts all leases at a new leader (LE7)', () => {
+  test('does nothing at a member that does not lead, and resets all TTLs at a new leader (LE7)', () => {
     grant(0, 7n, 10);
     expect(lessor.dueUs).toBe(Number.POSITIVE_INFINITY);
-    expect(turn(60 * SECOND, FOLLOWER)).toEqual([]);
+    expect(tick(60 * SECOND, FOLLOWER)).toEqual([]);
     expect([lessor.leads, lessor.renew(60 * SECOND, 7n)]).toEqual([false, false]);
-    expect(turn(60 * SECOND)).toEqual([]);
+    expect(tick(60 * SECOND)).toEqual([]);
     expect(lessor.remainingUs(60 * SECOND, 7n)).toBe(10 * SECOND);
     // A new term means that another member may have led in between.
     expect(lessor.onTurn(69 * SECOND, { role: 'leader', term: 5 }, machine)).toEqual([]);
     expect(lessor.remainingUs(69 * SECOND, 7n)).toBe(10 * SECOND);
-    turn(70 * SECOND, FOLLOWER);
+    tick(70 * SECOND, FOLLOWER);
     expect(lessor.dueUs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('proposes a revocation again until the lease is gone (LE8)', () => {
-    turn(0);
+  test('retries a revocation until the lease is gone (LE8)', () => {
+    tick(0);
     grant(0, 7n, 2);
-    expect(turn(2 * SECOND)).toHaveLength(1);
-    expect(turn(4 * SECOND)).toEqual([]);
-    const [again] = turn(5 * SECOND);
+    expect(tick(2 * SECOND)).toHaveLength(1);
+    expect(tick(4 * SECOND)).toEqual([]);
+    const [again] = tick(5 * SECOND);
     expect(again).toMatchObject({ type: 'leaseRevoke', id: 7n });
     apply(5 * SECOND, again as KvRequest);
     expect(machine.leaseCount()).toBe(0);
-    expect(turn(60 * SECOND)).toEqual([]);
+    expect(tick(60 * SECOND)).toEqual([]);
     expect(lessor.dueUs).toBe(Number.POSITIVE_INFINITY);
     expect(lessor.counts).toEqual({ granted: 1, revoked: 1, expired: 1, renewed: 0 });
   });
 
-  test('limits the number of revocations at a time (LE8)', () => {
-    turn(0);
+  test('limits the number of revocations per check (LE8)', () => {
+    tick(0);
     for (let id = 1; id <= REVOCATIONS_MAX + 1; id++) grant(0, BigInt(id), 2);
-    expect(turn(2 * SECOND)).toHaveLength(REVOCATIONS_MAX);
-    expect(turn(2 * SECOND + 1)).toEqual([]);
+    expect(tick(2 * SECOND)).toHaveLength(REVOCATIONS_MAX);
+    expect(tick(2 * SECOND + 1)).toEqual([]);
     expect(lessor.dueUs).toBe(2.5 * SECOND);
-    expect(turn(2.5 * SECOND)).toHaveLength(1);
+    expect(tick(2.5 * SECOND)).toHaveLength(1);
   });
 
   test('continues unchanged after it was saved and loaded (LE6)', () => {
-    turn(0);
+    tick(0);
     grant(0, 7n, 2);
     grant(0, 8n, 4);
-    turn(2 * SECOND);
+    tick(2 * SECOND);
     const writer = new ByteWriter();
     lessor.save(writer);
     lessor = new Lessor();
@@ -105,6 +105,6 @@ describe('a lessor', () => {
     lessor.load(reader);
     reader.end();
     expect([lessor.leads, lessor.dueUs, lessor.remainingUs(3 * SECOND, 8n)]).toEqual([true, 4 * SECOND, SECOND]);
-    expect(turn(4 * SECOND)).toMatchObject([{ id: 8n }]);
+    expect(tick(4 * SECOND)).toMatchObject([{ id: 8n }]);
   });
 });

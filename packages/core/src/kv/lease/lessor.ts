@@ -18,7 +18,7 @@ import { encodeKvRequest } from '../codec.ts';
 import type { KvRequest, KvResult, LeaseRevokeRequest } from '../request.ts';
 import { LEASE, type Lease, type LeaseId } from './lease.ts';
 
-/** Replaced only by the zoo. */
+/** Only the zoo replaces these, to inject bugs. */
 export interface LessorRules {
   /** Returns the request that revokes an expired lease. `term` is the leader's term. */
   readonly revocation: (lease: Lease, term: number) => LeaseRevokeRequest;
@@ -39,19 +39,19 @@ export const REVOCATIONS_MAX = 500;
 /** Time after which a revocation without effect is proposed again, because it was lost. */
 const RETRY_US = 3_000_000;
 
-interface Running {
+interface LeaseTimer {
   readonly lease: Lease;
-  /** When the lease expires. After that: when its revocation is proposed again. */
+  /** When the lease expires, or, once it has expired, when its revocation is retried. */
   deadlineUs: number;
   hasExpired: boolean;
 }
 
-const RUNNING = record<Running>({ lease: LEASE, deadlineUs: varint, hasExpired: bool });
+const LEASE_TIMER = record<LeaseTimer>({ lease: LEASE, deadlineUs: varint, hasExpired: bool });
 const NEVER = Number.POSITIVE_INFINITY;
 
 type State = Pick<StateMachine<KvResult, KvRequest, KvResult>, 'query'>;
 
-const NOTHING: readonly Uint8Array[] = [];
+const NO_COMMANDS: readonly Uint8Array[] = [];
 
 /** Counters since the process started. */
 export interface LeaseCounts {
@@ -66,11 +66,11 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   /** Not part of the saved state. */
   readonly counts: LeaseCounts = { granted: 0, revoked: 0, expired: 0, renewed: 0 };
   readonly #rules: LessorRules;
-  /** The term in which this member leads; 0: it does not lead. */
+  /** The term in which this member leads, or 0 if it does not lead. */
   #term = 0;
-  #leases = new Map<LeaseId, Running>();
+  #leases = new Map<LeaseId, LeaseTimer>();
   #checkUs = NEVER;
-  /** Total time in which renewals could not be served. Deadlines and `#checkUs` are on a clock that is behind by this much. */
+  /** Total time in which renewals could not be served. Deadlines and `#checkUs` use a clock that excludes it. */
   #unservedUs = 0;
 
   constructor(rules: LessorRules = LESSOR_RULES) {
@@ -88,9 +88,9 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   }
 
   onTurn(nowUs: number, { role, term }: Pick<ReplicaStatus, 'role' | 'term'>, state: State): readonly Uint8Array[] {
-    const leads = role === 'leader' ? term : 0;
-    if (leads !== this.#term) this.#onLeadershipChange(nowUs, leads, state);
-    return nowUs < this.dueUs ? NOTHING : this.#check(nowUs - this.#unservedUs);
+    const leaderTerm = role === 'leader' ? term : 0;
+    if (leaderTerm !== this.#term) this.#onLeadershipChange(nowUs, leaderTerm, state);
+    return nowUs < this.dueUs ? NO_COMMANDS : this.#check(nowUs - this.#unservedUs);
   }
 
   onUnserved(nowUs: number, durationUs: number): void {
@@ -119,24 +119,24 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
    * may have revoked the lease long ago.
    */
   renew(nowUs: number, id: LeaseId): boolean {
-    const running = this.#leases.get(id);
-    if (running === undefined || running.hasExpired) return false;
-    running.deadlineUs = deadlineOf(nowUs - this.#unservedUs, running.lease);
+    const timer = this.#leases.get(id);
+    if (timer === undefined || timer.hasExpired) return false;
+    timer.deadlineUs = deadlineOf(nowUs - this.#unservedUs, timer.lease);
     this.counts.renewed++;
     return true;
   }
 
-  /** Returns the remaining time; 0: the lease has expired. */
+  /** Returns the remaining time, or 0 if the lease has expired. */
   remainingUs(nowUs: number, id: LeaseId): number {
-    const running = this.#leases.get(id);
-    return running === undefined || running.hasExpired ? 0 : Math.max(0, running.deadlineUs + this.#unservedUs - nowUs);
+    const timer = this.#leases.get(id);
+    return timer === undefined || timer.hasExpired ? 0 : Math.max(0, timer.deadlineUs + this.#unservedUs - nowUs);
   }
 
   archive(field: Archive): void {
     this.#term = field(varint, this.#term);
     this.#unservedUs = field(varint, this.#unservedUs);
     this.#leases = field(
-      mapBy(({ lease }) => lease.id, RUNNING),
+      mapBy(({ lease }) => lease.id, LEASE_TIMER),
       this.#leases,
     );
     this.#checkUs = field(orNull(varint), Number.isFinite(this.#checkUs) ? this.#checkUs : null) ?? NEVER;
@@ -161,13 +161,13 @@ export class Lessor extends Archived implements Timekeeper<KvResult, KvRequest, 
   #check(nowUs: number): readonly Uint8Array[] {
     const commands: Uint8Array[] = [];
     let nextUs = NEVER;
-    for (const running of this.#leases.values()) {
-      if (running.deadlineUs <= nowUs && commands.length < REVOCATIONS_MAX) {
-        running.hasExpired = true;
-        running.deadlineUs = nowUs + RETRY_US;
-        commands.push(encodeKvRequest(this.#rules.revocation(running.lease, this.#term)));
+    for (const timer of this.#leases.values()) {
+      if (timer.deadlineUs <= nowUs && commands.length < REVOCATIONS_MAX) {
+        timer.hasExpired = true;
+        timer.deadlineUs = nowUs + RETRY_US;
+        commands.push(encodeKvRequest(this.#rules.revocation(timer.lease, this.#term)));
       }
-      nextUs = Math.min(nextUs, running.deadlineUs);
+      nextUs = Math.min(nextUs, timer.deadlineUs);
     }
     this.#checkUs = Math.max(nextUs, nowUs + CHECK_US);
     return commands;

@@ -13,7 +13,7 @@ export interface HistoryLimits {
   readonly keysBytes: number;
 }
 
-/** A ring: new changes replace the oldest ones. A change has the same number as long as it is listed. */
+/** A ring buffer in which new changes evict the oldest. Each change keeps its sequence number until it is evicted. */
 export class ChangeHistory {
   readonly #keys: Uint8Array;
   readonly #starts: Uint32Array;
@@ -21,9 +21,9 @@ export class ChangeHistory {
   readonly #revisions: Float64Array;
   readonly #subs: Uint32Array;
   #keysEnd = 0;
-  /** Number of the oldest change. */
+  /** Sequence number of the oldest change. */
   #first = 0;
-  /** Number of the next change. */
+  /** Sequence number of the next change. */
   #end = 0;
   #from = 0;
   #through = -1;
@@ -37,7 +37,7 @@ export class ChangeHistory {
     this.#subs = new Uint32Array(changes);
   }
 
-  /** Appends all changes of revisions [from, through]. If some before them are unknown, the older ones are forgotten. */
+  /** Appends all changes of revisions [from, through]. After a gap in the revisions, the older changes are dropped. */
   add(versions: readonly Version[], from: number, through: number): void {
     if (from !== this.#through + 1) this.#restart(from);
     for (const version of versions) this.#append(version);
@@ -45,8 +45,8 @@ export class ChangeHistory {
   }
 
   /**
-   * Returns the number of the first change from revision `from` on. null: some of the changes up to revision `through`
-   * are not listed.
+   * Returns the sequence number of the first change at or after revision `from`, or null if the history does not cover
+   * [from, through].
    */
   find(from: number, through: number): number | null {
     if (from < this.#from || through > this.#through) return null;
@@ -59,14 +59,14 @@ export class ChangeHistory {
     return low;
   }
 
-  /** Returns how many changes follow the one with this number. */
+  /** Returns the number of changes from this sequence number on. */
   countFrom(number: number): number {
     return this.#end - number;
   }
 
   /**
-   * Visits those of the next `maxCount` changes that concern `keys`, up to revision `through`. Returns the number of the
-   * change at which to continue, `done` if there are no more, or `lost` if they are no longer listed.
+   * Scans the next `maxCount` changes up to revision `through`, and visits those within `keys`. Returns the sequence
+   * number at which to continue, `done` if there are no more, or `lost` if they have been evicted.
    */
   read(
     number: number,
@@ -103,7 +103,7 @@ export class ChangeHistory {
     this.#keysEnd += key.length;
   }
 
-  /** Drops the changes whose keys are where the next one is written. Returns false if that is too long for the ring. */
+  /** Evicts changes to make space for a key. Returns false if the key is larger than the ring buffer. */
   #makeRoom(length: number): boolean {
     if (length > this.#keys.length) return false;
     if (this.#keysEnd + length > this.#keys.length) {

@@ -8,7 +8,7 @@ interface Change {
   readonly key: Uint8Array;
   /** The store's revision after this change. The changes of one transaction share it. */
   readonly revision: number;
-  /** The pair before the change; null: it did not exist, was not requested, or is compacted. */
+  /** The pair before the change, or null if it did not exist, was not requested, or is compacted. */
   readonly previous: KeyValue | null;
 }
 
@@ -16,9 +16,9 @@ export type WatchEvent =
   | (Change & { readonly type: 'put'; readonly kv: KeyValue })
   | (Change & { readonly type: 'delete' });
 
-export function eventOf(store: VersionedStore, version: Version, withPrevious: boolean): WatchEvent {
+export function toEvent(store: VersionedStore, version: Version, withPrevious: boolean): WatchEvent {
   const { key, modRevision: revision, createRevision, value } = version;
-  const previous = withPrevious && createRevision !== revision ? previousOf(store, version) : null;
+  const previous = withPrevious && createRevision !== revision ? findPrevious(store, version) : null;
   if (value === null) return { type: 'delete', key, revision, previous };
   return { type: 'put', key, revision, kv: keyValue(version, false), previous };
 }
@@ -31,7 +31,7 @@ export function sizeOfEvent(event: WatchEvent): number {
 }
 
 /** Returns the pair at the revision before the change, unless that is compacted, as etcd does. */
-function previousOf({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
+function findPrevious({ stores, compacted }: VersionedStore, { key, modRevision }: Version): KeyValue | null {
   if (modRevision - 1 < compacted) return null;
   // The previous version ended with this change, so it is in the generation of this revision.
   const generation = generationOf(modRevision);

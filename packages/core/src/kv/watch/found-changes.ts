@@ -7,13 +7,13 @@ export interface FoundChange {
   readonly revision: number;
   readonly sub: number;
   /**
-   * The generation of the past in which the version is. If it was the key's current version when it was found, it may
-   * be superseded by now: then it is in this generation or a later one.
+   * The generation that holds the version. A version that was current when it was found may have been superseded since,
+   * and is then in this generation or a later one.
    */
   readonly generation: number;
 }
 
-/** Number of revisions whose changes are sorted at once. */
+/** Number of revisions per block. */
 const BLOCK_REVISIONS = 16;
 /** Size of the arrays that contain the keys. The first is smaller, because most searches find little. */
 const KEYS_BYTES = { first: 256, next: 16 * 1024 };
@@ -24,14 +24,13 @@ interface Block {
 }
 
 /**
- * Changes that a search finds in any order, some of them twice, and that several watches read in the order in which
- * they happened. They are kept in blocks of some revisions. A block is sorted when it is first read, so that no single
- * step takes long.
+ * The results of a search. They arrive in any order, some twice, and several watches read them in revision order. They
+ * are kept in blocks of revisions, each sorted when it is first read, so that no single step takes long.
  */
 export class FoundChanges {
-  /** By the first revision of the block. */
+  /** Blocks by their first revision. */
   readonly #blocks = new Map<number, Block>();
-  /** The first revisions of all blocks in order; null: there are new ones. */
+  /** The first revisions of all blocks, sorted; null when that must be recomputed. */
   #order: Float64Array | null = null;
   #size = 0;
   /** Contains the latest keys, up to `#keysEnd`. */
@@ -96,8 +95,8 @@ export class FoundChanges {
   }
 
   #sort(block: Block): void {
-    const sorted = block.changes.sort(inOrder);
-    block.changes = sorted.filter((change, at) => at === 0 || inOrder(sorted[at - 1] as FoundChange, change) !== 0);
+    const sorted = block.changes.sort(compareChanges);
+    block.changes = sorted.filter((change, at) => at === 0 || compareChanges(sorted[at - 1] as FoundChange, change) !== 0);
     block.isSorted = true;
     this.#size -= sorted.length - block.changes.length;
   }
@@ -123,6 +122,6 @@ function firstNotBelow(numbers: Float64Array, bound: number): number {
   return low;
 }
 
-function inOrder(a: FoundChange, b: FoundChange): number {
+function compareChanges(a: FoundChange, b: FoundChange): number {
   return a.revision - b.revision || a.sub - b.sub;
 }

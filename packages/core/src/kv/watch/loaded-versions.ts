@@ -2,10 +2,10 @@ import type { Version } from '../version.ts';
 import type { FoundChange } from './found-changes.ts';
 import { type RecentLimits, sizeOfVersion } from './recent-changes.ts';
 
-/** Versions that one watch has read from the store and that others will need soon. */
+/** A cache of versions that one watch has read from the store and that others will need soon. */
 export class LoadedVersions {
   readonly #limits: RecentLimits;
-  /** When the younger half is full, it replaces the older one. */
+  /** Two generations: when the younger one is full, it replaces the older one. */
   #younger = new Map<FoundChange, Version>();
   #older: ReadonlyMap<FoundChange, Version> = new Map();
   #sizeBytes = 0;

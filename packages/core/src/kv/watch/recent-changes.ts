@@ -12,18 +12,18 @@ export interface RecentLimits {
 
 export class RecentChanges {
   readonly #limits: RecentLimits;
-  readonly #onForgotten: (versions: readonly Version[], from: number, through: number) => void;
+  readonly #onEvicted: (versions: readonly Version[], from: number, through: number) => void;
   #versions: Version[] = [];
   #sizeBytes = 0;
   #first = 1;
 
-  /** `onForgotten` receives all changes of the revisions that cease to be recent. */
+  /** `onEvicted` receives all changes of the revisions that are evicted. */
   constructor(
     limits: RecentLimits,
-    onForgotten: (versions: readonly Version[], from: number, through: number) => void,
+    onEvicted: (versions: readonly Version[], from: number, through: number) => void,
   ) {
     this.#limits = limits;
-    this.#onForgotten = onForgotten;
+    this.#onEvicted = onEvicted;
   }
 
   /** All changes from this revision on are here. */
@@ -35,10 +35,12 @@ export class RecentChanges {
     this.#versions.push(version);
     this.#sizeBytes += sizeOfVersion(version);
     const { changes, sizeBytes } = this.#limits;
-    if (this.#versions.length > changes || this.#sizeBytes > sizeBytes) this.#forgetHalf();
+    if (this.#versions.length > changes || this.#sizeBytes > sizeBytes) this.#evictHalf();
   }
 
-  /** Adds changes of one revision. If there are too many, they are left to a search, because adding them takes long. */
+  /**
+   * Adds the changes of one revision. A very large revision is skipped and left to a search, because adding it is slow.
+   */
   addAll(versions: readonly Version[]): void {
     const last = versions.at(-1);
     if (last === undefined || versions.length <= this.#limits.changes) {
@@ -47,7 +49,7 @@ export class RecentChanges {
     }
     const [earlier, from, through] = [this.#versions, this.#first, last.modRevision - 1];
     this.restart(last.modRevision);
-    if (from <= through) this.#onForgotten(earlier, from, through);
+    if (from <= through) this.#onEvicted(earlier, from, through);
   }
 
   /** Starts empty after this revision, because the changes up to it are unknown. */
@@ -69,19 +71,19 @@ export class RecentChanges {
     for (let at = low; at < this.#versions.length; at++) yield this.#versions[at] as Version;
   }
 
-  /** Removes half of the changes at once, so that the average cost of a change does not depend on their number. */
-  #forgetHalf(): void {
+  /** Evicts half of the changes in one go, which keeps the amortized cost per change constant. */
+  #evictHalf(): void {
     const half = Math.ceil(this.#versions.length / 2);
-    // The revision at this place may be incomplete, as its transaction may still change other keys.
+    // The revision at the midpoint may be incomplete, as its transaction may still change other keys.
     const { modRevision } = this.#versions[half] ?? (this.#versions[half - 1] as Version);
     let count = half;
     while (count > 0 && this.#versions[count - 1]?.modRevision === modRevision) count--;
     const isWhole = count > 0;
-    const forgotten = this.#versions.splice(0, isWhole ? count : half);
-    for (const version of forgotten) this.#sizeBytes -= sizeOfVersion(version);
+    const evicted = this.#versions.splice(0, isWhole ? count : half);
+    for (const version of evicted) this.#sizeBytes -= sizeOfVersion(version);
     const from = this.#first;
     this.#first = isWhole ? modRevision : modRevision + 1;
-    if (isWhole) this.#onForgotten(forgotten, from, modRevision - 1);
+    if (isWhole) this.#onEvicted(evicted, from, modRevision - 1);
   }
 }
 

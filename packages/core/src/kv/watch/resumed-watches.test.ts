@@ -18,14 +18,14 @@ function put(key: string, value: string): void {
 }
 
 /** Formats events like `3 a=x (was y)`. */
-function line({ revision, key, previous, ...event }: WatchEvent): string {
+function formatEvent({ revision, key, previous, ...event }: WatchEvent): string {
   const was = previous === null ? '' : ` (was ${text(previous.value)})`;
   return `${revision} ${text(key)}=${event.type === 'put' ? text(event.kv.value) : ''}${was}`;
 }
 
 describe('a history', () => {
   /** Writes 1,000 keys, then 300 of them again. Returns the events of the last 200 changes, and how many reads they need. */
-  function resumed(prepare: (watches: Watches) => void): { readonly events: string[]; readonly reads: number } {
+  function resumeWatch(prepare: (watches: Watches) => void): { readonly events: string[]; readonly reads: number } {
     const recent = { changes: 60, sizeBytes: 10_000 };
     const piece = { events: 50, sizeBytes: 10_000, searched: 20 };
     const watches = new Watches(machine, { recent, piece, places: { all: 5_000, each: 10 } });
@@ -43,19 +43,19 @@ describe('a history', () => {
     for (let reads = 1; ; reads++) {
       const news = watch.read();
       if (news.type !== 'events') throw new Error('nothing is compacted');
-      events.push(...news.events.map(line));
+      events.push(...news.events.map(formatEvent));
       if (!news.more) return { events, reads };
     }
   }
 
   it('lets a watch resume without reading all of its keys, even if there was no watch before (W11)', () => {
-    const { events, reads } = resumed((watches) => watches.keepHistory());
+    const { events, reads } = resumeWatch((watches) => watches.keepHistory());
     expect(events).toEqual(Array.from({ length: 200 }, (_, i) => `${1_102 + i} k${100 + i}=${1_100 + i}`));
     expect(reads).toBeLessThan(20);
   });
 
-  it('that is too short leaves the rest to a search of the store (W11)', () => {
-    const { events, reads } = resumed((watches) => watches.keepHistory({ changes: 100, keysBytes: 10_000 }));
+  it('falls back to a search of the store if it is too short (W11)', () => {
+    const { events, reads } = resumeWatch((watches) => watches.keepHistory({ changes: 100, keysBytes: 10_000 }));
     expect(events).toEqual(Array.from({ length: 200 }, (_, i) => `${1_102 + i} k${100 + i}=${1_100 + i}`));
     expect(reads).toBeGreaterThan(50);
   });
@@ -75,12 +75,12 @@ describe('watches of the same keys', () => {
     };
     eventsOf({});
     const events = eventsOf({});
-    expect(events.map(line)).toEqual(['3 b=2', '4 a=3']);
+    expect(events.map(formatEvent)).toEqual(['3 b=2', '4 a=3']);
     expect(eventsOf({})).toBe(events);
-    expect(eventsOf({ withPrevious: true }).map(line)).toEqual(['3 b=2', '4 a=3 (was 1)']);
+    expect(eventsOf({ withPrevious: true }).map(formatEvent)).toEqual(['3 b=2', '4 a=3 (was 1)']);
     expect(eventsOf({ without: ['put'] })).toEqual([]);
-    expect(eventsOf({ fromRevision: 4 }).map(line)).toEqual(['4 a=3']);
-    expect(eventsOf({}, 'b').map(line)).toEqual(['3 b=2']);
+    expect(eventsOf({ fromRevision: 4 }).map(formatEvent)).toEqual(['4 a=3']);
+    expect(eventsOf({}, 'b').map(formatEvent)).toEqual(['3 b=2']);
     const same = eventsOf({});
     put('a', '5');
     expect(eventsOf({})).not.toBe(same);

@@ -5,13 +5,13 @@ import { NO_LEASE } from '../lease/lease.ts';
 import { MemoryStore } from '../memory-store.ts';
 import type { Version } from '../version.ts';
 import { ChangeHistory } from './change-history.ts';
-import { LISTED_PER_VERSION, Search, versionAt } from './search.ts';
+import { HISTORY_ENTRIES_PER_VERSION, Search, loadVersion } from './search.ts';
 
 const ALL = { from: utf8('k'), to: null };
 const revisions = (from: number, through: number): number[] =>
   Array.from({ length: through - from + 1 }, (_, index) => from + index);
 
-/** A store in which each revision creates one key, with a history of `capacity` changes. */
+/** Returns a store in which each revision creates one key, with a history of `capacity` changes. */
 function storeWithHistory(capacity: number) {
   const stores = { current: new MemoryStore<Version>(), past: new MemoryStore<Version>() };
   const history = new ChangeHistory({ changes: capacity, keysBytes: 1_024 });
@@ -28,7 +28,7 @@ function storeWithHistory(capacity: number) {
   };
   const finish = (search: Search): number[] => {
     while (!search.isDone) search.advance(stores, 1);
-    return [...search.changes(search.from)].map((found) => Number(text(versionAt(stores, found).key).slice(1)));
+    return [...search.changes(search.from)].map((found) => Number(text(loadVersion(stores, found).key).slice(1)));
   };
   return { stores, history, write, begin, finish };
 }
@@ -54,7 +54,7 @@ describe('a search through the history', () => {
     for (const revision of revisions(1, 50)) write(revision);
     const search = begin(1, 50);
     search.advance(stores, 1);
-    expect(search.size).toBe(LISTED_PER_VERSION);
+    expect(search.size).toBe(HISTORY_ENTRIES_PER_VERSION);
     for (const revision of revisions(51, 90)) search.extend([write(revision)], revision);
     expect(finish(search)).toEqual(revisions(1, 90));
   });

@@ -19,20 +19,20 @@ import { type FoundChange, FoundChanges } from './found-changes.ts';
 
 /** A value of this size takes about as long to read as its version takes to find. */
 const LARGE_BYTES = 4096;
-/** Number of listed changes that take as long to read as one version in the store. */
-export const LISTED_PER_VERSION = 16;
+/** Number of history entries that take as long to read as one version in the store. */
+export const HISTORY_ENTRIES_PER_VERSION = 16;
 
 /** Where a search begins in the history. */
-export interface Listed {
+export interface HistoryCursor {
   readonly history: ChangeHistory;
-  /** Number of the next change. */
+  /** Sequence number of the next change. */
   next: number;
 }
 
 export class Search {
   readonly #keys: KeyRange;
   readonly #from: number;
-  readonly #listed: Listed | null;
+  readonly #historyCursor: HistoryCursor | null;
   #stage: 'listed' | 'current' | 'past' | 'done';
   /** The key at which the current stage continues. */
   #next: Uint8Array;
@@ -43,11 +43,14 @@ export class Search {
   /** Number of watches that read from this search. */
   readers = 0;
 
-  /** `listed`: where the history lists these changes; null: it does not, or the store has few of these keys. */
-  constructor(keys: KeyRange, fromRevision: number, throughRevision: number, listed: Listed | null = null) {
+  /**
+   * `historyCursor` is where these changes start in the history. It is null if the history lacks them, or scanning the
+   * store is faster.
+   */
+  constructor(keys: KeyRange, fromRevision: number, throughRevision: number, historyCursor: HistoryCursor | null = null) {
     this.#keys = keys;
-    this.#listed = listed;
-    this.#stage = listed === null ? 'current' : 'listed';
+    this.#historyCursor = historyCursor;
+    this.#stage = historyCursor === null ? 'current' : 'listed';
     this.#next = keys.from;
     this.#from = fromRevision;
     this.#through = throughRevision;
@@ -75,7 +78,7 @@ export class Search {
   advance(stores: VersionStores, versionsMax: number): void {
     let left = versionsMax;
     while (left > 0 && this.#stage !== 'done') {
-      left = this.#stage === 'listed' ? this.#readListed(left) : this.#walk(stores, this.#stage, left);
+      left = this.#stage === 'listed' ? this.#readHistory(left) : this.#walk(stores, this.#stage, left);
     }
   }
 
@@ -98,15 +101,15 @@ export class Search {
     for (const version of versions) if (isWithin(this.#keys, version.key)) this.#add(version);
   }
 
-  #readListed(versionsMax: number): number {
-    const listed = this.#listed as Listed;
+  #readHistory(versionsMax: number): number {
+    const historyCursor = this.#historyCursor as HistoryCursor;
     const wanted = { keys: this.#keys, through: this.#through };
-    const next = listed.history.read(listed.next, versionsMax * LISTED_PER_VERSION, wanted, (key, revision, sub) =>
+    const next = historyCursor.history.read(historyCursor.next, versionsMax * HISTORY_ENTRIES_PER_VERSION, wanted, (key, revision, sub) =>
       this.#found.add(key, revision, sub, generationOf(revision)),
     );
     if (next === 'done') this.#stage = 'done';
     else if (next === 'lost') this.#stage = 'current';
-    else listed.next = next;
+    else historyCursor.next = next;
     return 0;
   }
 
@@ -151,7 +154,7 @@ export class Search {
 }
 
 /** Reads the version of a change that is not compacted. */
-export function versionAt({ current, past }: VersionStores, found: FoundChange): Version {
+export function loadVersion({ current, past }: VersionStores, found: FoundChange): Version {
   const { revision, sub, generation } = found;
   const key = found.bytes.subarray(found.start, found.end);
   const present = current.get(key);

@@ -4,10 +4,13 @@ import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { LoadedVersions } from './loaded-versions.ts';
 import type { RecentLimits } from './recent-changes.ts';
-import { LISTED_PER_VERSION, type Listed, Search, versionAt } from './search.ts';
+import { HISTORY_ENTRIES_PER_VERSION, type HistoryCursor, Search, loadVersion } from './search.ts';
 import type { WatchedRange } from './watched-ranges.ts';
 
-/** A watch joins an unfinished search only if that begins at most this much earlier. Otherwise it might wait in vain. */
+/**
+ * A watch joins an unfinished search only if that starts at most this many revisions earlier. Otherwise the search
+ * might be truncated before it reaches the watch.
+ */
 const NEAR_REVISIONS = 16_384;
 /**
  * Maximum number of searches that are extended with changes as those leave `RecentChanges`, because each delays a
@@ -25,14 +28,14 @@ export interface SearchLimits {
 export class Searches {
   readonly #limits: SearchLimits;
   readonly #all = new Set<Search>();
-  readonly #loaded: LoadedVersions;
-  /** null: no changes are kept for later watches. */
+  readonly #versionCache: LoadedVersions;
+  /** Null unless changes are kept for later watches. */
   history: ChangeHistory | null = null;
 
   /** `loaded` limits the versions that are kept for other watches. */
   constructor(limits: SearchLimits, loaded: RecentLimits) {
     this.#limits = limits;
-    this.#loaded = new LoadedVersions(loaded);
+    this.#versionCache = new LoadedVersions(loaded);
   }
 
   /**
@@ -48,19 +51,21 @@ export class Searches {
     }
     // Otherwise a client that never reads would keep all searches of its range.
     this.#forgetUnused(range);
-    const search = new Search(range.keys, next, lastPast, this.#listed(range.keys, next, lastPast, stores));
+    const search = new Search(range.keys, next, lastPast, this.#findInHistory(range.keys, next, lastPast, stores));
     search.readers = 1;
     range.searches.add(search);
     this.#all.add(search);
     return search;
   }
 
-  /** Returns null if the history does not list the changes, or if the store has so few of the keys that it is faster. */
-  #listed({ from, to }: KeyRange, next: number, lastPast: number, { current }: VersionStores): Listed | null {
+  /**
+   * Returns null if the history lacks the changes, or if the range has so few keys that scanning the store is faster.
+   */
+  #findInHistory({ from, to }: KeyRange, next: number, lastPast: number, { current }: VersionStores): HistoryCursor | null {
     const { history } = this;
     const first = history?.find(next, lastPast) ?? null;
     if (history === null || first === null) return null;
-    const versions = Math.ceil(history.countFrom(first) / LISTED_PER_VERSION);
+    const versions = Math.ceil(history.countFrom(first) / HISTORY_ENTRIES_PER_VERSION);
     return current.countSome(from, to, versions).count < versions ? null : { history, next: first };
   }
 
@@ -77,18 +82,18 @@ export class Searches {
   /** Continues a search. Returns true when it is done. */
   advance(search: Search, stores: VersionStores, versionsMax: number): boolean {
     search.advance(stores, versionsMax);
-    this.#shorten(search);
+    this.#truncate(search);
     return search.isDone;
   }
 
   /** Yields the versions that a search has found, from `revision` on. */
   *versions(search: Search, stores: VersionStores, revision: number): Generator<Version> {
-    for (const change of search.changes(revision)) yield this.#loaded.get(change, () => versionAt(stores, change));
+    for (const change of search.changes(revision)) yield this.#versionCache.get(change, () => loadVersion(stores, change));
   }
 
   /**
-   * Adds changes that are no longer recent to the searches that end just before them. Otherwise a watch of many keys
-   * would never catch up with frequent writes: each search would end where the recent changes began long ago.
+   * Appends evicted changes to the searches that end just before them. Otherwise a watch of many keys would never catch
+   * up with frequent writes: by the end of each search, the recent changes would have moved on.
    */
   onForgotten(versions: readonly Version[], from: number, through: number): void {
     this.history?.add(versions, from, through);
@@ -97,7 +102,7 @@ export class Searches {
       if (search.through !== from - 1) continue;
       if (++extended > EXTENDED_MAX) return;
       search.extend(versions, through);
-      this.#shorten(search);
+      this.#truncate(search);
     }
   }
 
@@ -107,13 +112,13 @@ export class Searches {
       searches.delete(search);
       this.#all.delete(search);
     }
-    if (this.#all.size === 0) this.#loaded.clear();
+    if (this.#all.size === 0) this.#versionCache.clear();
   }
 
-  /** Shortens a search that holds more than its share and more than the others leave free. */
-  #shorten(search: Search): void {
+  /** Truncates a search that holds more than its share and more than the others leave free. */
+  #truncate(search: Search): void {
     const { all, each } = this.#limits;
-    // Halving what it holds means that this seldom happens.
+    // Truncating only at twice the limit makes it rare.
     if (search.size < 2 * each) return;
     const large = [...this.#all].filter(({ size }) => size > each);
     const free = all - large.reduce((sum, { size }) => sum + size, -search.size);

@@ -1,7 +1,7 @@
 import { isWithin, type KeyRange } from '../bounds.ts';
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';
-import { eventOf, sizeOfEvent, type WatchEvent } from './event.ts';
+import { toEvent, sizeOfEvent, type WatchEvent } from './event.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import type { Search } from './search.ts';
 import type { Searches } from './searches.ts';
@@ -17,7 +17,7 @@ export interface WatchOptions {
   readonly without?: readonly WatchEvent['type'][];
 }
 
-/** What a watch reads. All events of one revision come together. */
+/** The result of one read of a watch. All events of one revision come together. */
 export type WatchNews =
   /**
    * All events up to revision `through` have been reported. If `more` is set, read again immediately. Otherwise wait
@@ -32,8 +32,8 @@ export type WatchNews =
   /** The next events are compacted, so the watch has ended. A new watch can start at `from`. */
   | { readonly type: 'compacted'; readonly from: number };
 
-/** Limits for one call of `read`, so that other work gets its turn. */
-export interface PieceLimits {
+/** Limits for one call of `read`, so that other work is not starved. */
+export interface ReadLimits {
   readonly events: number;
   /** Maximum size of the events' keys and values. */
   readonly sizeBytes: number;
@@ -46,9 +46,12 @@ export interface SharedEvents {
   readonly range: WatchedRange;
   readonly next: number;
   readonly withPrevious: boolean;
-  /** To which revision the store was compacted, because previous pairs depend on it. */
+  /** The store's compacted revision, on which previous pairs depend. */
   readonly compacted: number;
-  /** The store's revision at that time; null: later changes make no difference, as a limit was reached before. */
+  /**
+   * The store's revision at the time of the read, or null if the read hit a limit, so that later changes make no
+   * difference.
+   */
   readonly revision: number | null;
   readonly events: readonly WatchEvent[];
   readonly through: number;
@@ -60,9 +63,9 @@ export interface WatchFeed {
   readonly store: () => VersionedStore;
   readonly recent: RecentChanges;
   readonly searches: Searches;
-  /** The revision up to which waiting watches have been told everything. */
+  /** Returns the revision up to which waiting watches are up to date. */
   readonly seen: () => number;
-  readonly limits: PieceLimits;
+  readonly limits: ReadLimits;
   close(watch: Watch): void;
 }
 
@@ -83,8 +86,8 @@ export class Watch {
   readonly #without: readonly WatchEvent['type'][];
   readonly #from: number;
   readonly #isTooOld: boolean;
-  #told: number;
-  #waits = false;
+  #reportedRevision: number;
+  #isWaiting = false;
   /** Whether the last read could not report everything. */
   #hasMore = false;
   #search: Search | null = null;
@@ -100,20 +103,20 @@ export class Watch {
     this.#without = without;
     this.#from = fromRevision > 0 ? fromRevision : revision + 1;
     this.#isTooOld = this.#from < compacted;
-    this.#told = Math.min(revision, this.#from - 1);
+    this.#reportedRevision = Math.min(revision, this.#from - 1);
   }
 
   /** The revision up to which everything has been reported. */
   get told(): number {
-    return this.#waits ? Math.max(this.#told, this.#feed.seen()) : this.#told;
+    return this.#isWaiting ? Math.max(this.#reportedRevision, this.#feed.seen()) : this.#reportedRevision;
   }
 
   /** Whether the watch has reported everything and waits for a change. */
   get waits(): boolean {
-    return this.#waits;
+    return this.#isWaiting;
   }
 
-  /** Whether reading takes several pieces, or a search. Other watches should read first. */
+  /** Whether catching up takes several reads, or a search. Other watches should read first. */
   get isBehind(): boolean {
     return this.#hasMore || this.#next < Math.min(this.#feed.recent.first, this.#feed.store().revision + 1);
   }
@@ -123,7 +126,7 @@ export class Watch {
   }
 
   wants(version: Version): boolean {
-    if (version.modRevision < this.#from || version.modRevision <= this.#told) return false;
+    if (version.modRevision < this.#from || version.modRevision <= this.#reportedRevision) return false;
     return isWithin(this.keys, version.key) && !this.#without.includes(version.value === null ? 'delete' : 'put');
   }
 
@@ -132,22 +135,22 @@ export class Watch {
     const { recent } = this.#feed;
     const { compacted, revision } = this.#feed.store();
     const next = this.#next;
-    if (next > revision) return this.#tell([], revision);
+    if (next > revision) return this.#report([], revision);
     if (next >= recent.first && !this.#isTooOld) {
       // Recent changes are still in memory, even if they have just been compacted.
       this.#leaveSearch();
-      return this.#tellOf(recent.since(next), revision, Number.POSITIVE_INFINITY);
+      return this.#reportVersions(recent.since(next), revision, Number.POSITIVE_INFINITY);
     }
     if (next >= compacted) return this.#readPast(next);
     this.close();
     return { type: 'compacted', from: compacted };
   }
 
-  /** A key has changed after revision `told`. No earlier change concerns this watch. */
-  wake(told: number): void {
-    this.#waits = false;
+  /** Wakes the watch, because a key changed after `reportedRevision`. No earlier change concerns it. */
+  wake(reportedRevision: number): void {
+    this.#isWaiting = false;
     this.range.waiting.delete(this);
-    this.#told = Math.max(this.#told, told);
+    this.#reportedRevision = Math.max(this.#reportedRevision, reportedRevision);
   }
 
   close(): void {
@@ -168,16 +171,16 @@ export class Watch {
     if (this.#search !== null && this.#search.through < next) this.#leaveSearch();
     this.#search ??= searches.join(this.range, next, recent.first - 1, stores);
     const search = this.#search;
-    if (!searches.advance(search, stores, limits.searched)) return this.#tell([], this.#told);
-    const news = this.#tellOf(searches.versions(search, stores, next), search.through, limits.searched);
+    if (!searches.advance(search, stores, limits.searched)) return this.#report([], this.#reportedRevision);
+    const news = this.#reportVersions(searches.versions(search, stores, next), search.through, limits.searched);
     if (news.through >= search.through) this.#leaveSearch();
     return news;
   }
 
-  /** Reports those of `versions` that are wanted, up to `end` or until a limit is reached. */
-  #tellOf(versions: Iterable<Version>, end: number, versionsMax: number): Extract<WatchNews, { type: 'events' }> {
+  /** Reports the matching `versions`, up to revision `end` or until a limit is reached. */
+  #reportVersions(versions: Iterable<Version>, end: number, versionsMax: number): Extract<WatchNews, { type: 'events' }> {
     const { limits, shared } = this.#feed;
-    if (shared !== null && this.#mayShare(shared)) return this.#tell(shared.events, shared.through);
+    if (shared !== null && this.#mayShare(shared)) return this.#report(shared.events, shared.through);
     const next = this.#next;
     const store = this.#feed.store();
     const events: WatchEvent[] = [];
@@ -189,17 +192,17 @@ export class Watch {
       if (isFull && version.modRevision !== last) {
         const through = version.modRevision - 1;
         this.#share({ next, revision: null, events, through });
-        return this.#tell(events, through);
+        return this.#report(events, through);
       }
       last = version.modRevision;
       left--;
       if (!this.wants(version)) continue;
-      const event = eventOf(store, version, this.#withPrevious);
+      const event = toEvent(store, version, this.#withPrevious);
       sizeBytes += sizeOfEvent(event);
       events.push(event);
     }
     this.#share({ next, revision: store.revision, events, through: end });
-    return this.#tell(events, end);
+    return this.#report(events, end);
   }
 
   #share(events: Pick<SharedEvents, 'next' | 'revision' | 'events' | 'through'>): void {
@@ -215,12 +218,12 @@ export class Watch {
     return isSame && (revision === null || revision === store.revision);
   }
 
-  #tell(events: readonly WatchEvent[], through: number): Extract<WatchNews, { type: 'events' }> {
-    this.#told = through;
+  #report(events: readonly WatchEvent[], through: number): Extract<WatchNews, { type: 'events' }> {
+    this.#reportedRevision = through;
     const more = through < this.#feed.store().revision;
     this.#hasMore = more;
-    this.#waits = !more;
-    if (this.#waits) {
+    this.#isWaiting = !more;
+    if (this.#isWaiting) {
       this.range.waiting.add(this);
       this.#feed.searches.tidy(this.range);
     }

@@ -9,17 +9,17 @@ const ranges: fc.Arbitrary<KeyRange> = fc
   .record({ from: keys, to: fc.option(keys) })
   .filter(({ from, to }) => to === null || compareBytes(from, to) < 0);
 
-it('finds the same ranges as a comparison with each of them (W9)', () => {
+it('finds the same ranges as a linear scan (W9)', () => {
   const steps = fc.array(fc.oneof(ranges, fc.nat(50)), { maxLength: 150, size: 'max' });
   fc.assert(
-    fc.property(steps, fc.array(keys), (list, looked) => {
+    fc.property(steps, fc.array(keys), (list, probes) => {
       const tree = new WatchedRanges();
       const entered: WatchedRange[] = [];
       for (const step of list) {
         if (typeof step !== 'number') entered.push(tree.enter(step));
         else for (const left of entered.splice(step, 1)) tree.leave(left);
       }
-      for (const key of looked) {
+      for (const key of probes) {
         const expected = new Set(entered.filter((range) => isWithin(range.keys, key)));
         const found = tree.at(key);
         expect([found.length, new Set(found)]).toEqual([expected.size, expected]);
@@ -28,15 +28,15 @@ it('finds the same ranges as a comparison with each of them (W9)', () => {
   );
 });
 
-it('looks at few of many ranges, in whatever order they were added (W9)', () => {
+it('visits few of many ranges, in whatever order they were added (W9)', () => {
   const count = 20_000;
-  let looks = 0;
+  let visits = 0;
   const range = (i: number): KeyRange => {
     const name = `${i}`.padStart(6, '0');
     const [from, to] = [utf8(`${name}/`), utf8(`${name}0`)];
     return {
       get from() {
-        looks++;
+        visits++;
         return from;
       },
       to,
@@ -51,8 +51,8 @@ it('looks at few of many ranges, in whatever order they were added (W9)', () => 
   for (const order of orders) {
     const tree = new WatchedRanges();
     for (const i of order) tree.enter(range(i));
-    looks = 0;
+    visits = 0;
     for (let i = 0; i < count; i += 100) expect(tree.at(utf8(`${i}`.padStart(6, '0').concat('/x'))).length).toBe(1);
-    expect(looks / (count / 100)).toBeLessThan(60);
+    expect(visits / (count / 100)).toBeLessThan(60);
   }
 });

@@ -15,7 +15,7 @@ export interface WatchedRange {
   readonly keys: KeyRange;
   /** Number of watches of this range. */
   readonly watches: number;
-  /** Those that have reported everything and wait for a change. */
+  /** The watches that have reported everything and wait for a change. */
   readonly waiting: Set<Watch>;
   readonly searches: Set<Search>;
 }
@@ -25,7 +25,7 @@ interface Node extends Omit<WatchedRange, 'watches'> {
   watches: number;
   left: Node | null;
   right: Node | null;
-  /** The highest end of all ranges in this subtree; null: one of them has no end. */
+  /** The highest end of all ranges in this subtree, or null if one of them has no end. */
   highest: Uint8Array | null;
 }
 
@@ -91,11 +91,11 @@ function insert(root: Node | null, node: Node): Node {
   if (root === null) return node;
   if (node.rank > root.rank) {
     [node.left, node.right] = split(root, node.keys);
-    return updated(node);
+    return updateMaxEnd(node);
   }
   if (compareRanges(node.keys, root.keys) < 0) root.left = insert(root.left, node);
   else root.right = insert(root.right, node);
-  return updated(root);
+  return updateMaxEnd(root);
 }
 
 function remove(root: Node | null, node: Node): Node | null {
@@ -103,7 +103,7 @@ function remove(root: Node | null, node: Node): Node | null {
   if (root === node) return merge(root.left, root.right);
   if (compareRanges(node.keys, root.keys) < 0) root.left = remove(root.left, node);
   else root.right = remove(root.right, node);
-  return updated(root);
+  return updateMaxEnd(root);
 }
 
 /** Returns the trees of the ranges before `keys` and after them. */
@@ -112,11 +112,11 @@ function split(root: Node | null, keys: KeyRange): [Node | null, Node | null] {
   if (compareRanges(root.keys, keys) < 0) {
     const [before, after] = split(root.right, keys);
     root.right = before;
-    return [updated(root), after];
+    return [updateMaxEnd(root), after];
   }
   const [before, after] = split(root.left, keys);
   root.left = after;
-  return [before, updated(root)];
+  return [before, updateMaxEnd(root)];
 }
 
 /** All ranges of `before` must come before those of `after`. */
@@ -124,13 +124,13 @@ function merge(before: Node | null, after: Node | null): Node | null {
   if (before === null || after === null) return before ?? after;
   if (before.rank > after.rank) {
     before.right = merge(before.right, after);
-    return updated(before);
+    return updateMaxEnd(before);
   }
   after.left = merge(before, after.left);
-  return updated(after);
+  return updateMaxEnd(after);
 }
 
-function updated(node: Node): Node {
+function updateMaxEnd(node: Node): Node {
   let highest = node.keys.to;
   for (const child of [node.left, node.right]) {
     if (highest === null) break;

@@ -31,7 +31,7 @@ const keys = (key: string, end = '') => ({ from: utf8(key), to: upperBound(utf8(
 const ALL = keys('\0', '\0');
 
 /** Formats events like `3 a=x (was y)`. */
-function line({ revision, key, previous, ...event }: WatchEvent): string {
+function formatEvent({ revision, key, previous, ...event }: WatchEvent): string {
   const was = previous === null ? '' : ` (was ${text(previous.value)})`;
   return `${revision} ${text(key)}${event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted'}${was}`;
 }
@@ -42,7 +42,7 @@ function readAll(watch: Watch): string[] {
   for (;;) {
     const news = watch.read();
     if (news.type === 'compacted') return [...lines, `compacted, from ${news.from}`];
-    lines.push(...news.events.map(line));
+    lines.push(...news.events.map(formatEvent));
     if (!news.more) return lines;
   }
 }
@@ -89,7 +89,7 @@ describe('a watch that keeps up', () => {
     expect(calls.length).toBe(2);
   });
 
-  it('gets all events of a revision at once, however many there are (W1)', () => {
+  it('gets all events of a revision in one read, however many there are (W1)', () => {
     const watches = new Watches(machine, SMALL);
     const watch = watches.open({ keys: ALL }, () => {});
     watch.read();
@@ -139,7 +139,7 @@ describe('a watch that keeps up', () => {
 });
 
 describe('a watch that is behind', () => {
-  it('from a past revision, gets the same events as a watch that was there (W2)', () => {
+  it('gets the same events from a past revision as a watch that was open at the time (W2)', () => {
     apply(put('a', '1'), put('b', '1'), put('a', '2'), del('a'), put('a', '3'), put('c', '1'));
     const watches = new Watches(machine, SMALL);
     const from = (fromRevision: number, options = ALL) =>
@@ -167,7 +167,7 @@ describe('a watch that is behind', () => {
     for (let more = true, revision = first + 20; more; revision++) {
       const news = watch.read();
       if (news.type !== 'events') throw new Error('nothing is compacted');
-      seen.push(...news.events.map(line));
+      seen.push(...news.events.map(formatEvent));
       more = news.more;
       if (revision < first + 30) change(revision);
     }
@@ -186,13 +186,13 @@ describe('a watch that is behind', () => {
       watches.observe();
       if (i % 9 !== 0) continue;
       const news = watch.read();
-      if (news.type === 'events') seen.push(...news.events.map(line));
+      if (news.type === 'events') seen.push(...news.events.map(formatEvent));
     }
     expect(seen.length).toBeLessThan(100);
     expect([...seen, ...readAll(watch)]).toEqual(expected);
   });
 
-  it('from the compacted revision on gets everything, even deletions; from an earlier one, learns where to start (W5)', () => {
+  it('gets every event from the compacted revision on, and a compaction notice from an earlier one (W5)', () => {
     apply(put('a', '1'), put('a', '2'), del('a'), put('b', '1'), compact(4));
     const watches = new Watches(machine, SMALL);
     const from = (fromRevision: number) => readAll(watches.open({ keys: ALL, fromRevision }, () => {}));
@@ -219,7 +219,7 @@ describe('a watch that is behind', () => {
     for (let more = true; more; reads++) {
       const news = watch.read();
       if (news.type !== 'events') throw new Error('nothing is compacted');
-      events.push(...news.events.map(line));
+      events.push(...news.events.map(formatEvent));
       more = news.more;
     }
     expect(events).toEqual(['50 k48=', '51 k49=']);
@@ -228,7 +228,7 @@ describe('a watch that is behind', () => {
 });
 
 describe('many watches', () => {
-  it('are not looked at when other keys change (W9)', () => {
+  it('are not visited when other keys change (W9)', () => {
     const watches = new Watches(machine);
     const wants = vi.spyOn(Watch.prototype, 'wants');
     for (let i = 0; i < 500; i++) readAll(watches.open({ keys: keys(`${i}/`, `${i}0`) }, () => {}));
@@ -242,7 +242,7 @@ describe('many watches', () => {
     wants.mockRestore();
   });
 
-  it('are notified only of their own keys, even if there were more changes at once than are kept in memory (W9)', () => {
+  it('are notified only of their own keys, even if one batch overflows the recent changes (W9)', () => {
     const watches = new Watches(machine, SMALL);
     const calls: string[] = [];
     for (const key of ['a', 'b', 'c']) readAll(watches.open({ keys: keys(key) }, () => calls.push(key)));
@@ -253,14 +253,14 @@ describe('many watches', () => {
 
   it('of the same keys share one search for old changes (W10)', () => {
     for (let i = 0; i < 200; i++) apply(put(`k${i % 50}`, `${i}`));
-    const looksOf = (count: number): number => {
+    const countVisits = (count: number): number => {
       const { stores } = machine.versions;
-      let looks = 0;
+      let visits = 0;
       const scans = [stores.current, stores.past].map((store) => {
         const scan = store.scan.bind(store);
         return vi.spyOn(store, 'scan').mockImplementation((from, to, visit) => {
           scan(from, to, (key, version) => {
-            looks++;
+            visits++;
             return visit(key, version);
           });
         });
@@ -274,7 +274,7 @@ describe('many watches', () => {
         for (const i of behind) {
           const news = (opened[i] as Watch).read();
           if (news.type !== 'events') throw new Error('nothing is compacted');
-          seen[i]?.push(...news.events.map(line));
+          seen[i]?.push(...news.events.map(formatEvent));
           if (!news.more) behind.delete(i);
         }
       }
@@ -282,14 +282,14 @@ describe('many watches', () => {
         expect(lines).toEqual(Array.from({ length: 200 - i }, (_, k) => `${2 + i + k} k${(i + k) % 50}=${i + k}`));
       }
       for (const scan of scans) scan.mockRestore();
-      return looks;
+      return visits;
     };
-    expect(looksOf(50)).toBeLessThan(2 * looksOf(1));
+    expect(countVisits(50)).toBeLessThan(2 * countVisits(1));
   });
 });
 
 describe('a search for old changes', () => {
-  it('takes in changes that cease to be recent meanwhile, so that its watch catches up with constant writes (W10)', () => {
+  it('absorbs changes that are evicted meanwhile, so that its watch catches up with constant writes (W10)', () => {
     for (let i = 0; i < 1_000; i++) apply(put(`k${i}`, ''));
     const limits = {
       recent: { changes: 60, sizeBytes: 10_000 },
@@ -304,14 +304,14 @@ describe('a search for old changes', () => {
       if (news.type !== 'events') throw new Error('nothing is compacted');
       for (const { revision } of news.events) expect(revision).toBe(expected++);
       if (!news.more) break;
-      // More than the recent changes hold, by the time the search has read all keys.
+      // By the time the search has read all keys, these writes overflow the recent changes.
       for (let i = 0; i < 3; i++) apply(put(`k${reads * 3 + i}`, 'new'));
       watches.observe();
     }
     expect(expected).toBe(machine.revision() + 1);
   });
 
-  it('holds a limited number of changes, and needs few repetitions beside small ones (W10)', () => {
+  it('holds a limited number of changes, and is rarely repeated while many small searches are open (W10)', () => {
     for (let i = 0; i < 4_000; i++) apply(put(`${i % 2 === 0 ? 'a' : 'b'}/${i % 100}`, `${i}`));
     const recent = { changes: 4, sizeBytes: 100 };
     const places = { all: 1_000, each: 20 };
@@ -327,7 +327,7 @@ describe('a search for old changes', () => {
       more = news.more;
     }
     expect(events).toBe(2_000);
-    // One search of these keys takes 20 reads and more, and 2,000 events take 20.
+    // One search of these keys takes at least 20 reads, and delivering 2,000 events takes another 20.
     expect(reads).toBeLessThan(150);
   });
 });
@@ -358,7 +358,7 @@ describe('after a peer’s snapshot has replaced the store (R17)', () => {
     expect(readAll(watch)).toEqual(['compacted, from 3']);
   });
 
-  it('the same is true for a durable machine, which then has another store (W4)', () => {
+  it('a watch of a durable machine continues on the new store (W4)', () => {
     const storage = new MemoryStorage();
     const durable = new DurableKvStateMachine({ storage });
     const settle = (): void => {
@@ -449,8 +449,8 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
   { maxLength: 60, size: 'max' },
 );
 
-/** Derives the expected events from reads before and after each request, without the code of watches. */
-class Witness {
+/** A reference model: derives the expected events from reads before and after each request. */
+class EventModel {
   readonly events: { readonly revision: number; readonly key: Uint8Array; readonly line: string }[] = [];
   #pairs = new Map<string, string>();
 
@@ -472,7 +472,7 @@ class Witness {
   }
 }
 
-interface Opened {
+interface OpenWatch {
   readonly watch: Watch;
   readonly expected: (from: number, through: number) => readonly string[];
   readonly lines: string[];
@@ -485,15 +485,15 @@ it('in any situation, each watch gets every change of its keys once, in order, o
   fc.assert(
     fc.property(steps, fc.constantFrom(0, 5, 100), (list, history) => {
       machine = new KvStateMachine();
-      const witness = new Witness();
+      const model = new EventModel();
       const watches = new Watches(machine, SMALL);
       if (history > 0) watches.keepHistory({ changes: history, keysBytes: 2 * history });
-      const opened: Opened[] = [];
+      const opened: OpenWatch[] = [];
       const perform = (request: KvRequest, on: KvStateMachine): void => {
         on.apply(entry(on.appliedIndex() + 1, request));
-        witness.look(on);
+        model.look(on);
       };
-      const read = (each: Opened): boolean => {
+      const read = (each: OpenWatch): boolean => {
         const news = each.watch.read();
         if (news.type === 'compacted') {
           expect(news.from).toBe(machine.compactRevision());
@@ -501,7 +501,7 @@ it('in any situation, each watch gets every change of its keys once, in order, o
           each.over = true;
           return false;
         }
-        each.lines.push(...news.events.map(line));
+        each.lines.push(...news.events.map(formatEvent));
         expect(each.lines).toEqual(each.expected(each.from, news.through));
         each.called = news.more;
         return news.more;
@@ -524,7 +524,7 @@ it('in any situation, each watch gets every change of its keys once, in order, o
           if (range.to !== null && compareBytes(range.from, range.to) >= 0) continue;
           const from = step.from === 0 ? machine.revision() + 1 : step.from;
           const expected = (first: number, through: number): readonly string[] =>
-            witness.events
+            model.events
               .filter(({ revision, key }) => {
                 const isIn =
                   compareBytes(key, range.from) >= 0 && (range.to === null || compareBytes(key, range.to) < 0);
@@ -532,7 +532,7 @@ it('in any situation, each watch gets every change of its keys once, in order, o
               })
               .map((event) => event.line);
           const watch = watches.open({ keys: range, fromRevision: step.from }, () => {
-            (opened.find((each) => each.watch === watch) as Opened).called = true;
+            (opened.find((each) => each.watch === watch) as OpenWatch).called = true;
           });
           opened.push({ watch, expected, lines: [], from, called: true, over: false });
         }

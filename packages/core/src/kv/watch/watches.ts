@@ -10,7 +10,7 @@ import type { VersionedStore } from '../versioned-store.ts';
 import { ChangeHistory, type HistoryLimits } from './change-history.ts';
 import { RecentChanges, type RecentLimits } from './recent-changes.ts';
 import { Searches, type SearchLimits } from './searches.ts';
-import { type PieceLimits, Watch, type WatchFeed, type WatchOptions } from './watch.ts';
+import { type ReadLimits, Watch, type WatchFeed, type WatchOptions } from './watch.ts';
 import { WatchedRanges } from './watched-ranges.ts';
 
 /** A state machine. `versions` can become another store when the machine adopts a peer's snapshot. */
@@ -21,7 +21,7 @@ export interface Watchable {
 export interface WatchLimits {
   /** How many recent changes are kept in memory. A reader that is further behind needs a search of the store. */
   readonly recent: RecentLimits;
-  readonly piece: PieceLimits;
+  readonly piece: ReadLimits;
   readonly places: SearchLimits;
 }
 
@@ -34,7 +34,7 @@ export const WATCH_LIMITS: WatchLimits = {
 /** Needs 13 MB at most. */
 const HISTORY_LIMITS: HistoryLimits = { changes: 262_144, keysBytes: 8 * 1024 * 1024 };
 
-/** Replaced only by the zoo. */
+/** Only the zoo replaces these, to inject bugs. */
 export interface WatchRules {
   /** Whether the recent changes miss some revisions: after a peer's snapshot, or after a very large transaction. */
   readonly hasGap: (firstRecent: number, seen: number) => boolean;
@@ -50,9 +50,9 @@ export class Watches {
   readonly #ranges = new WatchedRanges();
   readonly #searches: Searches;
   readonly #feed: WatchFeed;
-  /** The store that reports changes to `#recent`; null: none does. */
+  /** The store that reports changes to `#recent`, or null. */
   #store: VersionedStore | null = null;
-  #seen = 0;
+  #seenRevision = 0;
   /** Watches whose keys have changed, and whose `onNews` the next `observe` calls. */
   #woken: Watch[] = [];
 
@@ -60,21 +60,21 @@ export class Watches {
     this.#source = source;
     this.#rules = rules;
     this.#searches = new Searches(limits.places, limits.recent);
-    this.#recent = new RecentChanges(limits.recent, (...forgotten) => this.#onForgotten(...forgotten));
+    this.#recent = new RecentChanges(limits.recent, (...forgotten) => this.#onEvicted(...forgotten));
     this.#feed = {
       shared: null,
       limits: limits.piece,
       recent: this.#recent,
       searches: this.#searches,
-      store: () => this.#follow(),
-      seen: () => this.#seen,
+      store: () => this.#currentStore(),
+      seen: () => this.#seenRevision,
       close: (watch) => this.#close(watch),
     };
   }
 
   /**
-   * Keeps the changes from now on even while there are no watches. So a watch that resumes from a recent revision finds
-   * them in little time. `observe` must then be called after each batch.
+   * Keeps a change history even while there are no watches, so that a watch can resume quickly from a recent revision.
+   * `observe` must then be called after each batch.
    */
   keepHistory(limits = HISTORY_LIMITS): void {
     this.#searches.history = new ChangeHistory(limits);
@@ -100,25 +100,25 @@ export class Watches {
    * `observe` calls `onNews` at the next change.
    */
   open(options: WatchOptions, onNews: () => void): Watch {
-    if (this.#all.size === 0) this.#seen = this.#follow().revision;
+    if (this.#all.size === 0) this.#seenRevision = this.#currentStore().revision;
     const watch = new Watch(this.#feed, this.#ranges.enter(options.keys), options, onNews);
     this.#all.add(watch);
     return watch;
   }
 
-  /** Must be called after entries were applied or a snapshot was adopted. Does nothing if nothing is kept. */
+  /** Must be called after entries were applied or a snapshot was adopted. Does nothing without watches or a history. */
   observe(): void {
     if (this.#isIdle) return;
-    const { revision } = this.#follow();
-    if (revision === this.#seen) return;
+    const { revision } = this.#currentStore();
+    if (revision === this.#seenRevision) return;
     if (this.#all.size === 0) {
-      this.#seen = revision;
+      this.#seenRevision = revision;
       return;
     }
-    const seen = this.#seen;
+    const seen = this.#seenRevision;
     if (this.#rules.hasGap(this.#recent.first, seen)) this.#wakeAll(seen);
-    else this.#wakeConcerned(this.#recent.since(seen + 1));
-    this.#seen = revision;
+    else this.#wakeMatching(this.#recent.since(seen + 1));
+    this.#seenRevision = revision;
     const woken = this.#woken;
     this.#woken = [];
     for (const watch of woken) if (this.#all.has(watch)) watch.onNews();
@@ -130,7 +130,7 @@ export class Watches {
   }
 
   /** Returns the current store, and makes it report its changes to `#recent`. */
-  #follow(): VersionedStore {
+  #currentStore(): VersionedStore {
     const { versions } = this.#source;
     if (versions !== this.#store) versions.record(this.#recent);
     this.#store = versions;
@@ -143,7 +143,7 @@ export class Watches {
     this.#woken.push(...waiting);
   }
 
-  #wakeConcerned(versions: Iterable<Version>): void {
+  #wakeMatching(versions: Iterable<Version>): void {
     for (const version of versions) {
       for (const { waiting } of this.#ranges.at(version.key)) {
         for (const watch of waiting) {
@@ -156,14 +156,14 @@ export class Watches {
   }
 
   /**
-   * Revisions [from, through] cease to be recent. If `observe` has not seen them yet, this is the last chance to find
-   * the watches that they concern. Otherwise every watch would have to search the store.
+   * Called when revisions [from, through] are evicted from the recent changes. If `observe` has not seen them yet, this
+   * is the last chance to wake the watches that they concern. Otherwise every watch would have to search the store.
    */
-  #onForgotten(versions: readonly Version[], from: number, through: number): void {
+  #onEvicted(versions: readonly Version[], from: number, through: number): void {
     this.#searches.onForgotten(versions, from, through);
-    if (from > this.#seen + 1 || through <= this.#seen) return;
-    this.#wakeConcerned(versions.filter(({ modRevision }) => modRevision > this.#seen));
-    this.#seen = through;
+    if (from > this.#seenRevision + 1 || through <= this.#seenRevision) return;
+    this.#wakeMatching(versions.filter(({ modRevision }) => modRevision > this.#seenRevision));
+    this.#seenRevision = through;
   }
 
   #close(watch: Watch): void {
