@@ -24,17 +24,17 @@ import {
 import { blockingCount } from '../consensus/epochs.ts';
 import type { Mark } from '../consensus/replica.ts';
 import type { Cursor, Part, RegisterMessage } from './message.ts';
-import { COLLECTED, type Collected, dotName } from './record.ts';
+import { COLLECTED_TOMBSTONE, type CollectedTombstone, dotName } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { covers, type Dot, includes, VECTOR_CLOCK, VERSION, type Version } from './version.ts';
 
 const FEED_START: Cursor = { life: 0, at: 0 };
 /** Maximum number of feed epochs in one boot. */
-const EPOCHS = 2 ** 20;
+const MAX_FEED_EPOCHS = 2 ** 20;
 /** A feed id has room for this many boots and start times, after which they wrap around. */
 const [BOOTS, TIMES_MS] = [2 ** 12, 2 ** 20];
 /** Maximum number of nonces (`proof`) issued in one boot. */
-const PROOFS = 2 ** 32;
+const MAX_NONCES_PER_BOOT = 2 ** 32;
 
 interface Peer {
   /** Whether the peer knows this member's directory. */
@@ -66,12 +66,12 @@ const PEER = converted<Peer, [Omit<Peer, 'seen'>, VectorClock | null]>(
 );
 
 /** Tombstones that every member has, and the vector that all members must reach before they are garbage-collected. */
-interface Collecting {
+interface PendingCollection {
   readonly target: VectorClock;
-  readonly tombstones: readonly Collected[];
+  readonly tombstones: readonly CollectedTombstone[];
 }
 
-const COLLECTING = record<Collecting>({ target: VECTOR_CLOCK, tombstones: list(COLLECTED) });
+const PENDING_COLLECTION = record<PendingCollection>({ target: VECTOR_CLOCK, tombstones: list(COLLECTED_TOMBSTONE) });
 
 /** Call `follow` after every membership change, and after starting in an epoch above 0. */
 export class AntiEntropy extends Archived {
@@ -80,8 +80,8 @@ export class AntiEntropy extends Archived {
   #peers: Map<number, Peer>;
   readonly #hints: Hints;
   #joining = false;
-  #lastProof = 0;
-  #collecting: Collecting | null = null;
+  #lastNonce = 0;
+  #pendingCollection: PendingCollection | null = null;
 
   constructor(context: RegistersContext, onDurable: OnDurable) {
     super();
@@ -121,7 +121,7 @@ export class AntiEntropy extends Archived {
     );
     this.#hints.follow();
     this.#joining = false;
-    this.#collecting = null;
+    this.#pendingCollection = null;
     this.#maybeJoin();
   }
 
@@ -167,7 +167,7 @@ export class AntiEntropy extends Archived {
       if (!peer.bound) this.join(id, 0);
       if (rules.exchanges || !peer.fetched) this.#pull(id, peer);
     }
-    if (isRound) this.#collect();
+    if (isRound) this.#collectGarbage();
     this.#hints.tick();
   }
 
@@ -220,11 +220,11 @@ export class AntiEntropy extends Archived {
   onPull(from: number, { seen, bindings, cursor, wallMs, joined }: Extract<RegisterMessage, { type: 'pull' }>): void {
     const { store, limits, now } = this.#context;
     this.#context.checkOwnWrites(seen);
-    const peer = this.#heard(from);
+    const peer = this.#recordResponse(from);
     peer.seen = this.#agreesWith(bindings) ? seen : null;
     peer.joined = joined;
     this.#hints.onSeen(from, seen);
-    const feedId = feedIdOf(this.#context);
+    const feedId = computeFeedId(this.#context);
     const page = store.page(cursor.life === feedId ? cursor.at : 0, seen, limits.pageVersions);
     this.#context.send(from, {
       type: 'delta',
@@ -241,7 +241,7 @@ export class AntiEntropy extends Archived {
 
   onDelta(from: number, delta: Extract<RegisterMessage, { type: 'delta' }>): void {
     const { store, now } = this.#context;
-    const peer = this.#heard(from);
+    const peer = this.#recordResponse(from);
     peer.joined = delta.joined;
     this.#context.clockSkew.onAnswered(from, delta.askedMs, delta.wallMs, now);
     if (peer.cursor.life !== delta.from.life || peer.cursor.at !== delta.from.at) return;
@@ -263,7 +263,7 @@ export class AntiEntropy extends Archived {
     this.#maybeJoin();
   }
 
-  #heard(id: number): Peer {
+  #recordResponse(id: number): Peer {
     const peer = this.#peer(id);
     peer.heardUs = this.#context.now.monotonicUs;
     return peer;
@@ -308,7 +308,7 @@ export class AntiEntropy extends Archived {
       if (knows !== this.#context.directory && this.#peer(from).bound) this.join(from, 0);
       return;
     }
-    if (store.binding(from) !== 0 && !this.#isProven(from, directory, proof)) return;
+    if (store.binding(from) !== 0 && !this.#hasValidNonce(from, directory, proof)) return;
     this.#context.persist({ type: 'bind', member: from, directory }, { type: 'bound', to: from }, this.#onDurable);
   }
 
@@ -316,10 +316,10 @@ export class AntiEntropy extends Archived {
    * Whether a peer really uses this directory now. A delayed message from an earlier directory must not replace the
    * current one, so the peer must first echo a fresh nonce.
    */
-  #isProven(id: number, directory: number, proof: number): boolean {
+  #hasValidNonce(id: number, directory: number, proof: number): boolean {
     const peer = this.#peer(id);
     if (peer.candidate.directory !== directory) {
-      peer.candidate = { directory, proof: this.#context.boot * PROOFS + ++this.#lastProof };
+      peer.candidate = { directory, proof: this.#context.boot * MAX_NONCES_PER_BOOT + ++this.#lastNonce };
     } else if (peer.candidate.proof === proof) return true;
     this.#context.send(id, { type: 'prove', proof: peer.candidate.proof }, 0, directory);
     return false;
@@ -331,7 +331,7 @@ export class AntiEntropy extends Archived {
     if (!this.#peers.has(to)) return;
     // The new directory is empty, so everything that the previous one reported is obsolete.
     this.#peers.set(to, newPeer());
-    this.#collecting = null;
+    this.#pendingCollection = null;
     this.welcome(to);
   }
 
@@ -342,7 +342,7 @@ export class AntiEntropy extends Archived {
   }
 
   onWelcome(from: number, joined: Part): void {
-    const peer = this.#heard(from);
+    const peer = this.#recordResponse(from);
     peer.joined = joined;
     if (peer.bound) return;
     peer.bound = true;
@@ -396,7 +396,7 @@ export class AntiEntropy extends Archived {
   // ── removing tombstones ───────────────────────────────────────────────────────────────────────────────────
 
   /** Returns the pointwise min and max of all members' version vectors, or null if some member has not reported. */
-  #cut(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
+  #vectorBounds(): { seenByAll: VectorClock; seenByAny: VectorClock } | null {
     const vectors = [this.#context.store.vector];
     for (const { seen, joined } of this.#peers.values()) {
       if (seen === null || joined !== 'now') return null;
@@ -414,23 +414,23 @@ export class AntiEntropy extends Archived {
    * versions that it replaced. Once every member has also seen everything that any member had seen at that moment, a
    * delayed message with such a version has no effect.
    */
-  #collect(): void {
+  #collectGarbage(): void {
     const { store, rules } = this.#context;
     if (!rules.collectsOnStableCut) return this.#remove(store.tombstones(store.vector));
-    if (!store.joined || (this.#collecting === null && !store.hasTombstones)) return;
-    const cut = this.#cut();
+    if (!store.joined || (this.#pendingCollection === null && !store.hasTombstones)) return;
+    const cut = this.#vectorBounds();
     if (cut === null) return;
-    if (this.#collecting === null) {
+    if (this.#pendingCollection === null) {
       const tombstones = store.tombstones(cut.seenByAll);
-      if (tombstones.length > 0) this.#collecting = { tombstones, target: cut.seenByAny };
-    } else if (includes(cut.seenByAll, this.#collecting.target)) {
-      const { tombstones } = this.#collecting;
-      this.#collecting = null;
+      if (tombstones.length > 0) this.#pendingCollection = { tombstones, target: cut.seenByAny };
+    } else if (includes(cut.seenByAll, this.#pendingCollection.target)) {
+      const { tombstones } = this.#pendingCollection;
+      this.#pendingCollection = null;
       this.#remove(tombstones);
     }
   }
 
-  #remove(tombstones: readonly Collected[]): void {
+  #remove(tombstones: readonly CollectedTombstone[]): void {
     if (tombstones.length > 0)
       this.#context.persist({ type: 'collect', tombstones }, { type: 'nothing' }, this.#onDurable);
   }
@@ -438,9 +438,9 @@ export class AntiEntropy extends Archived {
   archive(field: Archive): void {
     this.#peers = field(map(varint, PEER), this.#peers);
     archivePart(field, this.#hints);
-    this.#lastProof = field(varint, this.#lastProof);
+    this.#lastNonce = field(varint, this.#lastNonce);
     this.#joining = field(bool, this.#joining);
-    this.#collecting = field(orNull(COLLECTING), this.#collecting);
+    this.#pendingCollection = field(orNull(PENDING_COLLECTION), this.#pendingCollection);
   }
 }
 
@@ -448,8 +448,8 @@ export class AntiEntropy extends Archived {
  * Identifies the current numbering of this member's feed. The boot is not enough: a log that lost its tail yields the
  * same boot again. A peer would then continue at its old position, and count versions that it never received.
  */
-function feedIdOf({ boot, startedMs, store }: RegistersContext): number {
-  return ((boot % BOOTS) * TIMES_MS + (startedMs % TIMES_MS)) * EPOCHS + store.feedEpoch;
+function computeFeedId({ boot, startedMs, store }: RegistersContext): number {
+  return ((boot % BOOTS) * TIMES_MS + (startedMs % TIMES_MS)) * MAX_FEED_EPOCHS + store.feedEpoch;
 }
 
 function newPeer(): Peer {
@@ -502,10 +502,10 @@ class Hints extends Archived {
 
   /** Keeps a version that was just sent to every peer. */
   remember(version: Version): void {
-    for (const peer of this.#context.peers) this.#remember(peer, version);
+    for (const peer of this.#context.peers) this.#storeHint(peer, version);
   }
 
-  #remember(peer: number, version: Version): void {
+  #storeHint(peer: number, version: Version): void {
     const { now, timing, limits, counters } = this.#context;
     const hints = this.#hints.get(peer) ?? new Map<string, Hint>();
     this.#hints.set(peer, hints);
@@ -532,12 +532,12 @@ class Hints extends Archived {
       let left = BATCH_VERSIONS;
       for (const hint of hints.values()) {
         if (left-- === 0) break;
-        this.#sendAgain(peer, hint);
+        this.#retransmit(peer, hint);
       }
     }
   }
 
-  #sendAgain(peer: number, hint: Hint): void {
+  #retransmit(peer: number, hint: Hint): void {
     const { now, timing } = this.#context;
     if (hint.sentUs + timing.retryUs > now.monotonicUs) return;
     hint.sentUs = now.monotonicUs;
@@ -548,18 +548,18 @@ class Hints extends Archived {
   onPushed(peer: number, dot: Dot): void {
     const hints = this.#hints.get(peer);
     const hint = hints?.get(dotName({ dot }));
-    if (hint !== undefined) this.#delivered(hints, hint);
+    if (hint !== undefined) this.#onDelivered(hints, hint);
   }
 
   /** Drops the hints that the peer's version vector covers, in case their acknowledgements were lost. */
   onSeen(peer: number, seen: VectorClock): void {
     const hints = this.#hints.get(peer);
     for (const hint of hints?.values() ?? []) {
-      if (hint.version.dot !== null && covers(seen, hint.version.dot)) this.#delivered(hints, hint);
+      if (hint.version.dot !== null && covers(seen, hint.version.dot)) this.#onDelivered(hints, hint);
     }
   }
 
-  #delivered(hints: Map<string, Hint> | undefined, { version, tries }: Hint): void {
+  #onDelivered(hints: Map<string, Hint> | undefined, { version, tries }: Hint): void {
     hints?.delete(dotName(version));
     if (tries > 0) this.#context.counters.hintsDelivered++;
   }

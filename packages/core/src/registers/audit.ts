@@ -12,20 +12,20 @@ import { compareHybridTimes, HYBRID_TIME_ZERO } from '../clocks/index.ts';
 import { type Archive, Archived, json, varint } from '../consensus/codecs.ts';
 import { REPLACE_JOURNAL } from '../log/index.ts';
 import type { RangeSum, RegisterMessage, TimeRange } from './message.ts';
-import { COLLECTED } from './record.ts';
+import { COLLECTED_TOMBSTONE } from './record.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import { compareTags, laterTag, PAGE_BYTES, sizeOfVersion, type Tag, type Version } from './version.ts';
 
 /** A range with at most this many versions is sent instead of divided. */
-const SENT_VERSIONS = 16;
+const MAX_LEAF_VERSIONS = 16;
 /** Number of parts into which a range is divided. */
-const PARTS = 8;
+const FANOUT = 8;
 
 export class Audit extends Archived {
   readonly #context: RegistersContext;
   readonly #onDurable: OnDurable;
   #nextUs = 0;
-  #turn = 0;
+  #peerIndex = 0;
   /** The peers that report a local value as deleted, by key and tag. Empty unless a log has lost data. */
   #deletedAt = new Map<string, readonly number[]>();
 
@@ -44,20 +44,20 @@ export class Audit extends Archived {
     if (this.#nextUs > now.monotonicUs || peers.length === 0) return;
     this.#nextUs = now.monotonicUs + timing.auditUs;
     if (!rules.exchanges) return;
-    const peer = defined(peers[this.#turn++ % peers.length], 'a turn names a peer');
-    const ranges = [sumOf(this.#currentByTag(), { from: HYBRID_TIME_ZERO, to: null })];
+    const peer = defined(peers[this.#peerIndex++ % peers.length], 'a turn names a peer');
+    const ranges = [checksumRange(this.#currentByTag(), { from: HYBRID_TIME_ZERO, to: null })];
     this.#context.send(peer, { type: 'audit', collected: this.#context.store.collectedThrough, ranges });
   }
 
   onAudit(from: number, { ranges, collected }: Extract<RegisterMessage, { type: 'audit' }>): void {
     const current = this.#currentByTag();
     const divided: RangeSum[] = [];
-    for (const range of ranges.slice(0, PARTS * PARTS)) {
-      const own = sumOf(current, range);
+    for (const range of ranges.slice(0, FANOUT * FANOUT)) {
+      const own = checksumRange(current, range);
       if (own.sum === range.sum && own.count === range.count) continue;
-      const inside = current.filter(({ tag }) => isIn(tag, range));
-      if (inside.length <= SENT_VERSIONS || range.count <= SENT_VERSIONS) this.#sendAll(from, range, inside, true);
-      else divided.push(...divide(inside, range).map((part) => sumOf(inside, part)));
+      const inside = current.filter(({ tag }) => isInRange(tag, range));
+      if (inside.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS) this.#sendAll(from, range, inside, true);
+      else divided.push(...splitRange(inside, range).map((part) => checksumRange(inside, part)));
     }
     if (divided.length === 0) return;
     const later = laterTag(this.#context.store.collectedThrough, collected);
@@ -88,7 +88,7 @@ export class Audit extends Archived {
 
   onRepair(from: number, { range, collected, wants, versions }: Extract<RegisterMessage, { type: 'repair' }>): void {
     const { store, counters } = this.#context;
-    if (wants) this.#giveBack(from, range, versions);
+    if (wants) this.#sendNewerVersions(from, range, versions);
     const durable: Version[] = [];
     for (const version of versions) {
       if (this.#wasDeleted(version)) this.#context.send(from, { type: 'deleted', key: version.key, tag: version.tag });
@@ -123,9 +123,9 @@ export class Audit extends Archived {
     const held = [store.durable(key), ...store.siblings(key, false)];
     if (!held.some((version) => version !== null && compareTags(version.tag, tag) === 0)) return;
     const name = JSON.stringify([key, tag]);
-    const told = [...new Set([...(this.#deletedAt.get(name) ?? []), from])];
-    this.#deletedAt.set(name, told);
-    if (!peers.every((peer) => told.includes(peer))) return;
+    const reporters = [...new Set([...(this.#deletedAt.get(name) ?? []), from])];
+    this.#deletedAt.set(name, reporters);
+    if (!peers.every((peer) => reporters.includes(peer))) return;
     throw new PolderError(
       'LostEntries',
       `The registers' log has lost the deletion of ${JSON.stringify(key)}, which all other members have: the disk did not ` +
@@ -133,12 +133,12 @@ export class Audit extends Archived {
     );
   }
 
-  #giveBack(to: number, range: TimeRange, theirs: readonly Version[]): void {
+  #sendNewerVersions(to: number, range: TimeRange, theirs: readonly Version[]): void {
     const tags = new Map<string, Tag[]>();
     for (const { key, tag } of theirs) tags.set(key, [...(tags.get(key) ?? []), tag]);
     const newer = this.#currentByTag().filter(({ key, tag, siblings }) => {
       const orders = (tags.get(key) ?? []).map((other) => compareTags(tag, other));
-      return isIn(tag, range) && orders.every((order) => (siblings === null ? order > 0 : order !== 0));
+      return isInRange(tag, range) && orders.every((order) => (siblings === null ? order > 0 : order !== 0));
     });
     if (newer.length > 0) this.#sendAll(to, range, newer, false);
   }
@@ -168,32 +168,32 @@ export class Audit extends Archived {
 
   archive(field: Archive): void {
     this.#nextUs = field(varint, this.#nextUs);
-    this.#turn = field(varint, this.#turn);
+    this.#peerIndex = field(varint, this.#peerIndex);
     this.#deletedAt = new Map(field(json<[string, readonly number[]][]>(), [...this.#deletedAt]));
   }
 }
 
-function isIn({ time }: Tag, { from, to }: TimeRange): boolean {
+function isInRange({ time }: Tag, { from, to }: TimeRange): boolean {
   return compareHybridTimes(time, from) >= 0 && (to === null || compareHybridTimes(time, to) < 0);
 }
 
-function sumOf(versions: readonly Version[], range: TimeRange): RangeSum {
+function checksumRange(versions: readonly Version[], range: TimeRange): RangeSum {
   let count = 0;
   let sum = 0;
   for (const { key, tag } of versions) {
-    if (!isIn(tag, range)) continue;
+    if (!isInRange(tag, range)) continue;
     count++;
-    sum = (sum + crc32c(encoded((writer) => COLLECTED.encode(writer, { key, tag })))) >>> 0;
+    sum = (sum + crc32c(encoded((writer) => COLLECTED_TOMBSTONE.encode(writer, { key, tag })))) >>> 0;
   }
   return { from: range.from, to: range.to, count, sum };
 }
 
 /** Divides a range into parts with about the same number of versions. Versions of the same time stay together. */
-function divide(versions: readonly Version[], range: TimeRange): TimeRange[] {
+function splitRange(versions: readonly Version[], range: TimeRange): TimeRange[] {
   const parts: TimeRange[] = [];
   let { from } = range;
-  for (let part = 1; part < PARTS; part++) {
-    const at = versions[Math.floor((versions.length * part) / PARTS)]?.tag.time;
+  for (let part = 1; part < FANOUT; part++) {
+    const at = versions[Math.floor((versions.length * part) / FANOUT)]?.tag.time;
     if (at === undefined || compareHybridTimes(at, from) <= 0) continue;
     parts.push({ from, to: at });
     from = at;

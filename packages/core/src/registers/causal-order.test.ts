@@ -8,25 +8,25 @@ const SECOND = 1_000 * MS;
 /** Clients whose sessions change from member to member, and what they read and wrote. */
 class Sessions {
   readonly history: RecordedOperation[] = [];
-  readonly #three: RegistersCluster;
+  readonly #cluster: RegistersCluster;
   readonly #tokens = new Map<number, Uint8Array>();
 
-  constructor(three: RegistersCluster) {
-    this.#three = three;
+  constructor(cluster: RegistersCluster) {
+    this.#cluster = cluster;
   }
 
   write(client: number, member: number, key: string, value: string, level: Level = 'causal'): Tag {
-    const write = this.#three.write(member, key, value, level, { token: this.#tokenOf(client) });
+    const write = this.#cluster.write(member, key, value, level, { token: this.#tokenOf(client) });
     const outcome = this.#end(client, write);
-    if (outcome?.type !== 'written') throw new Error(`not written: ${this.#three.told(write)}`);
+    if (outcome?.type !== 'written') throw new Error(`not written: ${this.#cluster.told(write)}`);
     this.#record(client, 'write', key, value);
     return outcome.tag;
   }
 
   read(client: number, member: number, key: string): void {
-    const read = this.#three.read(member, key, 'causal', { token: this.#tokenOf(client) });
+    const read = this.#cluster.read(member, key, 'causal', { token: this.#tokenOf(client) });
     expect(this.#end(client, read)?.type).toBe('read');
-    this.#record(client, 'read', key, this.#three.told(read));
+    this.#record(client, 'read', key, this.#cluster.told(read));
   }
 
   #tokenOf(client: number): Uint8Array {
@@ -34,8 +34,8 @@ class Sessions {
   }
 
   #end(client: number, request: number) {
-    this.#three.run(MS);
-    const outcome = this.#three.answers.get(request);
+    this.#cluster.run(MS);
+    const outcome = this.#cluster.answers.get(request);
     if (outcome !== undefined && 'token' in outcome && outcome.token !== null) this.#tokens.set(client, outcome.token);
     return outcome;
   }
@@ -47,39 +47,39 @@ class Sessions {
 }
 
 test('a write wins over the write that caused it, even if their members’ clocks differ by more than the limit (REG3, G15)', () => {
-  const three = new RegistersCluster(3);
-  three.member(1).wallMs += 400;
-  three.member(2).wallMs -= 400;
-  three.run(2 * SECOND);
-  three.partition([3], [1, 2]);
-  const sessions = new Sessions(three);
+  const cluster = new RegistersCluster(3);
+  cluster.member(1).wallMs += 400;
+  cluster.member(2).wallMs -= 400;
+  cluster.run(2 * SECOND);
+  cluster.partition([3], [1, 2]);
+  const sessions = new Sessions(cluster);
   sessions.write(1, 1, 'cause', 'a');
   sessions.write(1, 2, 'effect', 'a');
   sessions.write(2, 3, 'effect', 'b');
   sessions.write(2, 3, 'cause', 'b');
-  three.heal();
-  three.run(2 * SECOND);
+  cluster.heal();
+  cluster.run(2 * SECOND);
   sessions.read(1, 2, 'effect');
   sessions.read(2, 3, 'cause');
-  expect(three.ids.map((id) => three.replica(id).status().clock)).toEqual(['trusted', 'trusted', 'trusted']);
+  expect(cluster.ids.map((id) => cluster.replica(id).status().clock)).toEqual(['trusted', 'trusted', 'trusted']);
   expect(checkCausal(sessions.history, { model: 'CCv' })).toMatchObject({ result: 'valid', violations: [] });
 });
 
 test('a restarted member still gives a write a later tag than its cause (REG3, G15)', () => {
-  const three = new RegistersCluster(3);
-  three.member(1).wallMs += 400;
-  const sessions = new Sessions(three);
+  const cluster = new RegistersCluster(3);
+  cluster.member(1).wallMs += 400;
+  const sessions = new Sessions(cluster);
   const cause = sessions.write(1, 1, 'cause', 'a');
-  three.crash(2);
-  three.start(2);
+  cluster.crash(2);
+  cluster.start(2);
   expect(sessions.write(1, 2, 'effect', 'a').time.physicalMs).toBeGreaterThanOrEqual(cause.time.physicalMs);
 });
 
 test('a strong write at a member with a wrong clock gets a later tag than everything its session has seen (REG3, REG10)', () => {
-  const three = new RegistersCluster(3);
-  const sessions = new Sessions(three);
+  const cluster = new RegistersCluster(3);
+  const sessions = new Sessions(cluster);
   const cause = sessions.write(1, 1, 'cause', 'a');
-  three.member(2).wallMs -= 60_000;
+  cluster.member(2).wallMs -= 60_000;
   expect(sessions.write(1, 2, 'effect', 'a', 'strong').time).toEqual({
     ...cause.time,
     logical: cause.time.logical + 1,

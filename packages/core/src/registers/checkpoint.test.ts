@@ -115,27 +115,27 @@ class Model {
   #begin(): void {
     this.later = [];
     this.pieces = [];
-    this.before = whole(this.store);
+    this.before = durableState(this.store);
     this.store.beginCheckpoint();
   }
 
   #read(sizeBytes: number): void {
     const { isLast: _, ...piece } = this.store.readCheckpoint(sizeBytes);
-    this.pieces.push(throughBytes({ type: 'checkpoint', at: 1, ...piece }));
+    this.pieces.push(roundTrip({ type: 'checkpoint', at: 1, ...piece }));
   }
 
   #log(record: RegisterRecord): void {
     this.store.apply(record);
-    this.later.push(throughBytes(record));
+    this.later.push(roundTrip(record));
   }
 }
 
-function throughBytes(record: RegisterRecord): RegisterRecord {
+function roundTrip(record: RegisterRecord): RegisterRecord {
   return decodeRegisterRecord(encodeRegisterRecord(record));
 }
 
 /** Everything durable in the store, in a fixed order. */
-function whole(store: Store): unknown {
+function durableState(store: Store): unknown {
   store.beginCheckpoint();
   const { standing, uncovered, held } = store.readCheckpoint(Number.MAX_SAFE_INTEGER);
   return {
@@ -177,7 +177,7 @@ describe('a checkpoint of the registers', () => {
     sizeBytes: fc.constantFrom(1, 200, 1_000),
   });
 
-  it('gives, with the later records, the same store, and alone the store at its start, whatever changed meanwhile (REG18, R29)', () => {
+  it('restores the store as of its start, and with the later records the current store (REG18, R29)', () => {
     fc.assert(
       fc.property(
         fc.array(fc.nat(1_000), { minLength: 10, maxLength: 40 }),
@@ -188,9 +188,9 @@ describe('a checkpoint of the registers', () => {
           model.finish();
           const again = new Store(REGISTER_RULES);
           for (const piece of model.pieces) again.apply(piece);
-          expect(whole(again)).toEqual(model.before);
+          expect(durableState(again)).toEqual(model.before);
           for (const record of model.later) again.apply(record);
-          expect(whole(again)).toEqual(whole(model.store));
+          expect(durableState(again)).toEqual(durableState(model.store));
         },
       ),
       { numRuns: 400 },
@@ -213,7 +213,7 @@ describe('a checkpoint of the registers', () => {
       model.store.apply({ type: 'install', versions: [version], vector: null });
     };
     for (let i = 0; i < 500; i++) write(i, `k${i}`);
-    const before = whole(model.store);
+    const before = durableState(model.store);
     const epoch = model.store.feedEpoch;
     model.do({ does: 'begin', pick: 0, sizeBytes: 0 });
     for (let i = 500; model.store.isCheckpointing; i++) {
@@ -225,7 +225,7 @@ describe('a checkpoint of the registers', () => {
     expect(Math.max(...sizes)).toBeLessThan(4_000);
     const again = new Store(REGISTER_RULES);
     for (const piece of model.pieces) again.apply(piece);
-    expect(whole(again)).toEqual(before);
+    expect(durableState(again)).toEqual(before);
   });
 });
 

@@ -35,7 +35,7 @@ export class ClockSkewMonitor extends Archived {
   #options: ClockSkewOptions;
   /** The members whose clocks are compared, or null for all members. */
   #voters: readonly number[] | null = null;
-  #asked = new Map<number, Moment>();
+  #probeSentAt = new Map<number, Moment>();
   #offsets = new Map<number, Offsets>();
 
   constructor(options: ClockSkewOptions) {
@@ -47,25 +47,25 @@ export class ClockSkewMonitor extends Archived {
   follow(voters: readonly number[], majority: number): void {
     this.#voters = voters;
     this.#options = { ...this.#options, majority };
-    for (const map of [this.#asked, this.#offsets]) {
+    for (const map of [this.#probeSentAt, this.#offsets]) {
       for (const id of map.keys()) if (!voters.includes(id)) map.delete(id);
     }
   }
 
   onAsked(peer: number, now: Moment): void {
-    if (this.#voters === null || this.#voters.includes(peer)) this.#asked.set(peer, now);
+    if (this.#voters === null || this.#voters.includes(peer)) this.#probeSentAt.set(peer, now);
   }
 
   /** Records a response: the peer's clock read `wallMs` while it handled the request sent at `askedMs`. */
   onAnswered(peer: number, askedMs: number, wallMs: number, now: Moment): void {
-    const asked = this.#asked.get(peer);
-    if (asked?.wallMs !== askedMs) return;
-    this.#offsets.set(peer, { minMs: wallMs - msOf(now), maxMs: wallMs - msOf(asked) });
+    const sentAt = this.#probeSentAt.get(peer);
+    if (sentAt?.wallMs !== askedMs) return;
+    this.#offsets.set(peer, { minMs: wallMs - monotonicMs(now), maxMs: wallMs - monotonicMs(sentAt) });
   }
 
   stateAt(now: Moment): ClockState {
     const { majority, maxDriftMs } = this.#options;
-    const offsetMs = now.wallMs - msOf(now);
+    const offsetMs = now.wallMs - monotonicMs(now);
     let [ahead, behind] = [0, 0];
     for (const { minMs, maxMs } of this.#offsets.values()) {
       if (offsetMs - maxMs > maxDriftMs) ahead++;
@@ -78,7 +78,7 @@ export class ClockSkewMonitor extends Archived {
   /** Whether the measured bounds put a majority, including this member, within the drift limit of this clock. */
   isConfirmedAt(now: Moment): boolean {
     const { majority, maxDriftMs } = this.#options;
-    const offsetMs = now.wallMs - msOf(now);
+    const offsetMs = now.wallMs - monotonicMs(now);
     const near = [...this.#offsets.values()].filter(
       ({ minMs, maxMs }) => offsetMs - maxMs <= maxDriftMs && minMs - offsetMs <= maxDriftMs,
     );
@@ -86,11 +86,11 @@ export class ClockSkewMonitor extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#asked = field(map(varint, MOMENT), this.#asked);
+    this.#probeSentAt = field(map(varint, MOMENT), this.#probeSentAt);
     this.#offsets = new Map(field(json<[number, Offsets][]>(), [...this.#offsets]));
   }
 }
 
-function msOf({ monotonicUs }: Moment): number {
+function monotonicMs({ monotonicUs }: Moment): number {
   return monotonicUs / 1_000;
 }

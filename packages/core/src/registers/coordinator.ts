@@ -10,8 +10,8 @@ import { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, archivePart, mapBy, varint } from '../consensus/codecs.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { RegisterMessage } from './message.ts';
-import { addSeen, OPERATION, type Operation, type Reply, reachedBy, votesOf } from './operation.ts';
-import { rangeOf, StrongRanges } from './range.ts';
+import { addSeen, OPERATION, type Operation, type Reply, participantIds, countableReplies } from './operation.ts';
+import { scanLocal, StrongRanges } from './range.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import {
   type FailureCode,
@@ -21,17 +21,17 @@ import {
   type RegisterEntry,
   type RegisterRequest,
   refused,
-  rejectionOf,
+  checkRequest,
   repeatedTag,
   type Service,
 } from './request.ts';
 import { isSameVersion, laterVersion } from './rules.ts';
 import { decodeContext, decodeToken, encodeContext, encodeToken, NOTHING_SEEN, type Seen } from './seen.ts';
-import { SiblingWriter, seenIn, valuesOf } from './siblings.ts';
+import { SiblingWriter, seenAfterReading, valuesOf } from './siblings.ts';
 import { includes, laterTag, type Tag, type Version } from './version.ts';
 
 /** Maximum number of operations in one boot. Operation ids are never reused, so a late reply cannot match a new one. */
-const NUMBERS = 2 ** 32;
+const MAX_OPERATIONS_PER_BOOT = 2 ** 32;
 
 /** Call `onApplied` after every applied record, because requests may be waiting for its versions. */
 export class Coordinator extends Archived {
@@ -41,7 +41,7 @@ export class Coordinator extends Archived {
   readonly #siblings: SiblingWriter;
   readonly #ranges: StrongRanges;
   #operations = new Map<number, Operation>();
-  #lastNumber = 0;
+  #lastOperationId = 0;
 
   constructor(context: RegistersContext, exchange: AntiEntropy, onDurable: OnDurable) {
     super();
@@ -50,7 +50,7 @@ export class Coordinator extends Archived {
     this.#onDurable = onDurable;
     this.#siblings = new SiblingWriter(context);
     this.#ranges = new StrongRanges(context, {
-      ask: (range) => this.#ask(range),
+      ask: (range) => this.#startQueryPhase(range),
       readKey: (range, newest) => this.#readRangeKey(range, newest),
       isMajority: (range, agreeing) => this.#isMajority(range, agreeing),
       answer: (range, entries, more, reached) => this.#answerRange(range, entries, more, reached),
@@ -74,7 +74,7 @@ export class Coordinator extends Archived {
 
   onRequest(id: number, request: RegisterRequest): void {
     const isFull = this.underway >= this.#context.limits.requests;
-    const refusal = rejectionOf(request, this.#context) ?? (isFull ? 'Contended' : null);
+    const refusal = checkRequest(request, this.#context) ?? (isFull ? 'Contended' : null);
     if (refusal !== null) return this.#context.answer(id, refused(request, refusal));
     let seen: Seen | null = null;
     try {
@@ -89,7 +89,7 @@ export class Coordinator extends Archived {
 
   #add(id: number, request: RegisterRequest, seen: Seen | null, parent: Operation | null): Operation {
     const { monotonicUs } = this.#context.now;
-    const number = this.#context.boot * NUMBERS + ++this.#lastNumber;
+    const number = this.#context.boot * MAX_OPERATIONS_PER_BOOT + ++this.#lastOperationId;
     const { timeoutUs, level, degradeTo } = request;
     const mayDegrade = level === 'strong' && degradeTo !== null;
     const operation: Operation = {
@@ -138,10 +138,10 @@ export class Coordinator extends Archived {
     for (const operation of [...this.#operations.values()]) {
       if (operation.stage === 'asking') {
         this.#send(operation);
-        this.#countAsked(operation);
+        this.#countQueryReplies(operation);
       } else if (operation.stage === 'storing' && operation.logged) {
         this.#send(operation);
-        this.#countStored(operation);
+        this.#countStoreReplies(operation);
       }
     }
   }
@@ -164,9 +164,9 @@ export class Coordinator extends Archived {
     }
     switch (request.type) {
       case 'write':
-        return request.level === 'strong' ? this.#ask(operation) : this.#writeLocally(operation, request);
+        return request.level === 'strong' ? this.#startQueryPhase(operation) : this.#writeLocally(operation, request);
       case 'read':
-        return request.level === 'strong' ? this.#ask(operation) : this.#readLocally(operation, request);
+        return request.level === 'strong' ? this.#startQueryPhase(operation) : this.#readLocally(operation, request);
       case 'range':
         return request.level === 'strong' ? this.#ranges.begin(operation) : this.#rangeLocally(operation, request);
       case 'writeSibling':
@@ -216,8 +216,8 @@ export class Coordinator extends Archived {
     const versions = this.#context.store.siblings(key, level === 'causal');
     this.#operations.delete(operation.number);
     for (const version of versions) addSeen(operation, version);
-    const service = this.#service(operation, level, [this.#context.member]);
-    const context = encodeContext(this.#context.storeId, key, seenIn(versions));
+    const service = this.#serviceReport(operation, level, [this.#context.member]);
+    const context = encodeContext(this.#context.storeId, key, seenAfterReading(versions));
     this.#context.answer(operation.id, { type: 'siblings', ...service, siblings: valuesOf(versions), context });
   }
 
@@ -238,7 +238,7 @@ export class Coordinator extends Archived {
       this.#antiEntropy.remember(version);
       return this.#answerWrite(operation, version, operation.request.level, [this.#context.member]);
     }
-    this.#countStored(operation);
+    this.#countStoreReplies(operation);
   }
 
   #readLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'read' }>): void {
@@ -248,14 +248,14 @@ export class Coordinator extends Archived {
   }
 
   #rangeLocally(operation: Operation, request: Extract<RegisterRequest, { type: 'range' }>): void {
-    const { entries, more, looked } = rangeOf(this.#context.store, request);
+    const { entries, more, looked } = scanLocal(this.#context.store, request);
     for (const version of looked) addSeen(operation, version);
     this.#answerRange(operation, entries, more, [this.#context.member]);
   }
 
   // ── strong, first round: ask a majority for its newest versions ───────────────────────────────────────────
 
-  #ask(operation: Operation): void {
+  #startQueryPhase(operation: Operation): void {
     const { request } = operation;
     const { rules, votes } = this.#context;
     if (!votes) return this.#degradeLevel(operation, 'NotJoined');
@@ -265,13 +265,13 @@ export class Coordinator extends Archived {
     const hasTag = request.type === 'write' && (!rules.asksForTags || this.#tagToRetry(request) !== null);
     if (hasTag) return this.#chooseTag(operation, request, null);
     this.#send(operation);
-    this.#countAsked(operation);
+    this.#countQueryReplies(operation);
   }
 
   /** Sends the current round's request to every peer that has not replied. */
   #send(operation: Operation, after = 0): void {
     operation.retryUs = this.#context.now.monotonicUs + this.#context.timing.retryUs;
-    const message = this.#question(operation);
+    const message = this.#buildRequest(operation);
     for (const peer of this.#context.peers) {
       // A reply from a member that has not joined yet does not count, so that member gets the request again.
       const hasAnswered = operation.replies.some(({ member, votes }) => member === peer && votes);
@@ -279,7 +279,7 @@ export class Coordinator extends Archived {
     }
   }
 
-  #question({ number, round, stage, request, version, gathering }: Operation): RegisterMessage {
+  #buildRequest({ number, round, stage, request, version, gathering }: Operation): RegisterMessage {
     if (request.type === 'range') {
       return { type: 'list', operation: number, round, prefix: request.prefix, after: gathering?.after ?? null };
     }
@@ -297,7 +297,7 @@ export class Coordinator extends Archived {
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes, bindings, version, floor } = message;
     this.#addReply(operation, { member: from, directory, votes, bindings, version, floor, page: null });
-    this.#countAsked(operation);
+    this.#countQueryReplies(operation);
   }
 
   onListed(from: number, directory: number, message: Extract<RegisterMessage, { type: 'listed' }>): void {
@@ -305,7 +305,7 @@ export class Coordinator extends Archived {
     if (operation?.stage !== 'asking' || operation.round !== message.round) return;
     const { votes, bindings, page } = message;
     this.#addReply(operation, { member: from, directory, votes, bindings, version: null, floor: null, page });
-    this.#countAsked(operation);
+    this.#countQueryReplies(operation);
   }
 
   #addReply(operation: Operation, reply: Reply): void {
@@ -319,10 +319,10 @@ export class Coordinator extends Archived {
     return agreeing + hinted >= rules.majority(voters.length, replies.length + ownVote);
   }
 
-  #countAsked(operation: Operation): void {
+  #countQueryReplies(operation: Operation): void {
     const { store, rules, ownVote } = this.#context;
     if (!this.#context.votes) return;
-    const votes = votesOf(this.#context, operation);
+    const votes = countableReplies(this.#context, operation);
     if (!this.#isMajority(operation, votes.length + ownVote)) return;
     const { request } = operation;
     assert(request.type !== 'writeSibling' && request.type !== 'readSiblings', 'one member serves siblings alone');
@@ -337,7 +337,7 @@ export class Coordinator extends Archived {
     const newest = found.reduce((a, b) => laterVersion(rules, a, b));
     const agreeing = found.slice(1 - ownVote).filter((version) => isSameVersion(rules, version, newest)).length;
     if (!rules.writesBack || this.#isMajority(operation, agreeing)) {
-      return this.#answerRead(operation, newest, reachedBy(this.#context, votes));
+      return this.#answerRead(operation, newest, participantIds(this.#context, votes));
     }
     this.#context.counters.readRepairs++;
     this.#store(operation, defined(newest ?? undefined, 'members can only disagree about a version'));
@@ -359,8 +359,8 @@ export class Coordinator extends Archived {
   }
 
   #chooseTag(operation: Operation, request: Extract<RegisterRequest, { type: 'write' }>, floor: Tag | null): void {
-    const repeated = this.#tagToRetry(request);
-    if (repeated !== null) return this.#retryWrite(operation, request, repeated);
+    const retryTag = this.#tagToRetry(request);
+    if (retryTag !== null) return this.#retryWrite(operation, request, retryTag);
     const { key, value } = request;
     const seen = operation.seen ?? NOTHING_SEEN;
     const tag = this.#context.newTag(key, seen.latest, floor, this.#context.rules.asksForTags);
@@ -397,7 +397,7 @@ export class Coordinator extends Archived {
     if (!store.knows(version)) return this.#log(operation, version, (mark) => this.#send(operation, mark));
     operation.logged = true;
     this.#send(operation);
-    this.#countStored(operation);
+    this.#countStoreReplies(operation);
   }
 
   onStored(from: number, directory: number, message: Extract<RegisterMessage, { type: 'stored' }>): void {
@@ -405,30 +405,30 @@ export class Coordinator extends Archived {
     if (operation?.stage !== 'storing' || operation.round !== message.round) return;
     const { votes, bindings, newer } = message;
     this.#addReply(operation, { member: from, directory, votes, bindings, version: newer, floor: null, page: null });
-    this.#countStored(operation);
+    this.#countStoreReplies(operation);
   }
 
   /**
    * A write completes when a majority has its version or a newer one. A read needs a majority with exactly its version.
    */
-  #countStored(operation: Operation): void {
+  #countStoreReplies(operation: Operation): void {
     const { request, version, logged } = operation;
     const { rules, ownVote } = this.#context;
     assert(version !== null, 'a version is being stored');
     if (!this.#context.votes) return;
-    const votes = votesOf(this.#context, operation);
+    const votes = countableReplies(this.#context, operation);
     if (request.type === 'write') {
       if (!logged || !this.#isMajority(operation, votes.length + ownVote)) return;
-      return this.#answerWrite(operation, version, 'strong', reachedBy(this.#context, votes));
+      return this.#answerWrite(operation, version, 'strong', participantIds(this.#context, votes));
     }
-    const newer = this.#newerThan(version, votes);
+    const newer = this.#findNewerVersion(version, votes);
     if (newer !== null) return this.#storeNewer(operation, newer);
     const confirming = rules.confirms ? votes.filter((vote) => vote.version === null).length : votes.length;
     if (!logged || !this.#isMajority(operation, confirming + ownVote)) return;
-    this.#answerRead(operation, version, reachedBy(this.#context, votes));
+    this.#answerRead(operation, version, participantIds(this.#context, votes));
   }
 
-  #newerThan(version: Version, votes: readonly Reply[]): Version | null {
+  #findNewerVersion(version: Version, votes: readonly Reply[]): Version | null {
     const { store, rules } = this.#context;
     if (!rules.confirms) return null;
     const others = [store.durable(version.key), ...votes.map((vote) => vote.version)];
@@ -472,7 +472,7 @@ export class Coordinator extends Archived {
       assert(version !== null, 'a version is being stored');
       this.#antiEntropy.remember(version);
       const level = degradeTo === 'weak' ? 'eventual' : degradeTo;
-      return this.#answerWrite(operation, version, level, reachedBy(this.#context, votesOf(this.#context, operation)));
+      return this.#answerWrite(operation, version, level, participantIds(this.#context, countableReplies(this.#context, operation)));
     }
     operation.request = { ...request, level: degradeTo, degradeTo: null };
     operation.degradesUs = Number.POSITIVE_INFINITY;
@@ -489,18 +489,18 @@ export class Coordinator extends Archived {
   #abandon(operation: Operation, code: FailureCode | null): void {
     this.#dropKeyReads(operation);
     const { stage, request, version } = operation;
-    const reached = reachedBy(this.#context, votesOf(this.#context, operation));
+    const reached = participantIds(this.#context, countableReplies(this.#context, operation));
     this.#operations.delete(operation.number);
     const reason = code ?? this.#timeoutCode(stage, request);
-    const repeated = repeatedTag(request);
-    const mayHaveHappened = isWrite(request) && (version !== null || repeated !== null);
+    const retryTag = repeatedTag(request);
+    const mayHaveHappened = isWrite(request) && (version !== null || retryTag !== null);
     if (!mayHaveHappened || !this.#context.rules.reportsUnknown) {
       return this.#context.answer(operation.id, notApplied(reason, reached));
     }
     this.#context.counters.unknownOutcomes++;
     // A retried sibling write would get another dot and become a second sibling, so the client gets no tag to retry
     // with.
-    const tag = request.type === 'write' ? (repeated ?? version?.tag ?? null) : null;
+    const tag = request.type === 'write' ? (retryTag ?? version?.tag ?? null) : null;
     this.#context.answer(operation.id, { type: 'Unknown', code: reason, reached, tag });
   }
 
@@ -516,7 +516,7 @@ export class Coordinator extends Archived {
     this.#dropKeyReads(operation);
     const range = operation.parent === null ? undefined : this.#operations.get(operation.parent);
     if (operation.parent !== null) return range === undefined ? undefined : this.#fail(range, code);
-    const reached = reachedBy(this.#context, votesOf(this.#context, operation));
+    const reached = participantIds(this.#context, countableReplies(this.#context, operation));
     this.#context.answer(operation.id, refused(operation.request, code, reached));
   }
 
@@ -530,7 +530,7 @@ export class Coordinator extends Archived {
   #answerWrite(operation: Operation, version: Version, level: Level, reached: readonly number[]): void {
     this.#operations.delete(operation.number);
     addSeen(operation, version);
-    const service = this.#service(operation, level, reached);
+    const service = this.#serviceReport(operation, level, reached);
     const tag = repeatedTag(operation.request) ?? version.tag;
     this.#context.answer(operation.id, { type: 'written', ...service, tag });
   }
@@ -542,7 +542,7 @@ export class Coordinator extends Archived {
       return this.#ranges.onKeyRead(range, defined(version ?? undefined, 'a range reads keys that have a version'));
     }
     if (version !== null) addSeen(operation, version);
-    const service = this.#service(operation, operation.request.level, reached);
+    const service = this.#serviceReport(operation, operation.request.level, reached);
     const { tag, value } = version ?? { tag: null, value: null };
     this.#context.answer(operation.id, { type: 'read', ...service, tag, value });
   }
@@ -554,11 +554,11 @@ export class Coordinator extends Archived {
     reached: readonly number[],
   ): void {
     this.#operations.delete(operation.number);
-    const service = this.#service(operation, operation.request.level, reached);
+    const service = this.#serviceReport(operation, operation.request.level, reached);
     this.#context.answer(operation.id, { type: 'range', ...service, entries, more });
   }
 
-  #service({ seen }: Operation, level: Level, reached: readonly number[]): Service {
+  #serviceReport({ seen }: Operation, level: Level, reached: readonly number[]): Service {
     const token = seen === null ? null : encodeToken(this.#context.storeId, seen);
     return { level, reached, token, stalenessMs: level === 'strong' ? 0 : this.#antiEntropy.stalenessMs() };
   }
@@ -568,7 +568,7 @@ export class Coordinator extends Archived {
       mapBy(({ number }) => number, OPERATION),
       this.#operations,
     );
-    this.#lastNumber = field(varint, this.#lastNumber);
+    this.#lastOperationId = field(varint, this.#lastOperationId);
     archivePart(field, this.#siblings);
   }
 }

@@ -5,9 +5,9 @@
 import { defined } from '../base/assert.ts';
 import type { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, list, orNull, part, string, varint } from '../consensus/codecs.ts';
-import { HELD, type Held, type Slot, STANDING, type StoreMetadata } from './record.ts';
+import { KEY_STATE, type KeyState, type Slot, STORE_METADATA, type StoreMetadata } from './record.ts';
 import type { Siblings } from './siblings.ts';
-import { counts, PAGE_BYTES, sizeOfVersion, VERSION, type Version } from './version.ts';
+import { coversVersion, PAGE_BYTES, sizeOfVersion, VERSION, type Version } from './version.ts';
 
 /** A page of versions that have changed. */
 export interface FeedPage {
@@ -71,8 +71,8 @@ export class Feed extends Archived {
     let sizeBytes = 0;
     let at = from;
     for (; at < this.#keys.length && versions.length < limit && sizeBytes < PAGE_BYTES; at++) {
-      for (const version of changedIn(this.slotAt(at))) {
-        if (counts(seen, version)) continue;
+      for (const version of slotVersions(this.slotAt(at))) {
+        if (coversVersion(seen, version)) continue;
         versions.push(version);
         sizeBytes += sizeOfVersion(version);
       }
@@ -87,7 +87,7 @@ export class Feed extends Archived {
 }
 
 /** Returns a slot's versions, the causally visible ones first, because a peer can expose those immediately. */
-function changedIn(slot: Slot | null): Version[] {
+function slotVersions(slot: Slot | null): Version[] {
   if (slot === null) return [];
   const { newest, visible, siblings, visibleSiblings } = slot;
   const all = [...visibleFirst(visibleSiblings, siblings), visible === newest ? null : visible, newest];
@@ -106,7 +106,7 @@ export interface CheckpointPiece {
   /** Versions that were still waiting for a dependency. */
   readonly uncovered: readonly Version[];
   /** The versions of some keys, one element per key. */
-  readonly held: readonly Held[];
+  readonly held: readonly KeyState[];
 }
 
 /** Nominal cost of reading a feed position, which bounds the work for a piece whose positions are mostly stale. */
@@ -120,25 +120,25 @@ const POSITION_BYTES = 8;
  */
 export class Checkpoint extends Archived {
   /** The store's metadata, or null once it has been read. */
-  #standing: StoreMetadata | null;
-  #uncovered: readonly Version[];
-  #uncoveredAt = 0;
+  #metadata: StoreMetadata | null;
+  #awaitingDependencies: readonly Version[];
+  #awaitingIndex = 0;
   /** Unread keys that have changed since, with their old content. */
-  #kept: Held[] = [];
+  #preimages: KeyState[] = [];
   /** The next position to read, and the position where the feed ended when the checkpoint started. */
   #at = 0;
   #end: number;
 
   constructor(standing: StoreMetadata | null, uncovered: readonly Version[], end: number) {
     super();
-    this.#standing = standing;
-    this.#uncovered = uncovered;
+    this.#metadata = standing;
+    this.#awaitingDependencies = uncovered;
     this.#end = end;
   }
 
   /** Must be called before the key at this position of the feed changes or disappears. */
-  keep(at: number, held: Held): void {
-    if (at >= this.#at && at < this.#end) this.#kept.push(copyOf(held));
+  keep(at: number, held: KeyState): void {
+    if (at >= this.#at && at < this.#end) this.#preimages.push(copyKeyState(held));
   }
 
   /** Must be called just before the feed removes its outdated positions. */
@@ -154,37 +154,37 @@ export class Checkpoint extends Archived {
   }
 
   get isRead(): boolean {
-    const isAllRead = this.#uncoveredAt >= this.#uncovered.length && this.#kept.length === 0 && this.#at >= this.#end;
-    return this.#standing === null && isAllRead;
+    const isAllRead = this.#awaitingIndex >= this.#awaitingDependencies.length && this.#preimages.length === 0 && this.#at >= this.#end;
+    return this.#metadata === null && isAllRead;
   }
 
   /** Returns the next piece, of about `sizeBytes`. */
   read(sizeBytes: number, feed: Feed): CheckpointPiece {
-    const standing = this.#standing;
-    this.#standing = null;
+    const standing = this.#metadata;
+    this.#metadata = null;
     const uncovered: Version[] = [];
-    const held: Held[] = [];
+    const held: KeyState[] = [];
     let left = sizeBytes;
-    for (; left > 0 && this.#uncoveredAt < this.#uncovered.length; this.#uncoveredAt++) {
-      const version = this.#uncovered[this.#uncoveredAt] as Version;
+    for (; left > 0 && this.#awaitingIndex < this.#awaitingDependencies.length; this.#awaitingIndex++) {
+      const version = this.#awaitingDependencies[this.#awaitingIndex] as Version;
       uncovered.push(version);
       left -= sizeOfVersion(version);
     }
-    while (left > 0 && (this.#kept.length > 0 || this.#at < this.#end)) {
-      const next = this.#kept.pop() ?? feed.slotAt(this.#at++);
+    while (left > 0 && (this.#preimages.length > 0 || this.#at < this.#end)) {
+      const next = this.#preimages.pop() ?? feed.slotAt(this.#at++);
       left -= POSITION_BYTES;
       if (next === null) continue;
-      held.push(copyOf(next));
-      for (const version of versionsOf(next)) left -= sizeOfVersion(version);
+      held.push(copyKeyState(next));
+      for (const version of collectVersions(next)) left -= sizeOfVersion(version);
     }
     return { standing, uncovered, held };
   }
 
   archive(field: Archive): void {
-    this.#standing = field(orNull(STANDING), this.#standing);
-    this.#uncovered = field(list(VERSION), this.#uncovered.slice(this.#uncoveredAt));
-    this.#uncoveredAt = 0;
-    this.#kept = field(list(HELD), this.#kept);
+    this.#metadata = field(orNull(STORE_METADATA), this.#metadata);
+    this.#awaitingDependencies = field(list(VERSION), this.#awaitingDependencies.slice(this.#awaitingIndex));
+    this.#awaitingIndex = 0;
+    this.#preimages = field(list(KEY_STATE), this.#preimages);
     this.#at = field(varint, this.#at);
     this.#end = field(varint, this.#end);
   }
@@ -193,11 +193,11 @@ export class Checkpoint extends Archived {
 export const CHECKPOINT = part(() => new Checkpoint(null, [], 0));
 
 /** Copies the content of a slot, which the store changes in place. */
-function copyOf({ newest, visible, siblings, visibleSiblings }: Held): Held {
+function copyKeyState({ newest, visible, siblings, visibleSiblings }: KeyState): KeyState {
   return { newest, visible, siblings, visibleSiblings };
 }
 
-function versionsOf({ newest, visible, siblings, visibleSiblings }: Held): Set<Version> {
+function collectVersions({ newest, visible, siblings, visibleSiblings }: KeyState): Set<Version> {
   const all = [newest, visible, ...siblings, ...visibleSiblings];
   return new Set(all.filter((version) => version !== null));
 }

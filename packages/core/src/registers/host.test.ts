@@ -4,14 +4,14 @@ import { Log } from '../log/index.ts';
 import { SimulatedDisk } from '../verification/simulation/world/disk.ts';
 import { Machine } from './machine.test-support.ts';
 
-function started(disk = new SimulatedDisk()): Machine {
+function startMachine(disk = new SimulatedDisk()): Machine {
   let nowMs = 1_000;
   return new Machine(disk, () => nowMs++);
 }
 
 describe('a host of registers that fails', () => {
-  it('after an I/O error answers the requests in progress, refuses later ones with the reason, and writes nothing more (R24)', () => {
-    const machine = started();
+  it('after an I/O error settles requests in flight, rejects later ones, and writes nothing more (R24)', () => {
+    const machine = startMachine();
     machine.rest();
     machine.write(1, 'k', 'kept');
     machine.rest();
@@ -37,8 +37,8 @@ describe('a host of registers that fails', () => {
     expect(machine.host.status()).toMatchObject({ phase: 'failed', failure });
   });
 
-  it('also answers requests that arrive in the same turn as the failure, before or after it', () => {
-    const machine = started();
+  it('also answers requests that arrive in the same iteration as the failure, before or after it', () => {
+    const machine = startMachine();
     machine.rest();
     machine.write(1, 'k', 'lost');
     machine.host.turn();
@@ -51,14 +51,14 @@ describe('a host of registers that fails', () => {
   });
 
   it('does not run with a damaged log, and says which file is damaged, where, and what to do (R20)', () => {
-    const machine = started();
+    const machine = startMachine();
     machine.rest();
     for (let i = 1; i <= 9; i++) {
       machine.write(i, `k${i}`, 'v');
       machine.rest();
     }
     machine.disk.corrupt('log-1.wal', 150);
-    const again = started(machine.disk);
+    const again = startMachine(machine.disk);
     again.write(1, 'k', 'v');
     while (again.step()) {}
     again.write(2, 'k', 'v');
@@ -88,7 +88,7 @@ describe('a host of registers that fails', () => {
     rest();
     log.write([{ type: 'entry', entry: { term: 1, index: 1, origin: null, command: EMPTY_BYTES } }], 1);
     rest();
-    const machine = started(disk);
+    const machine = startMachine(disk);
     while (machine.step()) {}
     expect(machine.host.status()).toMatchObject({ phase: 'failed', failure: { code: 'MalformedBytes' } });
   });

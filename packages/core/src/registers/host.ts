@@ -50,7 +50,7 @@ export type HostStatus = RegistersStatus & {
 };
 
 /** Maximum number of epochs of a store. */
-const EPOCHS = 2 ** 16;
+const MAX_EPOCHS = 2 ** 16;
 
 const CHECKPOINT = record({ at: varint, count: varint });
 
@@ -152,7 +152,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     const epoch = (reader.u32() - this.#replica.storeId) >>> 0;
     const [directory, addressee] = [reader.varint(), reader.varint()];
     const message = readRegisterMessage(reader);
-    return epoch < EPOCHS ? { type: 'receive', from, epoch, directory, addressee, message } : null;
+    return epoch < MAX_EPOCHS ? { type: 'receive', from, epoch, directory, addressee, message } : null;
   }
 
   protected override endTurn(): void {
@@ -173,7 +173,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
   protected override carryOut(effect: RegisterEffect): void {
     switch (effect.type) {
       case 'send':
-        return this.journal.send(effect.to, this.#frameOf(effect), effect.after);
+        return this.journal.send(effect.to, this.#encodeFrame(effect), effect.after);
       case 'persist': {
         const command = encodeRegisterRecord(effect.record);
         this.journal.append(command, effect.mark);
@@ -187,7 +187,7 @@ export class RegistersHost extends JournalHost<RegisterEvent, RegisterEffect, Re
     }
   }
 
-  #frameOf({ epoch, addressee, message }: Extract<RegisterEffect, { type: 'send' }>): Uint8Array {
+  #encodeFrame({ epoch, addressee, message }: Extract<RegisterEffect, { type: 'send' }>): Uint8Array {
     return encodeShortLived((writer) => {
       writer.u32((this.#replica.storeId + epoch) >>> 0);
       writer.varint(this.#options.directory);

@@ -11,84 +11,84 @@ const DATA = new Map([
   ['carts/x', utf8('empty')],
 ]);
 
-function cluster(settings: ClusterSettings = {}): RegistersCluster {
+function createCluster(settings: ClusterSettings = {}): RegistersCluster {
   return new RegistersCluster(3, { initial: DATA, buckets: [{ prefix: 'carts/', admits: 'siblings' }], ...settings });
 }
 
-function dataOf(three: RegistersCluster, member: number, key: string): string | null {
-  return three.told(three.read(member, key, 'eventual'));
+function dataOf(cluster: RegistersCluster, member: number, key: string): string | null {
+  return cluster.told(cluster.read(member, key, 'eventual'));
 }
 
 describe('initial data', () => {
   it('are available at every level and member from the start, without any message (REG17)', () => {
-    const three = cluster();
-    for (const id of three.ids) {
+    const cluster = createCluster();
+    for (const id of cluster.ids) {
       for (const level of ['weak', 'eventual', 'causal'] as const) {
-        expect(three.told(three.read(id, 'a', level))).toBe('one');
+        expect(cluster.told(cluster.read(id, 'a', level))).toBe('one');
       }
-      expect(three.later(three.read(id, 'b', 'strong'))).toBe('two');
-      expect(three.siblings(id, 'carts/x').values).toEqual(['empty']);
-      expect(three.replica(id).digest()).toEqual(three.replica(1).digest());
+      expect(cluster.later(cluster.read(id, 'b', 'strong'))).toBe('two');
+      expect(cluster.siblings(id, 'carts/x').values).toEqual(['empty']);
+      expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
     }
-    three.wipe(1);
-    three.slow.add(1);
-    three.cut = () => true;
-    three.start(1);
-    expect(dataOf(three, 1, 'a')).toBe('one');
+    cluster.wipe(1);
+    cluster.slow.add(1);
+    cluster.cut = () => true;
+    cluster.start(1);
+    expect(dataOf(cluster, 1, 'a')).toBe('one');
   });
 
   it('are replaced by every write, even a weak one or one from a member with a wrong clock (REG17)', () => {
-    const three = cluster();
-    three.write(1, 'a', 'weak', 'weak');
-    three.member(2).wallMs += 60_000;
-    three.run(2 * SECOND);
-    expect(three.told(three.write(2, 'b', 'x', 'eventual'))).toBe('NotApplied: ClockDrift');
-    expect(three.later(three.write(2, 'b', 'strong', 'strong'))).toBe('written at strong');
-    three.run(20 * SECOND);
-    expect(three.ids.map((id) => dataOf(three, id, 'a'))).toEqual(['weak', 'weak', 'weak']);
-    expect(three.ids.map((id) => dataOf(three, id, 'b'))).toEqual(['strong', 'strong', 'strong']);
+    const cluster = createCluster();
+    cluster.write(1, 'a', 'weak', 'weak');
+    cluster.member(2).wallMs += 60_000;
+    cluster.run(2 * SECOND);
+    expect(cluster.told(cluster.write(2, 'b', 'x', 'eventual'))).toBe('NotApplied: ClockDrift');
+    expect(cluster.later(cluster.write(2, 'b', 'strong', 'strong'))).toBe('written at strong');
+    cluster.run(20 * SECOND);
+    expect(cluster.ids.map((id) => dataOf(cluster, id, 'a'))).toEqual(['weak', 'weak', 'weak']);
+    expect(cluster.ids.map((id) => dataOf(cluster, id, 'b'))).toEqual(['strong', 'strong', 'strong']);
   });
 
   it('stay deleted after restarts, and at a member that starts again without data (REG17, G8, G13)', () => {
-    const three = cluster();
-    three.later(three.write(1, 'a', null, 'eventual'));
-    const { context } = three.siblings(2, 'carts/x');
-    three.later(three.writeSibling(2, 'carts/x', null, { context }));
-    three.run(30 * SECOND);
-    for (const id of three.ids) {
-      three.crash(id);
-      three.start(id);
-      expect(dataOf(three, id, 'a')).toBe('absent');
-      expect(three.siblings(id, 'carts/x').values).toEqual([]);
+    const cluster = createCluster();
+    cluster.later(cluster.write(1, 'a', null, 'eventual'));
+    const { context } = cluster.siblings(2, 'carts/x');
+    cluster.later(cluster.writeSibling(2, 'carts/x', null, { context }));
+    cluster.run(30 * SECOND);
+    for (const id of cluster.ids) {
+      cluster.crash(id);
+      cluster.start(id);
+      expect(dataOf(cluster, id, 'a')).toBe('absent');
+      expect(cluster.siblings(id, 'carts/x').values).toEqual([]);
     }
-    three.wipe(3);
-    three.start(3);
-    three.run(30 * SECOND);
-    expect(three.ids.map((id) => dataOf(three, id, 'a'))).toEqual(['absent', 'absent', 'absent']);
-    expect(three.ids.map((id) => three.siblings(id, 'carts/x').values)).toEqual([[], [], []]);
-    for (const id of three.ids) expect(three.replica(id).digest()).toEqual(three.replica(1).digest());
-    expect(three.later(three.read(3, 'a', 'strong'))).toBe('absent');
+    cluster.wipe(3);
+    cluster.start(3);
+    cluster.run(30 * SECOND);
+    expect(cluster.ids.map((id) => dataOf(cluster, id, 'a'))).toEqual(['absent', 'absent', 'absent']);
+    expect(cluster.ids.map((id) => cluster.siblings(id, 'carts/x').values)).toEqual([[], [], []]);
+    for (const id of cluster.ids) expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
+    expect(cluster.later(cluster.read(3, 'a', 'strong'))).toBe('absent');
   });
 
   it('a wiped member starts with them, in whatever order they are given, and then gets later writes (REG17)', () => {
-    const three = cluster();
-    three.later(three.write(1, 'a', 'written', 'strong'));
-    three.wipe(3);
-    three.settings = { ...three.settings, initial: new Map([...DATA].reverse()) };
-    three.start(3);
-    expect(dataOf(three, 3, 'a')).toBe('one');
-    expect(three.told(three.read(3, 'a', 'strong'))).toBe('NotApplied: NotJoined');
-    three.run(5 * SECOND);
-    expect(dataOf(three, 3, 'a')).toBe('written');
-    expect(dataOf(three, 3, 'b')).toBe('two');
-    expect(three.replica(3).digest()).toEqual(three.replica(1).digest());
+    const cluster = createCluster();
+    cluster.later(cluster.write(1, 'a', 'written', 'strong'));
+    cluster.wipe(3);
+    cluster.settings = { ...cluster.settings, initial: new Map([...DATA].reverse()) };
+    cluster.start(3);
+    expect(dataOf(cluster, 3, 'a')).toBe('one');
+    expect(cluster.told(cluster.read(3, 'a', 'strong'))).toBe('NotApplied: NotJoined');
+    cluster.run(5 * SECOND);
+    expect(dataOf(cluster, 3, 'a')).toBe('written');
+    expect(dataOf(cluster, 3, 'b')).toBe('two');
+    expect(cluster.replica(3).digest()).toEqual(cluster.replica(1).digest());
   });
 
-  it('a directory reads them once; other data, or none, at a later start change nothing (REG17)', () => {
-    const three = cluster();
-    const { log, boot, directory } = three.member(1);
+  it('are read once per directory, and ignored at later starts (REG17)', () => {
+    const cluster = createCluster();
+    const { log, boot, directory } = cluster.member(1);
     for (const initial of [new Map([['c', utf8('three')]]), new Map<string, Uint8Array>()]) {
-      const again = cluster({ initial });
+      const again = createCluster({ initial });
       for (const id of again.ids) again.crash(id);
       Object.assign(again.member(1), { log, boot, directory });
       again.start(1);
@@ -97,34 +97,34 @@ describe('initial data', () => {
     }
   });
 
-  it('return at the next start if a power cut came before they were durable (REG17)', () => {
-    const three = cluster();
-    three.wipe(1);
-    three.slow.add(1);
-    three.start(1);
-    three.run(SECOND);
-    expect(three.member(1).log).toEqual([]);
-    three.crash(1);
-    three.slow.clear();
-    three.start(1);
-    three.run(5 * SECOND);
-    expect(dataOf(three, 1, 'a')).toBe('one');
-    expect(three.replica(1).status()).toMatchObject({ joined: true, bound: true });
+  it('are loaded again at the next start if a power cut came before they were durable (REG17)', () => {
+    const cluster = createCluster();
+    cluster.wipe(1);
+    cluster.slow.add(1);
+    cluster.start(1);
+    cluster.run(SECOND);
+    expect(cluster.member(1).log).toEqual([]);
+    cluster.crash(1);
+    cluster.slow.clear();
+    cluster.start(1);
+    cluster.run(5 * SECOND);
+    expect(dataOf(cluster, 1, 'a')).toBe('one');
+    expect(cluster.replica(1).status()).toMatchObject({ joined: true, bound: true });
   });
 
-  it('a member with different initial data is refused, and its status says so (REG17)', () => {
-    const three = cluster();
-    const before = three.replica(1).status().vector;
-    three.wipe(3);
-    three.settings = { ...three.settings, initial: new Map([['a', utf8('other')]]) };
-    three.start(3);
-    three.later(three.write(3, 'a', 'of the stranger', 'eventual'));
-    three.run(5 * SECOND);
-    expect(dataOf(three, 1, 'a')).toBe('one');
-    expect(three.replica(1).status().vector.compare(before)).toBe('equal');
-    expect(three.replica(1).status().counters.foreignJoins).toBeGreaterThan(0);
-    expect(three.replica(3).status()).toMatchObject({ bound: false, joined: false });
-    expect(three.later(three.read(2, 'a', 'strong'))).toBe('one');
+  it('a member with different initial data is rejected, and its status says so (REG17)', () => {
+    const cluster = createCluster();
+    const before = cluster.replica(1).status().vector;
+    cluster.wipe(3);
+    cluster.settings = { ...cluster.settings, initial: new Map([['a', utf8('other')]]) };
+    cluster.start(3);
+    cluster.later(cluster.write(3, 'a', 'of the stranger', 'eventual'));
+    cluster.run(5 * SECOND);
+    expect(dataOf(cluster, 1, 'a')).toBe('one');
+    expect(cluster.replica(1).status().vector.compare(before)).toBe('equal');
+    expect(cluster.replica(1).status().counters.foreignJoins).toBeGreaterThan(0);
+    expect(cluster.replica(3).status()).toMatchObject({ bound: false, joined: false });
+    expect(cluster.later(cluster.read(2, 'a', 'strong'))).toBe('one');
   });
 
   it('have a size limit, which one record of the log can hold (REG17)', () => {
@@ -132,7 +132,7 @@ describe('initial data', () => {
     const many = new Map(Array.from({ length: MAX_INITIAL_KEYS + 1 }, (_, i) => [`${i}`, utf8('')]));
     expect(5 * 1_000_000).toBeGreaterThan(MAX_INITIAL_BYTES);
     for (const initial of [big, many]) {
-      expect(() => cluster({ initial })).toThrow(expect.objectContaining({ code: 'InvalidInitialData' }));
+      expect(() => createCluster({ initial })).toThrow(expect.objectContaining({ code: 'InvalidInitialData' }));
     }
   });
 });

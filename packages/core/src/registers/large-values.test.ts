@@ -12,29 +12,29 @@ const VALUE_BYTES = 270_000;
 const BOUND_BYTES = PAGE_BYTES + VALUE_BYTES;
 
 /** Lets member 3 learn of writes only from messages of these types. Returns the size of the largest one. */
-function largest(level: 'eventual' | 'weak', heard: readonly RegisterMessage['type'][]): number {
-  const three = new RegistersCluster(3);
+function largestMessageBytes(level: 'eventual' | 'weak', allowedTypes: readonly RegisterMessage['type'][]): number {
+  const cluster = new RegistersCluster(3);
   let bytes = 0;
-  three.cut = (_, to, message) => {
+  cluster.cut = (_, to, message) => {
     const writer = new ByteWriter();
     writeRegisterMessage(writer, message);
     bytes = Math.max(bytes, writer.length);
-    return to === 3 && !heard.includes(message.type);
+    return to === 3 && !allowedTypes.includes(message.type);
   };
-  for (const key of KEYS) three.write(1, key, key.repeat(VALUE_BYTES), level);
-  three.run(15_000 * MS);
-  for (const key of KEYS) expect(three.later(three.read(3, key, 'weak'), MS)).toBe(key.repeat(VALUE_BYTES));
+  for (const key of KEYS) cluster.write(1, key, key.repeat(VALUE_BYTES), level);
+  cluster.run(15_000 * MS);
+  for (const key of KEYS) expect(cluster.later(cluster.read(3, key, 'weak'), MS)).toBe(key.repeat(VALUE_BYTES));
   return bytes;
 }
 
 describe('large values', () => {
   it('a member gets missed versions in pages, each of which fits into a frame (REG20)', () => {
-    expect(largest('eventual', ['delta'])).toBeLessThan(BOUND_BYTES);
+    expect(largestMessageBytes('eventual', ['delta'])).toBeLessThan(BOUND_BYTES);
     // Each key has two versions: the newest one, and the one that is causally visible.
     expect(PAGE_BYTES + 2 * MAX_VALUE_BYTES).toBeLessThan(MAX_FRAME_BYTES);
   });
 
-  it('the same is true for versions that an audit finds (REG20)', () => {
-    expect(largest('weak', ['audit', 'repair'])).toBeLessThan(BOUND_BYTES);
+  it('versions that an audit finds also come in pages that fit into a frame (REG20)', () => {
+    expect(largestMessageBytes('weak', ['audit', 'repair'])).toBeLessThan(BOUND_BYTES);
   });
 });

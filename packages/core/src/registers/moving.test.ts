@@ -4,7 +4,7 @@ import { MS, RegistersCluster } from '../verification/protocols/registers/manual
 const SECOND = 1_000 * MS;
 
 describe('registers whose members change', () => {
-  it('keep everything, at every level, when all first members are replaced one after another (REG22)', () => {
+  it('keep everything, at every level, when all initial members are replaced one after another (REG22)', () => {
     const cluster = new RegistersCluster(3);
     cluster.later(cluster.write(1, 'strong', 'a', 'strong'));
     cluster.later(cluster.write(2, 'causal', 'b', 'causal'));
@@ -32,7 +32,7 @@ describe('registers whose members change', () => {
     expect(cluster.later(cluster.read(4, 'strong', 'strong'))).toBe('new');
   });
 
-  it('grow from one member, which alone has everything, and shrink to another one (REG22)', () => {
+  it('grow from a single member, and shrink to a different one (REG22)', () => {
     const cluster = new RegistersCluster(1);
     cluster.later(cluster.write(1, 'x', 'a', 'strong'));
     cluster.move([1], { learners: [2] });
@@ -46,7 +46,7 @@ describe('registers whose members change', () => {
     expect(cluster.later(cluster.read(2, 'x', 'strong'))).toBe('a');
   });
 
-  it('refuse strong requests at new members until these have fetched what the earlier ones acknowledged (REG22, G16)', () => {
+  it('reject strong requests at new members until they have fetched all acknowledged writes (REG22, G16)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 || to === 3;
     cluster.later(cluster.write(1, 'x', 'a', 'strong'));
@@ -127,7 +127,7 @@ describe('registers whose members change', () => {
     expect(cluster.later(cluster.read(2, 'x', 'strong'))).not.toBe('absent');
   });
 
-  it('do not let a member vote that lost its disk, and with it a write of this epoch, by what earlier voters have (REG8, REG22)', () => {
+  it('do not let a wiped member vote after fetching only from the previous epoch’s voters (REG8, REG22)', () => {
     const cluster = new RegistersCluster(3);
     const isVersion = (type: string) => ['store', 'push', 'delta', 'repair'].includes(type);
     // Member 2 cannot take part yet, because it hears only from member 4.

@@ -32,7 +32,7 @@ export interface Reply {
 }
 
 /** The state of a strong range in progress. */
-export interface Gathering {
+export interface RangeScan {
   /** The last key read so far, or null at the start. */
   after: string | null;
   /** The last key of the current page, or null on the last page. */
@@ -65,7 +65,7 @@ export interface Operation {
   logged: boolean;
   replies: Reply[];
   waited: boolean;
-  gathering: Gathering | null;
+  gathering: RangeScan | null;
 }
 
 /** Adds a version, and everything that its writer had seen, to the client's session. */
@@ -83,7 +83,7 @@ const REPLY = record<Reply>({
   page: orNull(KEY_PAGE),
 });
 
-const GATHERING = record<Gathering>({
+const RANGE_SCAN = record<RangeScan>({
   after: orNull(string),
   through: orNull(string),
   entries: list(record<RegisterEntry>({ key: string, tag: TAG, value: bytes })),
@@ -106,14 +106,14 @@ export const OPERATION = record<Operation>({
   waited: bool,
   replies: list(REPLY),
   parent: orNull(varint),
-  gathering: orNull(GATHERING),
+  gathering: orNull(RANGE_SCAN),
 });
 
 /**
  * Returns the replies that count towards a quorum. A reply does not count if the local bindings or another reply show
  * that its directory has been replaced (zoo rule G6).
  */
-export function votesOf(context: RegistersContext, { replies }: Operation): readonly Reply[] {
+export function countableReplies(context: RegistersContext, { replies }: Operation): readonly Reply[] {
   const { rules, members, voters } = context;
   const own = context.bindings();
   return replies.filter(({ member, directory, votes }) => {
@@ -128,6 +128,6 @@ export function votesOf(context: RegistersContext, { replies }: Operation): read
 }
 
 /** Returns the ids of this member and of the members whose replies count. */
-export function reachedBy({ member: self }: RegistersContext, votes: readonly Reply[]): number[] {
+export function participantIds({ member: self }: RegistersContext, votes: readonly Reply[]): number[] {
   return [self, ...votes.map(({ member }) => member)].sort((a, b) => a - b);
 }

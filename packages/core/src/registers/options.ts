@@ -91,7 +91,7 @@ export interface RegistersOptions {
 
 export const MAX_DRIFT_MS = 500;
 
-export function majorityOf({ length }: readonly number[]): number {
+export function majoritySize({ length }: readonly number[]): number {
   return Math.floor(length / 2) + 1;
 }
 

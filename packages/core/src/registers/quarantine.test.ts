@@ -18,71 +18,71 @@ describe('a member whose wall clock differs too much from the others', () => {
     ['ahead', 60_000],
     ['behind', -60_000],
   ])('that is %s creates no tags from its clock, and reports it (REG10, G10)', (state, jumpMs) => {
-    const three = new RegistersCluster(3);
-    three.later(three.write(1, 'x', 'before', 'eventual'));
-    three.member(1).wallMs += jumpMs;
+    const cluster = new RegistersCluster(3);
+    cluster.later(cluster.write(1, 'x', 'before', 'eventual'));
+    cluster.member(1).wallMs += jumpMs;
     for (const level of WEAKER)
-      expect(three.told(three.write(1, 'x', level, level)), level).toBe('NotApplied: ClockDrift');
-    expect(three.replica(1).status()).toMatchObject({ clock: state, counters: { driftRefusals: 3 } });
-    expect(three.replica(2).status().clock).toBe('trusted');
+      expect(cluster.told(cluster.write(1, 'x', level, level)), level).toBe('NotApplied: ClockDrift');
+    expect(cluster.replica(1).status()).toMatchObject({ clock: state, counters: { driftRefusals: 3 } });
+    expect(cluster.replica(2).status().clock).toBe('trusted');
   });
 
   it('serves reads at every level, and takes part in other members’ majorities (REG10)', () => {
-    const three = new RegistersCluster(3);
-    three.member(1).wallMs += 60_000;
-    three.partition([3], [1, 2]);
-    const write = three.write(2, 'x', 'a', 'strong');
-    expect(three.later(write)).toBe('written at strong');
+    const cluster = new RegistersCluster(3);
+    cluster.member(1).wallMs += 60_000;
+    cluster.partition([3], [1, 2]);
+    const write = cluster.write(2, 'x', 'a', 'strong');
+    expect(cluster.later(write)).toBe('written at strong');
     for (const level of ['weak', 'eventual', 'causal', 'strong'] as const) {
-      expect(three.later(three.read(1, 'x', level)), level).toBe('a');
+      expect(cluster.later(cluster.read(1, 'x', level)), level).toBe('a');
     }
-    expect(aheadMs(three, write, 2)).toBeLessThanOrEqual(0);
+    expect(aheadMs(cluster, write, 2)).toBeLessThanOrEqual(0);
   });
 
   it('can still write strongly, with tags that follow those of a majority (REG10, G14)', () => {
-    const three = new RegistersCluster(3);
-    const before = three.write(2, 'x', 'a', 'strong');
-    three.later(before);
-    three.member(1).wallMs += 60_000;
-    const write = three.write(1, 'x', 'b', 'strong');
-    expect(three.later(write)).toBe('written at strong');
-    const [first, second] = [three.answers.get(before), three.answers.get(write)];
+    const cluster = new RegistersCluster(3);
+    const before = cluster.write(2, 'x', 'a', 'strong');
+    cluster.later(before);
+    cluster.member(1).wallMs += 60_000;
+    const write = cluster.write(1, 'x', 'b', 'strong');
+    expect(cluster.later(write)).toBe('written at strong');
+    const [first, second] = [cluster.answers.get(before), cluster.answers.get(write)];
     if (first?.type !== 'written' || second?.type !== 'written') throw new Error('both were written');
     const { physicalMs, logical } = first.tag.time;
     expect(second.tag.time).toEqual({ physicalMs, logical: logical + 1 });
-    expect(three.later(three.read(3, 'x', 'strong'))).toBe('b');
+    expect(cluster.later(cluster.read(3, 'x', 'strong'))).toBe('b');
   });
 
   it('creates tags again as soon as its clock is correct, even if it can reach nobody (REG10)', () => {
-    const three = new RegistersCluster(3);
-    three.member(1).wallMs += 60_000;
-    three.run(5 * SECOND);
+    const cluster = new RegistersCluster(3);
+    cluster.member(1).wallMs += 60_000;
+    cluster.run(5 * SECOND);
     // Messages that arrive meanwhile do not move its clock.
-    three.later(three.write(2, 'x', 'a', 'eventual'), SECOND);
-    three.partition([1], [2, 3]);
-    expect(three.replica(1).status().clock).toBe('ahead');
-    three.member(1).wallMs -= 60_000;
-    const write = three.write(1, 'x', 'b', 'eventual');
-    expect(three.later(write)).toBe('written at eventual');
-    expect(Math.abs(aheadMs(three, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
-    expect(three.replica(1).status().clock).toBe('trusted');
+    cluster.later(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
+    cluster.partition([1], [2, 3]);
+    expect(cluster.replica(1).status().clock).toBe('ahead');
+    cluster.member(1).wallMs -= 60_000;
+    const write = cluster.write(1, 'x', 'b', 'eventual');
+    expect(cluster.later(write)).toBe('written at eventual');
+    expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
+    expect(cluster.replica(1).status().clock).toBe('trusted');
   });
 
-  it('if it had used the wrong time before it heard from the others, need not wait until the time is reached (REG10)', () => {
-    const three = new RegistersCluster(3);
-    three.crash(1);
-    three.member(1).wallMs += 3_600_000;
-    three.partition([1], [2, 3]);
-    three.start(1);
-    expect(three.later(three.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
-    three.heal();
-    three.run(2 * SECOND);
-    expect(three.told(three.write(1, 'y', 'b', 'eventual'))).toBe('NotApplied: ClockDrift');
-    three.member(1).wallMs -= 3_600_000;
-    three.run(2 * SECOND);
-    const write = three.write(1, 'y', 'b', 'eventual');
-    expect(three.later(write)).toBe('written at eventual');
-    expect(Math.abs(aheadMs(three, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
+  it('recovers without waiting for a wrong time that it used before hearing from its peers (REG10)', () => {
+    const cluster = new RegistersCluster(3);
+    cluster.crash(1);
+    cluster.member(1).wallMs += 3_600_000;
+    cluster.partition([1], [2, 3]);
+    cluster.start(1);
+    expect(cluster.later(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    cluster.heal();
+    cluster.run(2 * SECOND);
+    expect(cluster.told(cluster.write(1, 'y', 'b', 'eventual'))).toBe('NotApplied: ClockDrift');
+    cluster.member(1).wallMs -= 3_600_000;
+    cluster.run(2 * SECOND);
+    const write = cluster.write(1, 'y', 'b', 'eventual');
+    expect(cluster.later(write)).toBe('written at eventual');
+    expect(Math.abs(aheadMs(cluster, write, 2) ?? Number.NaN)).toBeLessThan(1_000);
   });
 
   it('is trusted until a majority disagrees; of two members, nobody knows which one is wrong (REG10)', () => {
@@ -93,13 +93,13 @@ describe('a member whose wall clock differs too much from the others', () => {
   });
 
   it('behaves the same after it was saved and loaded (REG10)', () => {
-    const three = new RegistersCluster(3);
-    three.member(1).wallMs += 60_000;
-    three.reload(1);
-    expect(three.told(three.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
-    three.member(1).wallMs -= 60_000;
-    three.reload(1);
-    expect(three.later(three.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
+    const cluster = new RegistersCluster(3);
+    cluster.member(1).wallMs += 60_000;
+    cluster.reload(1);
+    expect(cluster.told(cluster.write(1, 'x', 'a', 'eventual'))).toBe('NotApplied: ClockDrift');
+    cluster.member(1).wallMs -= 60_000;
+    cluster.reload(1);
+    expect(cluster.later(cluster.write(1, 'x', 'a', 'eventual'))).toBe('written at eventual');
   });
 });
 
@@ -115,7 +115,7 @@ describe('the comparison of wall clocks', () => {
     expect(clockSkew.stateAt(now)).toBe('trusted');
   });
 
-  it('ignores a delayed answer to an earlier question (REG10)', () => {
+  it('ignores a delayed response to an earlier probe (REG10)', () => {
     const clockSkew = new ClockSkewMonitor({ majority: 2, maxDriftMs: 500 });
     const at = (ms: number) => ({ monotonicUs: ms * 1_000, wallMs: 1_000_000 + ms });
     for (const peer of [2, 3]) {

@@ -1,7 +1,7 @@
 /** Range reads: scanning the local store, and merging the pages that a quorum returns. */
 import { defined } from '../base/assert.ts';
 import type { KeyPage } from './message.ts';
-import { addSeen, type Gathering, type Operation, type Reply, reachedBy } from './operation.ts';
+import { addSeen, type RangeScan, type Operation, type Reply, participantIds } from './operation.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { RegisterEntry, RegisterRequest } from './request.ts';
 import { isSameVersion, laterVersion, type RegisterRules } from './rules.ts';
@@ -9,7 +9,7 @@ import { valuesOf } from './siblings.ts';
 import type { Store } from './store.ts';
 import { PAGE_BYTES, type Version } from './version.ts';
 
-export function pageOf(store: Store, prefix: string, after: string | null, limit: number): KeyPage {
+export function readPage(store: Store, prefix: string, after: string | null, limit: number): KeyPage {
   const versions: Version[] = [];
   let last: string | null = null;
   let [count, bytes] = [0, 0];
@@ -25,7 +25,7 @@ export function pageOf(store: Store, prefix: string, after: string | null, limit
 }
 
 /** Scans the local store. `looked` holds every version that the scan read, including tombstones. */
-export function rangeOf(
+export function scanLocal(
   store: Store,
   { prefix, limit, level }: { readonly prefix: string; readonly limit: number; readonly level: string },
 ): { readonly entries: readonly RegisterEntry[]; readonly more: boolean; readonly looked: readonly Version[] } {
@@ -43,7 +43,7 @@ export function rangeOf(
   return { entries, more: false, looked };
 }
 
-export interface JudgedPage {
+export interface MergedPage {
   /** The last key that all pages cover, or null if they cover the rest of the range. */
   readonly through: string | null;
   readonly agreed: readonly Version[];
@@ -55,12 +55,12 @@ export interface JudgedPage {
  * Compares the pages from a quorum. A key that is on none of them does not exist. The first page is the local one, and
  * has the weight `ownVote`.
  */
-export function judgePages(
+export function mergePages(
   pages: readonly KeyPage[],
   ownVote: 0 | 1,
   rules: RegisterRules,
   mayReturn: (agreeing: number) => boolean,
-): JudgedPage {
+): MergedPage {
   const ends = rules.pagesEnd ? pages.flatMap((page) => page.through ?? []) : [];
   const through = ends.length === 0 ? null : ends.reduce((a, b) => (a < b ? a : b));
   const byKey = new Map<string, (Version | null)[]>();
@@ -121,8 +121,8 @@ export class StrongRanges {
   /** A majority has sent its pages. */
   onPages(range: Operation, request: RangeRequest, votes: readonly Reply[]): void {
     const { store, rules, limits } = this.#context;
-    const gathering = gatheringOf(range);
-    const own = pageOf(store, request.prefix, gathering.after, limits.pageKeys);
+    const gathering = requireScan(range);
+    const own = readPage(store, request.prefix, gathering.after, limits.pageKeys);
     const received = votes.flatMap(({ page }) => (page === null ? [] : [page]));
     const isPresent = (version: Version): boolean => !store.wasCollected(version);
     const pages = [
@@ -130,10 +130,10 @@ export class StrongRanges {
       ...received.map(({ versions, through }) => ({ versions: versions.filter(isPresent), through })),
     ];
     const mayReturn = (agreeing: number) => !rules.confirmsRanges || this.#steps.isMajority(range, agreeing);
-    const { through, agreed, disputed } = judgePages(pages, this.#context.ownVote, rules, mayReturn);
+    const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, mayReturn);
     gathering.through = through;
     gathering.open = disputed.length;
-    gathering.reached = [...new Set([...gathering.reached, ...reachedBy(this.#context, votes)])].sort((a, b) => a - b);
+    gathering.reached = [...new Set([...gathering.reached, ...participantIds(this.#context, votes)])].sort((a, b) => a - b);
     range.stage = 'gathering';
     for (const version of agreed) this.#add(range, gathering, version);
     if (disputed.length === 0) return this.#finishPage(range, request, gathering);
@@ -142,19 +142,19 @@ export class StrongRanges {
 
   onKeyRead(range: Operation | undefined, version: Version): void {
     if (range?.stage !== 'gathering' || range.request.type !== 'range') return;
-    const gathering = gatheringOf(range);
+    const gathering = requireScan(range);
     this.#add(range, gathering, version);
     gathering.open--;
     if (gathering.open === 0) this.#finishPage(range, range.request, gathering);
   }
 
-  #add(range: Operation, { entries }: Gathering, version: Version): void {
+  #add(range: Operation, { entries }: RangeScan, version: Version): void {
     addSeen(range, version);
     const { key, tag, value } = version;
     if (value !== null) entries.push({ key, tag, value });
   }
 
-  #finishPage(range: Operation, { limit }: RangeRequest, gathering: Gathering): void {
+  #finishPage(range: Operation, { limit }: RangeRequest, gathering: RangeScan): void {
     const { through, entries, reached } = gathering;
     if (through === null || entries.length > limit) {
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -165,6 +165,6 @@ export class StrongRanges {
   }
 }
 
-function gatheringOf({ gathering }: Operation): Gathering {
+function requireScan({ gathering }: Operation): RangeScan {
   return defined(gathering ?? undefined, 'a strong range gathers');
 }

@@ -34,7 +34,7 @@ export type RegisterRecord =
    */
   | { readonly type: 'joined'; readonly collected: Tag | null }
   /** Garbage-collects tombstones. */
-  | { readonly type: 'collect'; readonly tombstones: readonly Collected[] }
+  | { readonly type: 'collect'; readonly tombstones: readonly CollectedTombstone[] }
   /** A new membership. This directory counts in its quorums only after another `joined` record. */
   | { readonly type: 'move'; readonly membership: Membership }
   /** A piece of a checkpoint: the store as of log entry `at`. The first piece has the metadata (`standing`). */
@@ -43,10 +43,10 @@ export type RegisterRecord =
       readonly at: number;
       readonly standing: StoreMetadata | null;
       readonly uncovered: readonly Version[];
-      readonly held: readonly Held[];
+      readonly held: readonly KeyState[];
     };
 
-export interface Collected {
+export interface CollectedTombstone {
   readonly key: string;
   readonly tag: Tag;
 }
@@ -71,7 +71,7 @@ export interface StoreMetadata {
 
 // ── one key ───────────────────────────────────────────────────────────────────────────────────────────────
 
-export interface Held {
+export interface KeyState {
   /** The version with the highest tag; null if the key keeps siblings. */
   readonly newest: Version | null;
   /** The newest version whose dependencies have arrived, which causal reads return. */
@@ -83,7 +83,7 @@ export interface Held {
 }
 
 /** Everything that a store holds for one key. */
-export interface Slot extends Held {
+export interface Slot extends KeyState {
   newest: Version | null;
   visible: Version | null;
   siblings: Siblings;
@@ -95,12 +95,12 @@ export interface Slot extends Held {
 }
 
 /** Returns null if nothing is held. */
-export function keyOf({ newest, visible, siblings, visibleSiblings }: Held): string | null {
+export function keyOf({ newest, visible, siblings, visibleSiblings }: KeyState): string | null {
   return (newest ?? visible ?? siblings[0] ?? visibleSiblings[0])?.key ?? null;
 }
 
 /** Interns a version: returns the element of `versions` with the same dot, if any, so that `===` works on versions. */
-export function sameIn(versions: readonly (Version | null)[], version: Version): Version {
+export function internVersion(versions: readonly (Version | null)[], version: Version): Version {
   return versions.find((other) => other !== null && dotName(other) === dotName(version)) ?? version;
 }
 
@@ -113,7 +113,7 @@ const VERSIONS = list(VERSION);
 const MAYBE_VERSION = orNull(VERSION);
 
 /** A version that occurs twice is written once. */
-export const HELD: Codec<Held> = {
+export const KEY_STATE: Codec<KeyState> = {
   encode: (writer, { newest, visible, siblings, visibleSiblings }) => {
     MAYBE_VERSION.encode(writer, newest);
     writer.bool(visible === newest);
@@ -146,7 +146,7 @@ const JOINED_FIRST = 1;
 const MOVED = 2;
 const EPOCH = orNull(varint);
 
-const KNOWN = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
+const COMMON_METADATA = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
   vector: VECTOR_CLOCK,
   bindings: sortedMap(varint),
   gone: sortedSet,
@@ -154,9 +154,9 @@ const KNOWN = record<Omit<StoreMetadata, 'membership' | 'joinedIn'>>({
   collectedThrough: orNull(TAG),
 });
 
-export const STANDING: Codec<StoreMetadata> = {
+export const STORE_METADATA: Codec<StoreMetadata> = {
   encode: (writer, standing) => {
-    KNOWN.encode(writer, standing);
+    COMMON_METADATA.encode(writer, standing);
     const { membership, joinedIn } = standing;
     if (membership === null) return writer.u8(joinedIn === null ? NEW : JOINED_FIRST);
     writer.u8(MOVED);
@@ -164,7 +164,7 @@ export const STANDING: Codec<StoreMetadata> = {
     EPOCH.encode(writer, joinedIn);
   },
   decode: (reader) => {
-    const known = KNOWN.decode(reader);
+    const known = COMMON_METADATA.decode(reader);
     const end = reader.u8();
     switch (end) {
       case NEW:
@@ -179,7 +179,7 @@ export const STANDING: Codec<StoreMetadata> = {
   },
 };
 
-export const COLLECTED = record<Collected>({ key: string, tag: TAG });
+export const COLLECTED_TOMBSTONE = record<CollectedTombstone>({ key: string, tag: TAG });
 
 const RECORDS = messages<RegisterRecord>(
   ['install', 'bind', 'joined', 'collect', 'checkpoint', 'initial', 'move'],
@@ -187,8 +187,8 @@ const RECORDS = messages<RegisterRecord>(
     install: { versions: VERSIONS, vector: orNull(VECTOR_CLOCK) },
     bind: { member: varint, directory: varint },
     joined: { collected: orNull(TAG) },
-    collect: { tombstones: list(COLLECTED) },
-    checkpoint: { at: varint, standing: orNull(STANDING), uncovered: VERSIONS, held: list(HELD) },
+    collect: { tombstones: list(COLLECTED_TOMBSTONE) },
+    checkpoint: { at: varint, standing: orNull(STORE_METADATA), uncovered: VERSIONS, held: list(KEY_STATE) },
     initial: { id: u32, versions: VERSIONS },
     move: { membership: membershipCodec },
   },

@@ -14,7 +14,7 @@ import {
   type Bucket,
   configurationId,
   MAX_DRIFT_MS,
-  majorityOf,
+  majoritySize,
   REGISTER_LIMITS,
   REGISTER_TIMING,
   type RegisterLimits,
@@ -69,13 +69,13 @@ export const COUNTERS = [
   'foreignJoins',
 ] as const satisfies readonly (keyof Counters)[];
 
-interface Pending {
+interface PendingRecord {
   readonly mark: Mark;
   readonly record: RegisterRecord;
   readonly continuation: Continuation;
 }
 
-const PENDING = record<Pending>({ mark: varint, record: REGISTER_RECORD, continuation: json() });
+const PENDING = record<PendingRecord>({ mark: varint, record: REGISTER_RECORD, continuation: json() });
 
 export class RegistersContext extends Archived {
   readonly member: number;
@@ -89,7 +89,7 @@ export class RegistersContext extends Archived {
   readonly clockSkew: ClockSkewMonitor;
   #clock: HybridClock;
   readonly counters = Object.fromEntries(COUNTERS.map((name) => [name, 0])) as unknown as Counters;
-  readonly #first: Membership;
+  readonly #initialMembership: Membership;
   /** The other members, in ascending order. */
   #peers: readonly number[] = [];
   #storeId = 0;
@@ -103,18 +103,18 @@ export class RegistersContext extends Archived {
   boot = 0;
   /** The wall-clock time at which this process started. */
   startedMs = 0;
-  #mark: Mark = 0;
-  #pending: Pending[] = [];
+  #lastMark: Mark = 0;
+  #pending: PendingRecord[] = [];
   #lastSequence = 0;
   /** The latest tag time issued for each key whose version is not durable yet. */
-  #issued = new Map<string, HybridTime>();
+  #issuedTimes = new Map<string, HybridTime>();
 
   constructor(options: RegistersOptions, outbox: RegisterOutbox) {
     super();
     const { member, members, directory } = options;
     assert(directory > 0, 'a data directory has an id');
     this.member = member;
-    this.#first = initialMembership(members);
+    this.#initialMembership = initialMembership(members);
     this.directory = directory;
     this.origin = originOf(member, directory);
     this.timing = options.timing ?? REGISTER_TIMING;
@@ -126,13 +126,13 @@ export class RegistersContext extends Archived {
     this.#maxDriftMs = options.maxDriftMs ?? MAX_DRIFT_MS;
     this.#outbox = outbox;
     this.store = new Store(this.rules);
-    this.clockSkew = new ClockSkewMonitor({ majority: majorityOf(this.voters), maxDriftMs: this.#maxDriftMs });
+    this.clockSkew = new ClockSkewMonitor({ majority: majoritySize(this.voters), maxDriftMs: this.#maxDriftMs });
     this.#clock = this.#newClock();
-    this.#follow();
+    this.#applyMembership();
   }
 
   get membership(): Membership {
-    return this.store.membership ?? this.#first;
+    return this.store.membership ?? this.#initialMembership;
   }
 
   get members(): readonly number[] {
@@ -176,11 +176,11 @@ export class RegistersContext extends Archived {
     this.persist({ type: 'move', membership }, { type: 'moved' }, onDurable);
   }
 
-  #follow(): void {
+  #applyMembership(): void {
     const { first, members, voters } = this.membership;
     this.#peers = members.filter((id) => id !== this.member);
     this.#storeId = configurationId(first, this.#buckets);
-    this.clockSkew.follow(voters, majorityOf(voters));
+    this.clockSkew.follow(voters, majoritySize(voters));
   }
 
   admits(key: string): Bucket['admits'] {
@@ -209,7 +209,7 @@ export class RegistersContext extends Archived {
       this.persist(this.#initial, { type: 'nothing' }, onDurable);
     }
     for (const record of records) this.store.apply(record);
-    this.#follow();
+    this.#applyMembership();
     this.store.resetCounters();
     const key = this.store.mismatch((each) => this.admits(each) === 'siblings');
     if (key !== null) {
@@ -241,7 +241,7 @@ export class RegistersContext extends Archived {
 
   /** Logs a record. Once it is durable, it is applied to the store and `onDurable` is called. */
   persist(record: RegisterRecord, continuation: Continuation, onDurable: OnDurable): Mark {
-    const mark = ++this.#mark;
+    const mark = ++this.#lastMark;
     this.#outbox.put({ type: 'persist', mark, record });
     if (this.rules.logsFirst) this.#pending.push({ mark, record, continuation });
     else {
@@ -261,11 +261,11 @@ export class RegistersContext extends Archived {
 
   #apply(record: RegisterRecord): void {
     this.store.apply(record);
-    if (record.type === 'move') this.#follow();
+    if (record.type === 'move') this.#applyMembership();
     if (record.type !== 'install') return;
     for (const { key, tag } of record.versions) {
-      const issued = this.#issued.get(key);
-      if (issued !== undefined && compareHybridTimes(tag.time, issued) >= 0) this.#issued.delete(key);
+      const issued = this.#issuedTimes.get(key);
+      if (issued !== undefined && compareHybridTimes(tag.time, issued) >= 0) this.#issuedTimes.delete(key);
     }
   }
 
@@ -298,7 +298,7 @@ export class RegistersContext extends Archived {
    */
   newTag(key: string, causes: HybridTime, floor: Tag | null = null, isFromMajority = false): Tag | null {
     const known = this.rules.compare(floor, this.store.floor(key)) >= 0 ? floor : this.store.floor(key);
-    const minTime = [known?.time ?? causes, this.#issued.get(key) ?? causes].reduce(laterTime, causes);
+    const minTime = [known?.time ?? causes, this.#issuedTimes.get(key) ?? causes].reduce(laterTime, causes);
     let time = this.#readClock();
     if (time === null) {
       this.counters.driftRefusals++;
@@ -309,7 +309,7 @@ export class RegistersContext extends Archived {
       if (!this.rules.allowsSuccessors) return null;
       time = successorOf(minTime);
     }
-    this.#issued.set(key, time);
+    this.#issuedTimes.set(key, time);
     return { time, member: this.member, incarnation: this.directory, boot: this.boot };
   }
 
@@ -348,14 +348,14 @@ export class RegistersContext extends Archived {
     this.boot = field(varint, this.boot);
     this.startedMs = field(varint, this.startedMs);
     this.#loggedEpoch = field(varint, this.#loggedEpoch);
-    this.#mark = field(varint, this.#mark);
+    this.#lastMark = field(varint, this.#lastMark);
     this.#pending = field(list(PENDING), this.#pending);
     this.#lastSequence = field(varint, this.#lastSequence);
-    this.#issued = new Map(field(json<[string, HybridTime][]>(), [...this.#issued]));
+    this.#issuedTimes = new Map(field(json<[string, HybridTime][]>(), [...this.#issuedTimes]));
   }
 
   override load(reader: ByteReader): void {
     super.load(reader);
-    this.#follow();
+    this.#applyMembership();
   }
 }

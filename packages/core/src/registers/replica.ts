@@ -14,7 +14,7 @@ import type { Moment, RegisterEvent, RegisterOutbox } from './effects.ts';
 import type { CheckpointPiece } from './feed.ts';
 import type { RegisterMessage } from './message.ts';
 import type { RegistersOptions } from './options.ts';
-import { pageOf } from './range.ts';
+import { readPage } from './range.ts';
 import type { RegisterRecord } from './record.ts';
 import { type Continuation, type Counters, RegistersContext } from './registers-context.ts';
 import { refused } from './request.ts';
@@ -245,7 +245,7 @@ export class Registers extends Archived {
   #onList(to: number, { operation, round, prefix, after }: Extract<RegisterMessage, { type: 'list' }>): void {
     const { store, limits } = this.#context;
     const vote = { votes: store.joined, bindings: this.#context.bindings() };
-    const page = pageOf(store, prefix, after, limits.pageKeys);
+    const page = readPage(store, prefix, after, limits.pageKeys);
     this.#context.send(to, { type: 'listed', operation, round, page, ...vote });
   }
 

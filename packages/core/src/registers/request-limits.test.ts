@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
-import { type RegisterRequest, rejectionOf } from './request.ts';
+import { type RegisterRequest, checkRequest } from './request.ts';
 
-const TERMS = { level: 'eventual', degradeTo: null, timeoutUs: 1_000, token: null } as const;
+const COMMON_OPTIONS = { level: 'eventual', degradeTo: null, timeoutUs: 1_000, token: null } as const;
 const EMPTY = new Uint8Array(0);
-const READ = { ...TERMS, type: 'read', key: 'key' } as const;
-const WRITE = { ...TERMS, type: 'write', key: 'key', value: EMPTY, tag: null } as const;
-const SIBLING = { ...TERMS, type: 'writeSibling', key: 'key', value: EMPTY, context: EMPTY } as const;
-const RANGE = { ...TERMS, type: 'range', prefix: '', limit: 1 } as const;
+const READ = { ...COMMON_OPTIONS, type: 'read', key: 'key' } as const;
+const WRITE = { ...COMMON_OPTIONS, type: 'write', key: 'key', value: EMPTY, tag: null } as const;
+const SIBLING = { ...COMMON_OPTIONS, type: 'writeSibling', key: 'key', value: EMPTY, context: EMPTY } as const;
+const RANGE = { ...COMMON_OPTIONS, type: 'range', prefix: '', limit: 1 } as const;
 
 const isInvalid = (request: RegisterRequest): boolean =>
-  rejectionOf(request, { admits: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
+  checkRequest(request, { admits: () => 'siblings', hasSiblings: () => false }) === 'InvalidRequest';
 
 test.each<[name: string, max: number, requestOf: (size: number) => RegisterRequest]>([
   ['bytes of a key', 4_096, (bytes) => ({ ...READ, key: 'k'.repeat(bytes) })],

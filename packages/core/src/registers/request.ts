@@ -4,7 +4,7 @@ import { bytes, messages, oneOf, orNull, string, varint } from '../consensus/cod
 import type { Codec } from '../consensus/replica.ts';
 import type { Bucket } from './options.ts';
 import { MAX_CONTEXT_BYTES } from './seen.ts';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES, mayBeNamed, type Sibling, TAG, type Tag } from './version.ts';
+import { MAX_KEY_BYTES, MAX_VALUE_BYTES, isAcceptableTime, type Sibling, TAG, type Tag } from './version.ts';
 
 export const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];
@@ -150,30 +150,30 @@ export function isWrite(
   return request.type === 'write' || request.type === 'writeSibling';
 }
 
-function isTimeout(timeoutUs: number): boolean {
+function isValidTimeout(timeoutUs: number): boolean {
   return Number.isSafeInteger(timeoutUs) && timeoutUs > 0 && timeoutUs <= MAX_TIMEOUT_US;
 }
 
-const TERMS = {
+const COMMON_FIELDS = {
   level: oneOf(LEVELS),
   degradeTo: oneOf(['weak', 'eventual', 'causal', undefined, null]),
   timeoutUs: varint,
   token: orNull(bytes),
 };
-const SIBLING_TERMS = { ...TERMS, degradeTo: oneOf([undefined, undefined, undefined, undefined, null]) };
+const SIBLING_FIELDS = { ...COMMON_FIELDS, degradeTo: oneOf([undefined, undefined, undefined, undefined, null]) };
 
 const REQUESTS = messages<RegisterRequest>(['write', 'read', 'range', 'writeSibling', 'readSiblings'], {
-  write: { ...TERMS, key: string, value: orNull(bytes), tag: orNull(TAG) },
-  read: { ...TERMS, key: string },
-  range: { ...TERMS, prefix: string, limit: varint },
+  write: { ...COMMON_FIELDS, key: string, value: orNull(bytes), tag: orNull(TAG) },
+  read: { ...COMMON_FIELDS, key: string },
+  range: { ...COMMON_FIELDS, prefix: string, limit: varint },
   writeSibling: {
-    ...SIBLING_TERMS,
+    ...SIBLING_FIELDS,
     level: oneOf([undefined, 'eventual', 'causal']),
     key: string,
     value: orNull(bytes),
     context: bytes,
   },
-  readSiblings: { ...SIBLING_TERMS, level: oneOf(['weak', 'eventual', 'causal']), key: string },
+  readSiblings: { ...SIBLING_FIELDS, level: oneOf(['weak', 'eventual', 'causal']), key: string },
 });
 
 export function writeRegisterRequest(writer: ByteWriter, request: RegisterRequest): void {
@@ -199,9 +199,9 @@ export interface Admission {
 }
 
 /** Returns why a request is rejected, or null if it may start. */
-export function rejectionOf(request: RegisterRequest, buckets: Admission): FailureCode | null {
+export function checkRequest(request: RegisterRequest, buckets: Admission): FailureCode | null {
   const name = request.type === 'range' ? request.prefix : request.key;
-  if (isLongName(name) || !isTimeout(request.timeoutUs)) return 'InvalidRequest';
+  if (isLongName(name) || !isValidTimeout(request.timeoutUs)) return 'InvalidRequest';
   switch (request.type) {
     case 'writeSibling':
       if (isTooLong(request.value) || request.context.length > MAX_CONTEXT_BYTES) return 'InvalidRequest';
@@ -214,19 +214,19 @@ export function rejectionOf(request: RegisterRequest, buckets: Admission): Failu
     case 'read':
       return buckets.admits(name) === 'siblings' ? 'SiblingsOnly' : null;
     case 'write':
-      return rejectionOfWrite(request, buckets.admits(name));
+      return checkWrite(request, buckets.admits(name));
     default:
       return request satisfies never;
   }
 }
 
-function rejectionOfWrite(
+function checkWrite(
   { value, tag, level, degradeTo }: Extract<RegisterRequest, { type: 'write' }>,
   admits: Bucket['admits'],
 ): FailureCode | null {
   if (isTooLong(value)) return 'InvalidRequest';
   // At a weaker level the retried write would get a new tag and undo later writes (zoo rule G5).
-  if (tag !== null && (level !== 'strong' || degradeTo !== null || !mayBeNamed(tag.time))) return 'InvalidRequest';
+  if (tag !== null && (level !== 'strong' || degradeTo !== null || !isAcceptableTime(tag.time))) return 'InvalidRequest';
   if (admits === 'siblings') return 'SiblingsOnly';
   return admits === 'strong' && (level !== 'strong' || degradeTo !== null) ? 'LevelRefused' : null;
 }

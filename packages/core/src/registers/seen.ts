@@ -9,7 +9,7 @@ import { crc32c } from '../base/crc32c.ts';
 import { PolderError } from '../base/error.ts';
 import { compareHybridTimes, HYBRID_TIME_ZERO, type HybridTime, VectorClock } from '../clocks/index.ts';
 import { record, u32, varint } from '../consensus/codecs.ts';
-import { HYBRID_TIME, mayBeNamed, VECTOR_CLOCK, type Version } from './version.ts';
+import { HYBRID_TIME, isAcceptableTime, VECTOR_CLOCK, type Version } from './version.ts';
 
 export interface Seen {
   readonly dots: VectorClock;
@@ -64,7 +64,7 @@ export function decodeToken(configuration: number, bytes: Uint8Array): Seen {
       'The session token is from another store. Start a new session without a token.',
     );
   }
-  if (!mayBeNamed(token.seen.latest)) throw malformed('has a time that no member can have given');
+  if (!isAcceptableTime(token.seen.latest)) throw malformed('has a time that no member can have given');
   return token.seen;
 }
 
@@ -100,7 +100,7 @@ export function decodeContext(configuration: number, key: string, bytes: Uint8Ar
     const context = CONTEXT.decode(reader);
     reader.end();
     const isOurs = context.configuration === configuration && context.key === crc32c(utf8(key));
-    return context.format === CONTEXT_FORMAT && isOurs && mayBeNamed(context.seen.latest) ? context.seen : null;
+    return context.format === CONTEXT_FORMAT && isOurs && isAcceptableTime(context.seen.latest) ? context.seen : null;
   } catch (cause) {
     if (cause instanceof PolderError) return null;
     throw cause;

@@ -20,52 +20,52 @@ const SECOND = 1_000 * MS;
 const KEY = 'carts/x';
 const BUCKETS = [{ prefix: 'carts/', admits: 'siblings' }] as const;
 
-function cluster(settings: ClusterSettings = {}): RegistersCluster {
+function createCluster(settings: ClusterSettings = {}): RegistersCluster {
   return new RegistersCluster(3, { buckets: BUCKETS, ...settings });
 }
 
-function tagOf(three: RegistersCluster, request: number): Tag | null {
-  const outcome = three.answers.get(request);
+function tagOf(cluster: RegistersCluster, request: number): Tag | null {
+  const outcome = cluster.answers.get(request);
   return outcome?.type === 'written' ? outcome.tag : null;
 }
 
 describe('siblings', () => {
   it('all concurrent writes are kept; a write with the context of a read replaces what that read returned (REG15)', () => {
-    const three = cluster();
-    three.partition([1], [2, 3]);
-    three.later(three.writeSibling(1, KEY, 'a'), MS);
-    three.later(three.writeSibling(2, KEY, 'b'), MS);
-    three.heal();
-    three.run(2 * SECOND);
-    const read = three.siblings(3, KEY);
+    const cluster = createCluster();
+    cluster.partition([1], [2, 3]);
+    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
+    cluster.later(cluster.writeSibling(2, KEY, 'b'), MS);
+    cluster.heal();
+    cluster.run(2 * SECOND);
+    const read = cluster.siblings(3, KEY);
     expect([...read.values].sort()).toEqual(['a', 'b']);
-    three.later(three.writeSibling(1, KEY, 'unseen'));
-    three.later(three.writeSibling(3, KEY, 'a+b', { context: read.context }));
-    three.run(2 * SECOND);
-    for (const id of three.ids) expect([...three.siblings(id, KEY).values].sort()).toEqual(['a+b', 'unseen']);
+    cluster.later(cluster.writeSibling(1, KEY, 'unseen'));
+    cluster.later(cluster.writeSibling(3, KEY, 'a+b', { context: read.context }));
+    cluster.run(2 * SECOND);
+    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a+b', 'unseen']);
   });
 
   it('a client can use a context at another member, even one that has not yet seen the siblings (REG15)', () => {
-    const three = cluster();
-    three.partition([1], [2, 3]);
-    three.later(three.writeSibling(1, KEY, 'a'), MS);
-    const { context } = three.siblings(1, KEY);
-    expect(three.later(three.writeSibling(3, KEY, 'b', { context }))).toBe('written at eventual');
-    three.heal();
-    three.run(2 * SECOND);
-    for (const id of three.ids) expect(three.siblings(id, KEY).values).toEqual(['b']);
+    const cluster = createCluster();
+    cluster.partition([1], [2, 3]);
+    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
+    const { context } = cluster.siblings(1, KEY);
+    expect(cluster.later(cluster.writeSibling(3, KEY, 'b', { context }))).toBe('written at eventual');
+    cluster.heal();
+    cluster.run(2 * SECOND);
+    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a write gets a later tag than the values it replaces, so that no tag is used twice (REG15)', () => {
-    const three = cluster();
-    three.member(2).wallMs -= 400;
-    three.partition([2], [1, 3]);
-    const first = three.writeSibling(1, KEY, 'a');
-    three.run(MS);
-    const { context } = three.siblings(1, KEY);
-    const second = three.writeSibling(2, KEY, 'b', { context });
-    three.run(MS);
-    expect(compareTags(tagOf(three, second), tagOf(three, first))).toBeGreaterThan(0);
+    const cluster = createCluster();
+    cluster.member(2).wallMs -= 400;
+    cluster.partition([2], [1, 3]);
+    const first = cluster.writeSibling(1, KEY, 'a');
+    cluster.run(MS);
+    const { context } = cluster.siblings(1, KEY);
+    const second = cluster.writeSibling(2, KEY, 'b', { context });
+    cluster.run(MS);
+    expect(compareTags(tagOf(cluster, second), tagOf(cluster, first))).toBeGreaterThan(0);
   });
 
   it('in any order of delivery, all members end with the writes that no later writer had seen (REG15, G9)', () => {
@@ -76,31 +76,31 @@ describe('siblings', () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-        const three = cluster({ limits: { siblings: 100 } });
-        three.cut = (_, __, { type }) => type === 'delta' || type === 'repair';
-        three.keep = (_, __, { type }) => type === 'push';
+        const cluster = createCluster({ limits: { siblings: 100 } });
+        cluster.cut = (_, __, { type }) => type === 'delta' || type === 'repair';
+        cluster.keep = (_, __, { type }) => type === 'push';
         const written = new Set<string>();
         const seen = new Set<string>();
         let read: SiblingsRead = { values: [], context: new Uint8Array(0) };
         for (const [i, { member, act, pick }] of steps.entries()) {
-          if (act === 'read') read = three.siblings(member, KEY);
-          else if (act === 'deliver') deliverOne(three, pick);
+          if (act === 'read') read = cluster.siblings(member, KEY);
+          else if (act === 'deliver') deliverOne(cluster, pick);
           else {
             const value = act === 'write' ? `${i}` : null;
             const context = pick % 3 === 0 ? new Uint8Array(0) : read.context;
-            expect(three.later(three.writeSibling(member, KEY, value, { context }), MS)).toBe('written at eventual');
+            expect(cluster.later(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe('written at eventual');
             if (value !== null) written.add(value);
             if (context.length > 0) for (const each of read.values) seen.add(each);
           }
         }
-        while (three.kept.length > 0) deliverOne(three, steps.length * 7);
-        three.heal();
-        three.run(3 * SECOND);
+        while (cluster.kept.length > 0) deliverOne(cluster, steps.length * 7);
+        cluster.heal();
+        cluster.run(3 * SECOND);
         const left = [...written].filter((value) => !seen.has(value)).sort();
-        for (const id of three.ids) {
-          expect([...three.siblings(id, KEY).values].sort()).toEqual(left);
-          expect([...three.siblings(id, KEY, 'causal').values].sort()).toEqual(left);
-          expect(three.replica(id).digest()).toEqual(three.replica(1).digest());
+        for (const id of cluster.ids) {
+          expect([...cluster.siblings(id, KEY).values].sort()).toEqual(left);
+          expect([...cluster.siblings(id, KEY, 'causal').values].sort()).toEqual(left);
+          expect(cluster.replica(id).digest()).toEqual(cluster.replica(1).digest());
         }
       }),
       { numRuns: 60 },
@@ -108,182 +108,182 @@ describe('siblings', () => {
   });
 
   it('writes that become durable with the same sync are all kept (REG15, G9)', () => {
-    const three = cluster();
-    three.slow.add(1);
-    const writes = ['a', 'b', 'c'].map((value) => three.writeSibling(1, KEY, value, { timeoutUs: 9 * SECOND }));
-    three.run(SECOND);
-    three.slow.clear();
-    three.run(2 * SECOND);
-    expect(writes.map((write) => three.told(write))).toEqual(Array.from({ length: 3 }, () => 'written at eventual'));
-    for (const id of three.ids) expect([...three.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
+    const cluster = createCluster();
+    cluster.slow.add(1);
+    const writes = ['a', 'b', 'c'].map((value) => cluster.writeSibling(1, KEY, value, { timeoutUs: 9 * SECOND }));
+    cluster.run(SECOND);
+    cluster.slow.clear();
+    cluster.run(2 * SECOND);
+    expect(writes.map((write) => cluster.told(write))).toEqual(Array.from({ length: 3 }, () => 'written at eventual'));
+    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
-  it('a write that times out before it is durable is unknown, and has no tag to repeat (REG6, REG15)', () => {
-    const three = cluster();
-    three.slow.add(1);
-    const write = three.writeSibling(1, KEY, 'a');
-    three.run(SECOND);
-    expect(three.answers.get(write)).toMatchObject({ type: 'Unknown', code: 'TimedOut', tag: null });
-    three.slow.clear();
-    three.run(SECOND);
-    expect(three.siblings(3, KEY).values).toEqual(['a']);
+  it('a write that times out before it is durable is unknown, and has no tag to retry with (REG6, REG15)', () => {
+    const cluster = createCluster();
+    cluster.slow.add(1);
+    const write = cluster.writeSibling(1, KEY, 'a');
+    cluster.run(SECOND);
+    expect(cluster.answers.get(write)).toMatchObject({ type: 'Unknown', code: 'TimedOut', tag: null });
+    cluster.slow.clear();
+    cluster.run(SECOND);
+    expect(cluster.siblings(3, KEY).values).toEqual(['a']);
   });
 
   it('a value whose request timed out before it was durable can be deleted like any other (REG15, G13)', () => {
-    const three = cluster();
-    three.slow.add(1);
-    expect(three.later(three.writeSibling(1, KEY, 'a'))).toBe('Unknown: TimedOut');
-    three.slow.clear();
-    three.run(SECOND);
-    const { values, context } = three.siblings(2, KEY);
+    const cluster = createCluster();
+    cluster.slow.add(1);
+    expect(cluster.later(cluster.writeSibling(1, KEY, 'a'))).toBe('Unknown: TimedOut');
+    cluster.slow.clear();
+    cluster.run(SECOND);
+    const { values, context } = cluster.siblings(2, KEY);
     expect(values).toEqual(['a']);
-    three.later(three.writeSibling(2, KEY, null, { context }), 30 * SECOND);
-    three.later(three.writeSibling(1, KEY, 'b'), SECOND);
-    for (const id of three.ids) expect(three.siblings(id, KEY).values).toEqual(['b']);
+    cluster.later(cluster.writeSibling(2, KEY, null, { context }), 30 * SECOND);
+    cluster.later(cluster.writeSibling(1, KEY, 'b'), SECOND);
+    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a deletion removes the values that its client saw and keeps the others (REG15)', () => {
-    const three = cluster();
-    three.later(three.writeSibling(1, KEY, 'a'), 2 * SECOND);
-    const { context } = three.siblings(2, KEY);
-    three.partition([1], [2, 3]);
-    three.later(three.writeSibling(1, KEY, 'b'), MS);
-    three.later(three.writeSibling(2, KEY, null, { context }), MS);
-    expect(three.siblings(3, KEY).values).toEqual([]);
-    three.heal();
-    three.run(30 * SECOND);
-    for (const id of three.ids) expect(three.siblings(id, KEY).values).toEqual(['b']);
+    const cluster = createCluster();
+    cluster.later(cluster.writeSibling(1, KEY, 'a'), 2 * SECOND);
+    const { context } = cluster.siblings(2, KEY);
+    cluster.partition([1], [2, 3]);
+    cluster.later(cluster.writeSibling(1, KEY, 'b'), MS);
+    cluster.later(cluster.writeSibling(2, KEY, null, { context }), MS);
+    expect(cluster.siblings(3, KEY).values).toEqual([]);
+    cluster.heal();
+    cluster.run(30 * SECOND);
+    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual(['b']);
   });
 
   it('a deleted value stays deleted after its tombstone is removed, even if late copies arrive (REG15, REG9, G8, G13)', () => {
-    const three = cluster();
-    three.keep = (_, to, { type }) => to === 3 && type === 'push';
-    three.later(three.writeSibling(1, KEY, 'a'), MS);
-    const late = three.kept;
+    const cluster = createCluster();
+    cluster.keep = (_, to, { type }) => to === 3 && type === 'push';
+    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
+    const late = cluster.kept;
     expect(late.length).toBe(1);
-    three.keep = () => false;
-    const { context } = three.siblings(1, KEY);
-    three.later(three.writeSibling(2, KEY, null, { context }));
-    three.run(30 * SECOND);
-    expect(three.ids.map((id) => three.replica(id).status().records)).toEqual([0, 0, 0]);
-    three.kept = late;
-    three.release();
-    three.run(30 * SECOND);
-    for (const id of three.ids) expect(three.siblings(id, KEY).values).toEqual([]);
+    cluster.keep = () => false;
+    const { context } = cluster.siblings(1, KEY);
+    cluster.later(cluster.writeSibling(2, KEY, null, { context }));
+    cluster.run(30 * SECOND);
+    expect(cluster.ids.map((id) => cluster.replica(id).status().records)).toEqual([0, 0, 0]);
+    cluster.kept = late;
+    cluster.release();
+    cluster.run(30 * SECOND);
+    for (const id of cluster.ids) expect(cluster.siblings(id, KEY).values).toEqual([]);
   });
 
   it('no dot is used again after a tombstone is removed, even if an older context names some (REG15, G9, G13)', () => {
-    const three = cluster();
-    three.later(three.writeSibling(1, KEY, 'a'));
-    const first = three.siblings(1, KEY);
-    three.later(three.writeSibling(1, KEY, 'b', { context: first.context }));
-    const second = three.siblings(1, KEY);
-    three.later(three.writeSibling(1, KEY, null, { context: second.context }));
-    three.run(30 * SECOND);
-    expect(three.replica(1).status().records).toBe(0);
-    three.later(three.writeSibling(2, KEY, 'c', { context: first.context }), SECOND);
-    three.later(three.writeSibling(1, KEY, 'd'), SECOND);
-    three.later(three.writeSibling(3, KEY, 'e', { context: second.context }), SECOND);
-    for (const id of three.ids) expect([...three.siblings(id, KEY).values].sort()).toEqual(['c', 'd', 'e']);
+    const cluster = createCluster();
+    cluster.later(cluster.writeSibling(1, KEY, 'a'));
+    const first = cluster.siblings(1, KEY);
+    cluster.later(cluster.writeSibling(1, KEY, 'b', { context: first.context }));
+    const second = cluster.siblings(1, KEY);
+    cluster.later(cluster.writeSibling(1, KEY, null, { context: second.context }));
+    cluster.run(30 * SECOND);
+    expect(cluster.replica(1).status().records).toBe(0);
+    cluster.later(cluster.writeSibling(2, KEY, 'c', { context: first.context }), SECOND);
+    cluster.later(cluster.writeSibling(1, KEY, 'd'), SECOND);
+    cluster.later(cluster.writeSibling(3, KEY, 'e', { context: second.context }), SECOND);
+    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['c', 'd', 'e']);
   });
 
   it('a key has a maximum number of siblings; then only a write that replaces some is accepted (REG15, G9)', () => {
-    const three = cluster({ limits: { siblings: 4 } });
-    for (let i = 0; i < 4; i++) expect(three.later(three.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
-    expect(three.told(three.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
-    const { context } = three.siblings(1, KEY);
-    expect(three.later(three.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');
-    expect(three.siblings(1, KEY).values).toEqual(['all']);
+    const cluster = createCluster({ limits: { siblings: 4 } });
+    for (let i = 0; i < 4; i++) expect(cluster.later(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
+    expect(cluster.told(cluster.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
+    const { context } = cluster.siblings(1, KEY);
+    expect(cluster.later(cluster.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');
+    expect(cluster.siblings(1, KEY).values).toEqual(['all']);
   });
 
   it('the siblings of a key are together no larger than one value may be (REG15, G9)', () => {
-    const three = cluster();
+    const cluster = createCluster();
     const half = 'x'.repeat(600 * 1_024);
-    three.later(three.writeSibling(1, KEY, half), MS);
-    expect(three.told(three.writeSibling(1, KEY, half))).toBe('NotApplied: SiblingLimit');
-    const { context } = three.siblings(1, KEY);
-    expect(three.later(three.writeSibling(1, KEY, half, { context }))).toBe('written at eventual');
+    cluster.later(cluster.writeSibling(1, KEY, half), MS);
+    expect(cluster.told(cluster.writeSibling(1, KEY, half))).toBe('NotApplied: SiblingLimit');
+    const { context } = cluster.siblings(1, KEY);
+    expect(cluster.later(cluster.writeSibling(1, KEY, half, { context }))).toBe('written at eventual');
   });
 
-  it('strong and ordinary requests for such keys are refused, whatever level they would accept (REG16)', () => {
-    const three = cluster();
+  it('strong and ordinary requests for sibling keys are rejected, whatever level they would accept (REG16)', () => {
+    const cluster = createCluster();
     for (const degradeTo of [null, 'causal', 'eventual', 'weak'] as const) {
-      expect(three.told(three.write(1, KEY, 'a', 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
-      expect(three.told(three.read(1, KEY, 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.told(cluster.write(1, KEY, 'a', 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.told(cluster.read(1, KEY, 'strong', { degradeTo }))).toBe('NotApplied: SiblingsOnly');
     }
     for (const level of ['weak', 'eventual', 'causal'] as const) {
-      expect(three.told(three.write(1, KEY, 'a', level))).toBe('NotApplied: SiblingsOnly');
-      expect(three.told(three.read(1, KEY, level))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.told(cluster.write(1, KEY, 'a', level))).toBe('NotApplied: SiblingsOnly');
+      expect(cluster.told(cluster.read(1, KEY, level))).toBe('NotApplied: SiblingsOnly');
     }
-    expect(three.told(three.writeSibling(1, 'other', 'a'))).toBe('NotApplied: NoSiblings');
-    expect(() => three.siblings(1, 'other')).toThrow('NoSiblings');
+    expect(cluster.told(cluster.writeSibling(1, 'other', 'a'))).toBe('NotApplied: NoSiblings');
+    expect(() => cluster.siblings(1, 'other')).toThrow('NoSiblings');
   });
 
-  it('a context is refused if it is damaged, from another key or store, or names unknown dots (REG16)', () => {
-    const three = cluster();
-    const id = configurationId(three.ids, BUCKETS);
-    three.later(three.writeSibling(1, KEY, 'a'));
-    const { context } = three.siblings(1, KEY);
+  it('a context is rejected if it is damaged, from another key or store, or names unknown dots (REG16)', () => {
+    const cluster = createCluster();
+    const id = configurationId(cluster.ids, BUCKETS);
+    cluster.later(cluster.writeSibling(1, KEY, 'a'));
+    const { context } = cluster.siblings(1, KEY);
     const seen = decodeContext(id, KEY, context) ?? NOTHING_SEEN;
     for (const bad of [
       context.subarray(0, context.length - 1),
       Uint8Array.from([9, ...context.subarray(1)]),
       encodeContext(id, 'carts/y', seen),
-      encodeContext(configurationId(three.ids), KEY, seen),
+      encodeContext(configurationId(cluster.ids), KEY, seen),
       encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#101', 99]]) }),
       encodeContext(id, KEY, { ...seen, latest: { physicalMs: MAX_PHYSICAL_MS, logical: 0 } }),
     ]) {
-      expect(three.told(three.writeSibling(1, KEY, 'b', { context: bad }))).toBe('NotApplied: MalformedContext');
+      expect(cluster.told(cluster.writeSibling(1, KEY, 'b', { context: bad }))).toBe('NotApplied: MalformedContext');
     }
     const stranger = encodeContext(id, KEY, { ...seen, dots: VectorClock.from([['1#555', 1]]) });
-    expect(three.later(three.writeSibling(2, KEY, 'b', { context: stranger }))).toBe('NotApplied: BehindToken');
+    expect(cluster.later(cluster.writeSibling(2, KEY, 'b', { context: stranger }))).toBe('NotApplied: BehindToken');
   });
 
   it('a causal read returns a sibling only when its causes have arrived, from any member (REG3, REG15, G11)', () => {
-    const three = cluster();
-    const token = causeBeyondReach(three);
-    three.later(three.writeSibling(1, KEY, 'effect', { level: 'causal', token }), MS);
-    three.later(three.writeSibling(2, KEY, 'other'), MS);
-    expect([...three.siblings(3, KEY).values].sort()).toEqual(['effect', 'other']);
-    expect(three.siblings(3, KEY, 'causal').values).toEqual([]);
-    three.later(three.writeSibling(3, KEY, 'own'), MS);
-    expect(three.siblings(3, KEY, 'causal').values).toEqual(['own']);
-    three.heal();
-    three.run(2 * SECOND);
-    expect([...three.siblings(3, KEY, 'causal').values].sort()).toEqual(['effect', 'other', 'own']);
+    const cluster = createCluster();
+    const token = causeBeyondReach(cluster);
+    cluster.later(cluster.writeSibling(1, KEY, 'effect', { level: 'causal', token }), MS);
+    cluster.later(cluster.writeSibling(2, KEY, 'other'), MS);
+    expect([...cluster.siblings(3, KEY).values].sort()).toEqual(['effect', 'other']);
+    expect(cluster.siblings(3, KEY, 'causal').values).toEqual([]);
+    cluster.later(cluster.writeSibling(3, KEY, 'own'), MS);
+    expect(cluster.siblings(3, KEY, 'causal').values).toEqual(['own']);
+    cluster.heal();
+    cluster.run(2 * SECOND);
+    expect([...cluster.siblings(3, KEY, 'causal').values].sort()).toEqual(['effect', 'other', 'own']);
   });
 
-  it('a wiped member uses no dot again, and gets all siblings back (REG8, REG15, G6)', () => {
-    const three = cluster();
-    for (const value of ['a', 'b']) three.later(three.writeSibling(1, KEY, value), SECOND);
-    three.wipe(1);
-    three.start(1);
-    three.later(three.writeSibling(1, KEY, 'c'), MS);
-    three.run(5 * SECOND);
-    for (const id of three.ids) expect([...three.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
+  it('a wiped member reuses no dot, and gets all siblings back (REG8, REG15, G6)', () => {
+    const cluster = createCluster();
+    for (const value of ['a', 'b']) cluster.later(cluster.writeSibling(1, KEY, value), SECOND);
+    cluster.wipe(1);
+    cluster.start(1);
+    cluster.later(cluster.writeSibling(1, KEY, 'c'), MS);
+    cluster.run(5 * SECOND);
+    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c']);
   });
 
   it('siblings survive a restart, and saving and loading at any moment (REG15)', () => {
-    const three = cluster();
-    three.later(three.writeSibling(1, KEY, 'a'), MS);
-    three.later(three.writeSibling(1, KEY, 'b'), MS);
-    three.slow.add(1);
-    const write = three.writeSibling(1, KEY, 'c', { timeoutUs: 9 * SECOND });
-    for (const id of three.ids) three.reload(id);
-    three.writeSibling(1, KEY, 'd', { timeoutUs: 9 * SECOND });
-    three.slow.clear();
-    three.run(SECOND);
-    expect(three.told(write)).toBe('written at eventual');
-    three.crash(1);
-    three.start(1);
-    three.run(SECOND);
-    for (const id of three.ids) expect([...three.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
+    const cluster = createCluster();
+    cluster.later(cluster.writeSibling(1, KEY, 'a'), MS);
+    cluster.later(cluster.writeSibling(1, KEY, 'b'), MS);
+    cluster.slow.add(1);
+    const write = cluster.writeSibling(1, KEY, 'c', { timeoutUs: 9 * SECOND });
+    for (const id of cluster.ids) cluster.reload(id);
+    cluster.writeSibling(1, KEY, 'd', { timeoutUs: 9 * SECOND });
+    cluster.slow.clear();
+    cluster.run(SECOND);
+    expect(cluster.told(write)).toBe('written at eventual');
+    cluster.crash(1);
+    cluster.start(1);
+    cluster.run(SECOND);
+    for (const id of cluster.ids) expect([...cluster.siblings(id, KEY).values].sort()).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it('a member does not start if its keys were written with other buckets (REG16)', () => {
-    const three = cluster();
-    three.later(three.writeSibling(1, KEY, 'a'));
-    const { log, boot } = three.member(1);
+    const cluster = createCluster();
+    cluster.later(cluster.writeSibling(1, KEY, 'a'));
+    const { log, boot } = cluster.member(1);
     const plain = new RegistersCluster(3);
     plain.crash(1);
     plain.member(1).log = log;
@@ -292,9 +292,9 @@ describe('siblings', () => {
   });
 
   it('a range contains each sibling, latest first', () => {
-    const three = cluster();
-    for (const value of ['a', 'b']) three.later(three.writeSibling(1, KEY, value), MS);
-    three.later(three.writeSibling(1, 'carts/y', 'c'), MS);
+    const cluster = createCluster();
+    for (const value of ['a', 'b']) cluster.later(cluster.writeSibling(1, KEY, value), MS);
+    cluster.later(cluster.writeSibling(1, 'carts/y', 'c'), MS);
     const range = {
       type: 'range',
       prefix: 'carts/',
@@ -303,13 +303,13 @@ describe('siblings', () => {
       timeoutUs: SECOND,
       token: null,
     } as const;
-    expect(three.told(three.ask(1, { ...range, level: 'eventual' }))).toBe('carts/x=b carts/x=a carts/y=c');
-    expect(three.told(three.ask(1, { ...range, level: 'strong' }))).toBe('NotApplied: SiblingsOnly');
+    expect(cluster.told(cluster.ask(1, { ...range, level: 'eventual' }))).toBe('carts/x=b carts/x=a carts/y=c');
+    expect(cluster.told(cluster.ask(1, { ...range, level: 'strong' }))).toBe('NotApplied: SiblingsOnly');
   });
 });
 
 /** Checks that wrong requests do not compile. It never runs. */
-export function misuse(): RegisterRequest[] {
+export function invalidRequests(): RegisterRequest[] {
   const rest = { key: KEY, degradeTo: null, timeoutUs: SECOND, token: null } as const;
   const write = { type: 'writeSibling', value: null, context: new Uint8Array(0), ...rest } as const;
   return [
@@ -325,13 +325,13 @@ export function misuse(): RegisterRequest[] {
 }
 
 /** Picks any message in flight. */
-function deliverOne(three: RegistersCluster, pick: number): void {
-  const at = three.kept.length === 0 ? 0 : pick % three.kept.length;
-  const [flight] = three.kept.splice(at, 1);
+function deliverOne(cluster: RegistersCluster, pick: number): void {
+  const at = cluster.kept.length === 0 ? 0 : pick % cluster.kept.length;
+  const [flight] = cluster.kept.splice(at, 1);
   if (flight === undefined) return;
-  const others = three.kept;
-  three.kept = [flight];
-  three.release();
-  three.run(MS);
-  three.kept.push(...others);
+  const others = cluster.kept;
+  cluster.kept = [flight];
+  cluster.release();
+  cluster.run(MS);
+  cluster.kept.push(...others);
 }

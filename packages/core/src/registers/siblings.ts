@@ -21,7 +21,7 @@ import {
 /** Versions of one key, none of which includes another. */
 export type Siblings = readonly Version[];
 
-export function setOf(versions: Siblings): SiblingSet {
+export function toSiblingSet(versions: Siblings): SiblingSet {
   return versions.reduce(
     (all, { siblings }) => (siblings === null ? all : all.sync(siblings)),
     DottedVersionVectorSet.empty<Sibling>(),
@@ -45,22 +45,22 @@ export function latestTag(versions: Siblings): Tag | null {
 }
 
 /** Returns what a client has seen after it has read these versions. */
-export function seenIn(versions: Siblings): Seen {
-  return { dots: setOf(versions).join(), latest: latestTag(versions)?.time ?? HYBRID_TIME_ZERO };
+export function seenAfterReading(versions: Siblings): Seen {
+  return { dots: toSiblingSet(versions).join(), latest: latestTag(versions)?.time ?? HYBRID_TIME_ZERO };
 }
 
 /** Returns the values, latest first. */
 export function valuesOf(versions: Siblings): Sibling[] {
-  return setOf(versions)
+  return toSiblingSet(versions)
     .values()
     .sort((a, b) => compareTags(b.tag, a.tag));
 }
 
 /** Whether a version is a tombstone that can be collected without resurrecting a value (zoo rule G8, G13). */
-export function isSpent(versions: Siblings, tombstone: Version): boolean {
+export function isCollectable(versions: Siblings, tombstone: Version): boolean {
   if (tombstone.siblings?.values().length !== 0) return false;
   const others = versions.filter((version) => version !== tombstone);
-  return setOf(others).values().length === setOf(versions).values().length;
+  return toSiblingSet(others).values().length === toSiblingSet(versions).values().length;
 }
 
 export interface SiblingWrite {
@@ -109,10 +109,10 @@ export class SiblingWriter extends Archived {
   write({ key, value, replaces, seen }: SiblingWrite): Version | FailureCode {
     const { rules } = this.#context;
     const base = this.#base(key);
-    const known = setOf(base);
+    const known = toSiblingSet(base);
     const replaced = rules.replacesOnlySeen ? replaces.dots : replaces.dots.merge(known.join());
     const left = known.discard(replaced);
-    if (value !== null && rules.boundsSiblings && this.#isTooMuch(known, left, value)) return 'SiblingLimit';
+    if (value !== null && rules.boundsSiblings && this.#exceedsLimits(known, left, value)) return 'SiblingLimit';
     // The new tag follows those of the replaced siblings, or this member could use one of their tags again (zoo rule
     // G14).
     const tag = this.#context.newTag(key, laterTime(seen.latest, replaces.latest));
@@ -154,7 +154,7 @@ export class SiblingWriter extends Archived {
     return replaced.merge(VectorClock.from([[this.#id, lastSequence]]));
   }
 
-  #isTooMuch(known: SiblingSet, left: SiblingSet, value: Uint8Array): boolean {
+  #exceedsLimits(known: SiblingSet, left: SiblingSet, value: Uint8Array): boolean {
     const [before, after] = [known.values(), left.values()];
     if (after.length + 1 > Math.max(this.#context.limits.siblings, before.length)) return true;
     const bytes = after.reduce((sum, sibling) => sum + sibling.value.length, 0);

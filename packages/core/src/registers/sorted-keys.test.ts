@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { utf8 } from '../base/bytes.ts';
 import { VectorClock } from '../clocks/index.ts';
-import { rangeOf } from './range.ts';
+import { scanLocal } from './range.ts';
 import { REGISTER_RULES } from './rules.ts';
 import { SortedKeys } from './sorted-keys.ts';
 import { Store } from './store.ts';
 
 describe('sorted keys', () => {
-  it('are those that were added and not deleted, in order', () => {
+  it('list the added and not deleted keys in order', () => {
     const step = fc.record({ adds: fc.boolean(), key: fc.integer({ min: 0, max: 2_000 }) });
     fc.assert(
       fc.property(
@@ -30,17 +30,17 @@ describe('sorted keys', () => {
     );
   });
 
-  it('let a range look only at its own keys (REG19)', () => {
+  it('stop a prefix scan at the first key outside the prefix (REG19)', () => {
     const store = new Store(REGISTER_RULES);
     for (let i = 0; i < 5_000; i++) {
       const tag = { time: { physicalMs: i, logical: 0 }, member: 1, incarnation: 1, boot: 1 };
       const key = `${i % 2 === 0 ? 'a' : 'c'}/${i}`;
       store.putWeak({ key, tag, dot: null, dependencies: VectorClock.empty, value: utf8(''), siblings: null });
     }
-    const looks = vi.spyOn(String.prototype, 'startsWith');
-    const { entries } = rangeOf(store, { prefix: 'b/', limit: 10, level: 'eventual' });
-    const count = looks.mock.calls.length;
-    looks.mockRestore();
+    const startsWithSpy = vi.spyOn(String.prototype, 'startsWith');
+    const { entries } = scanLocal(store, { prefix: 'b/', limit: 10, level: 'eventual' });
+    const count = startsWithSpy.mock.calls.length;
+    startsWithSpy.mockRestore();
     expect([entries, count]).toEqual([[], 1]);
   });
 });

@@ -7,13 +7,13 @@ export class SortedKeys {
 
   /** Adds a key, which must not be in the set yet. */
   add(key: string): void {
-    const index = this.#chunkOf(key);
+    const index = this.#findChunk(key);
     const chunk = this.#chunks[index];
     if (chunk === undefined) {
       this.#chunks.push([key]);
       return;
     }
-    const at = firstNotBelow(chunk, key);
+    const at = lowerBound(chunk, key);
     chunk.splice(at, 0, key);
     if (chunk.length <= CHUNK_KEYS) return;
     // After an insertion at the end only the new key moves, so that adding keys in order creates full chunks.
@@ -21,9 +21,9 @@ export class SortedKeys {
   }
 
   delete(key: string): void {
-    const index = this.#chunkOf(key);
+    const index = this.#findChunk(key);
     const chunk = this.#chunks[index] ?? [];
-    const at = firstNotBelow(chunk, key);
+    const at = lowerBound(chunk, key);
     if (chunk[at] !== key) return;
     chunk.splice(at, 1);
     if (chunk.length === 0) this.#chunks.splice(index, 1);
@@ -35,14 +35,14 @@ export class SortedKeys {
 
   /** Yields the keys from `first` on. The set must not change meanwhile. */
   *from(first: string): Generator<string> {
-    for (let index = this.#chunkOf(first); index < this.#chunks.length; index++) {
+    for (let index = this.#findChunk(first); index < this.#chunks.length; index++) {
       const chunk = this.#chunks[index] as string[];
-      for (let at = firstNotBelow(chunk, first); at < chunk.length; at++) yield chunk[at] as string;
+      for (let at = lowerBound(chunk, first); at < chunk.length; at++) yield chunk[at] as string;
     }
   }
 
   /** Returns the chunk to which `key` belongs: the last one that starts at or before it. */
-  #chunkOf(key: string): number {
+  #findChunk(key: string): number {
     let low = 0;
     let high = this.#chunks.length;
     while (low < high) {
@@ -54,7 +54,7 @@ export class SortedKeys {
   }
 }
 
-function firstNotBelow(keys: readonly string[], key: string): number {
+function lowerBound(keys: readonly string[], key: string): number {
   let low = 0;
   let high = keys.length;
   while (low < high) {

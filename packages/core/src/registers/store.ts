@@ -22,22 +22,22 @@ import type { Codec } from '../consensus/replica.ts';
 import { CHECKPOINT, Checkpoint, type CheckpointPiece, Feed, type FeedPage } from './feed.ts';
 import type { Part } from './message.ts';
 import {
-  type Collected,
+  type CollectedTombstone,
   dotName,
-  HELD,
+  KEY_STATE,
   keyOf,
   type RegisterRecord,
   type Slot,
-  STANDING,
+  STORE_METADATA,
   type StoreMetadata,
-  sameIn,
+  internVersion,
 } from './record.ts';
 import type { RegisterRules } from './rules.ts';
-import { isSpent, latestTag, type Siblings, setOf, withVersion } from './siblings.ts';
+import { isCollectable, latestTag, type Siblings, toSiblingSet, withVersion } from './siblings.ts';
 import { SortedKeys } from './sorted-keys.ts';
 import {
   compareTags,
-  counts,
+  coversVersion,
   covers,
   includes,
   laterTag,
@@ -63,11 +63,11 @@ const WEAK = orNull(VERSION);
 const POSITION = varintOr(-1);
 const SLOT: Codec<Slot> = {
   encode: (writer, slot) => {
-    HELD.encode(writer, slot);
+    KEY_STATE.encode(writer, slot);
     WEAK.encode(writer, slot.weak);
     POSITION.encode(writer, slot.at);
   },
-  decode: (reader) => ({ ...HELD.decode(reader), weak: WEAK.decode(reader), at: POSITION.decode(reader) }),
+  decode: (reader) => ({ ...KEY_STATE.decode(reader), weak: WEAK.decode(reader), at: POSITION.decode(reader) }),
 };
 
 /** The durable part changes only in `apply`, which gets the records in the log's order. */
@@ -77,7 +77,7 @@ export class Store extends Archived {
   /** The keys of `#slots`. */
   readonly #sorted = new SortedKeys();
   readonly #feed = new Feed(this.#slots);
-  #standing: StoreMetadata = {
+  #metadata: StoreMetadata = {
     vector: VectorClock.empty,
     bindings: new Map(),
     gone: new Set(),
@@ -87,11 +87,11 @@ export class Store extends Archived {
     joinedIn: null,
   };
   /** Versions that are waiting for their causal dependencies, keyed by dot. */
-  #uncovered = new Map<string, Version>();
+  #awaitingDependencies = new Map<string, Version>();
   /** Keys with a tombstone. */
-  #deleted = new Set<string>();
-  #collected = 0;
-  #superseded = 0;
+  #tombstoneKeys = new Set<string>();
+  #collectedCount = 0;
+  #supersededCount = 0;
   /** The checkpoint in progress, if any. */
   #checkpoint: Checkpoint | null = null;
   /** The cached result of `digest`. Reset to null by every change. */
@@ -103,7 +103,7 @@ export class Store extends Archived {
   }
 
   get vector(): VectorClock {
-    return this.#standing.vector;
+    return this.#metadata.vector;
   }
 
   get feedEpoch(): number {
@@ -112,16 +112,16 @@ export class Store extends Archived {
 
   /** The highest tag of all removed tombstones. A key without a version may have had versions up to this tag. */
   get collectedThrough(): Tag | null {
-    return this.#standing.collectedThrough;
+    return this.#metadata.collectedThrough;
   }
 
   get collected(): number {
-    return this.#collected;
+    return this.#collectedCount;
   }
 
   /** Number of versions that arrived after a later one. */
   get superseded(): number {
-    return this.#superseded;
+    return this.#supersededCount;
   }
 
   get records(): number {
@@ -129,45 +129,45 @@ export class Store extends Archived {
   }
 
   get uncovered(): number {
-    return this.#uncovered.size;
+    return this.#awaitingDependencies.size;
   }
 
   /** The checksum of the initial data, or 0 if there is none. */
   get initialId(): number {
-    return this.#standing.initial.id;
+    return this.#metadata.initial.id;
   }
 
   get membership(): Membership | null {
-    return this.#standing.membership;
+    return this.#metadata.membership;
   }
 
   get #epoch(): number {
-    return this.#standing.membership?.epoch ?? 0;
+    return this.#metadata.membership?.epoch ?? 0;
   }
 
   /** Whether this directory counts in the current epoch's quorums. */
   get joined(): boolean {
-    return this.#standing.joinedIn === this.#epoch;
+    return this.#metadata.joinedIn === this.#epoch;
   }
 
   /** Whether this directory has ever counted in quorums. If not, it is new. */
   get hasJoined(): boolean {
-    return this.#standing.joinedIn !== null;
+    return this.#metadata.joinedIn !== null;
   }
 
   /** The epoch in which this directory last counted in quorums, relative to the current epoch. */
   get part(): Part {
-    if (this.#standing.joinedIn === null) return 'never';
+    if (this.#metadata.joinedIn === null) return 'never';
     if (this.joined) return 'now';
-    return this.#standing.joinedIn === this.#epoch - 1 ? 'before' : 'earlier';
+    return this.#metadata.joinedIn === this.#epoch - 1 ? 'before' : 'earlier';
   }
 
   binding(member: number): number {
-    return this.#standing.bindings.get(member) ?? 0;
+    return this.#metadata.bindings.get(member) ?? 0;
   }
 
   isGone(directory: number): boolean {
-    return this.#standing.gone.has(directory);
+    return this.#metadata.gone.has(directory);
   }
 
   /** Returns what weak and eventual reads return. */
@@ -204,14 +204,14 @@ export class Store extends Archived {
   /** Returns the tag that a new version of the key must exceed. */
   floor(key: string): Tag | null {
     const siblings = this.#slots.get(key)?.siblings ?? [];
-    return latestTag(siblings) ?? this.newest(key)?.tag ?? this.#standing.collectedThrough;
+    return latestTag(siblings) ?? this.newest(key)?.tag ?? this.#metadata.collectedThrough;
   }
 
   /** Whether this member knows a data directory, from a binding or from one of its writes. */
   knowsOrigin(origin: string): boolean {
-    if (this.#standing.vector.get(origin) > 0) return true;
+    if (this.#metadata.vector.get(origin) > 0) return true;
     const known = (member: number, directory: number) => originOf(member, directory) === origin;
-    return [...this.#standing.bindings].some(([member, directory]) => known(member, directory));
+    return [...this.#metadata.bindings].some(([member, directory]) => known(member, directory));
   }
 
   /** Returns a key whose versions contradict its bucket's sibling setting, or null if there is none. */
@@ -234,8 +234,8 @@ export class Store extends Archived {
   knows(version: Version): boolean {
     if (version.dot === null) return this.#later(this.newest(version.key), version) !== version;
     if (this.#isCertainlyNew(version)) return false;
-    if (this.#rules.guardsResurrection && covers(this.#standing.vector, version.dot)) return true;
-    return this.#uncovered.has(dotName(version));
+    if (this.#rules.guardsResurrection && covers(this.#metadata.vector, version.dot)) return true;
+    return this.#awaitingDependencies.has(dotName(version));
   }
 
   /** Whether the key has neither this durable version nor one that replaced it. */
@@ -261,8 +261,8 @@ export class Store extends Archived {
    */
   wasCollected(version: Version): boolean {
     const { key, tag, dot } = version;
-    if (dot === null) return this.durable(key) === null && this.#compare(tag, this.#standing.collectedThrough) <= 0;
-    return covers(this.#standing.vector, dot) && this.#lacks(version) && !this.#isCertainlyNew(version);
+    if (dot === null) return this.durable(key) === null && this.#compare(tag, this.#metadata.collectedThrough) <= 0;
+    return covers(this.#metadata.vector, dot) && this.#lacks(version) && !this.#isCertainlyNew(version);
   }
 
   /** Returns false if the store has a newer version. */
@@ -279,22 +279,22 @@ export class Store extends Archived {
     switch (record.type) {
       case 'install':
         for (const version of record.versions) this.#install(version);
-        if (record.vector !== null) this.#standing.vector = this.#standing.vector.merge(record.vector);
+        if (record.vector !== null) this.#metadata.vector = this.#metadata.vector.merge(record.vector);
         return this.#advanceVector();
       case 'initial':
         for (const version of record.versions) this.#install(version);
-        this.#standing.initial = { id: record.id, keys: new Set(record.versions.map(({ key }) => key)) };
+        this.#metadata.initial = { id: record.id, keys: new Set(record.versions.map(({ key }) => key)) };
         return this.#advanceVector();
       case 'bind':
         return this.#bind(record.member, record.directory);
       case 'joined':
-        this.#standing.joinedIn = this.#epoch;
+        this.#metadata.joinedIn = this.#epoch;
         return this.noteCollected(record.collected);
       case 'collect':
         for (const tombstone of record.tombstones) this.#collect(tombstone);
         return;
       case 'move':
-        this.#standing.membership = record.membership;
+        this.#metadata.membership = record.membership;
         return;
       case 'checkpoint':
         return this.#restore(record);
@@ -307,7 +307,7 @@ export class Store extends Archived {
 
   /** Starts a checkpoint. `readCheckpoint` then returns the store as it is now, even if it changes meanwhile. */
   beginCheckpoint(): void {
-    this.#checkpoint = new Checkpoint(copyOf(this.#standing), [...this.#uncovered.values()], this.#feed.length);
+    this.#checkpoint = new Checkpoint(copyMetadata(this.#metadata), [...this.#awaitingDependencies.values()], this.#feed.length);
   }
 
   get isCheckpointing(): boolean {
@@ -325,8 +325,8 @@ export class Store extends Archived {
 
   /** Adds a piece to a store that contains only other pieces of the same checkpoint. */
   #restore({ standing, uncovered, held }: CheckpointPiece): void {
-    if (standing !== null) this.#standing = copyOf(standing);
-    for (const version of uncovered) this.#uncovered.set(dotName(version), version);
+    if (standing !== null) this.#metadata = copyMetadata(standing);
+    for (const version of uncovered) this.#awaitingDependencies.set(dotName(version), version);
     for (const each of held) {
       const key = defined(keyOf(each) ?? undefined, 'a checkpoint lists keys that have a version');
       const slot = Object.assign(this.#slot(key), each);
@@ -339,17 +339,17 @@ export class Store extends Archived {
     const tags = new Map<string, Tag>();
     for (const [key, { newest }] of this.#slots) if (newest !== null) tags.set(key, newest.tag);
     return {
-      vector: this.#standing.vector,
+      vector: this.#metadata.vector,
       joined: this.hasJoined,
-      collectedThrough: this.#standing.collectedThrough,
+      collectedThrough: this.#metadata.collectedThrough,
       tags,
     };
   }
 
   /** Called after recovery, so that replayed records are not counted twice. */
   resetCounters(): void {
-    this.#collected = 0;
-    this.#superseded = 0;
+    this.#collectedCount = 0;
+    this.#supersededCount = 0;
   }
 
   /**
@@ -357,7 +357,7 @@ export class Store extends Archived {
    * collection involves this member, which logs it.
    */
   noteCollected(tag: Tag | null): void {
-    this.#standing.collectedThrough = laterTag(this.#standing.collectedThrough, tag);
+    this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
   }
 
   /** Returns about `limit` versions that changed at or after the position `from` and that `seen` does not cover. */
@@ -366,22 +366,22 @@ export class Store extends Archived {
   }
 
   get hasTombstones(): boolean {
-    return this.#deleted.size > 0;
+    return this.#tombstoneKeys.size > 0;
   }
 
   /** Returns the tombstones that `cut` covers and that are no longer needed. */
-  tombstones(cut: VectorClock): Collected[] {
-    const found: Collected[] = [];
-    for (const key of [...this.#deleted].sort(byCodeUnits)) {
+  tombstones(cut: VectorClock): CollectedTombstone[] {
+    const found: CollectedTombstone[] = [];
+    for (const key of [...this.#tombstoneKeys].sort(compareCodeUnits)) {
       const { newest, visible, siblings, visibleSiblings } = this.#slot(key);
-      if (this.#rules.keepsInitialTombstones && this.#standing.initial.keys.has(key)) continue;
+      if (this.#rules.keepsInitialTombstones && this.#metadata.initial.keys.has(key)) continue;
       for (const version of siblings) {
-        const everywhere = counts(cut, version) && visibleSiblings.includes(version);
-        if (everywhere && isSpent(siblings, version)) found.push({ key: version.key, tag: version.tag });
+        const everywhere = coversVersion(cut, version) && visibleSiblings.includes(version);
+        if (everywhere && isCollectable(siblings, version)) found.push({ key: version.key, tag: version.tag });
       }
       // After a retried deletion, `newest` and `visible` can be different versions with the same tag.
       if (newest === null || newest.value !== null || this.#compare(newest.tag, visible?.tag ?? null) !== 0) continue;
-      if (counts(cut, newest)) found.push({ key: newest.key, tag: newest.tag });
+      if (coversVersion(cut, newest)) found.push({ key: newest.key, tag: newest.tag });
     }
     return found;
   }
@@ -392,9 +392,9 @@ export class Store extends Archived {
     this.#checkpoint?.keep(slot.at, slot);
     if (version.siblings !== null) slot.siblings = withVersion(slot.siblings, version);
     else if (this.#compare(version.tag, slot.newest?.tag ?? null) > 0) slot.newest = version;
-    else this.#superseded++;
+    else this.#supersededCount++;
     if (slot.weak !== null && this.#compare(slot.newest?.tag ?? null, slot.weak.tag) >= 0) slot.weak = null;
-    this.#uncovered.set(dotName(version), version);
+    this.#awaitingDependencies.set(dotName(version), version);
     this.#touch(version.key, slot);
   }
 
@@ -403,32 +403,32 @@ export class Store extends Archived {
    * makes that version visible.
    */
   #advanceVector(): void {
-    for (let moved = this.#uncovered.size > 0; moved; ) {
+    for (let moved = this.#awaitingDependencies.size > 0; moved; ) {
       moved = false;
-      for (const [name, version] of this.#uncovered) {
-        if (!this.#isNext(version)) continue;
-        this.#uncovered.delete(name);
-        this.#show(version);
+      for (const [name, version] of this.#awaitingDependencies) {
+        if (!this.#isDeliverable(version)) continue;
+        this.#awaitingDependencies.delete(name);
+        this.#makeVisible(version);
         moved = true;
       }
     }
   }
 
-  #isNext({ dot, dependencies }: Version): boolean {
+  #isDeliverable({ dot, dependencies }: Version): boolean {
     if (dot === null) return false;
-    if (covers(this.#standing.vector, dot)) return true;
-    if (dot.sequence !== this.#standing.vector.get(dot.origin) + 1 || !includes(this.#standing.vector, dependencies))
+    if (covers(this.#metadata.vector, dot)) return true;
+    if (dot.sequence !== this.#metadata.vector.get(dot.origin) + 1 || !includes(this.#metadata.vector, dependencies))
       return false;
-    this.#standing.vector = this.#standing.vector.tick(dot.origin);
+    this.#metadata.vector = this.#metadata.vector.tick(dot.origin);
     return true;
   }
 
-  #show(version: Version): void {
+  #makeVisible(version: Version): void {
     const slot = this.#slot(version.key);
     const isOlder = version.siblings === null && this.#compare(version.tag, slot.visible?.tag ?? null) <= 0;
     if (isOlder) return;
     this.#checkpoint?.keep(slot.at, slot);
-    const shown = sameIn([slot.newest, ...slot.siblings], version);
+    const shown = internVersion([slot.newest, ...slot.siblings], version);
     if (shown.siblings === null) slot.visible = shown;
     else slot.visibleSiblings = withVersion(slot.visibleSiblings, shown);
     this.#touch(version.key, slot);
@@ -436,29 +436,29 @@ export class Store extends Archived {
 
   #bind(member: number, directory: number): void {
     const before = this.binding(member);
-    if (before !== 0 && before !== directory) this.#standing.gone.add(before);
-    this.#standing.bindings.set(member, directory);
+    if (before !== 0 && before !== directory) this.#metadata.gone.add(before);
+    this.#metadata.bindings.set(member, directory);
   }
 
-  #collect({ key, tag }: Collected): void {
+  #collect({ key, tag }: CollectedTombstone): void {
     const slot = this.#slots.get(key);
     if (this.#compare(slot?.newest?.tag ?? null, tag) === 0 && slot?.newest?.value === null) {
       this.#checkpoint?.keep(slot.at, slot);
       this.#remove(key);
-      this.#collected++;
+      this.#collectedCount++;
       if (slot.weak !== null) this.#slot(key).weak = slot.weak;
     }
     if (slot !== undefined && slot.siblings.length > 0) this.#collectSibling(key, slot, tag);
-    this.#standing.collectedThrough = laterTag(this.#standing.collectedThrough, tag);
+    this.#metadata.collectedThrough = laterTag(this.#metadata.collectedThrough, tag);
   }
 
   #collectSibling(key: string, slot: Slot, tag: Tag): void {
     const tombstone = slot.siblings.find((version) => compareTags(version.tag, tag) === 0);
-    if (tombstone === undefined || !isSpent(slot.siblings, tombstone)) return;
+    if (tombstone === undefined || !isCollectable(slot.siblings, tombstone)) return;
     this.#checkpoint?.keep(slot.at, slot);
     slot.siblings = slot.siblings.filter((version) => version !== tombstone);
     slot.visibleSiblings = slot.visibleSiblings.filter((version) => version !== tombstone);
-    this.#collected++;
+    this.#collectedCount++;
     if (slot.siblings.length === 0) this.#remove(key);
     // A checkpoint in progress must not read the remaining siblings at the old position, so the key moves to the end.
     else this.#touch(key, slot);
@@ -467,7 +467,7 @@ export class Store extends Archived {
   #remove(key: string): void {
     this.#slots.delete(key);
     this.#sorted.delete(key);
-    this.#deleted.delete(key);
+    this.#tombstoneKeys.delete(key);
   }
 
   #slot(key: string): Slot {
@@ -491,8 +491,8 @@ export class Store extends Archived {
 
   #noteTombstone(key: string, { newest, siblings }: Slot): void {
     const isDeleted = newest?.value === null || siblings.some((version) => version.siblings?.values().length === 0);
-    if (isDeleted) this.#deleted.add(key);
-    else this.#deleted.delete(key);
+    if (isDeleted) this.#tombstoneKeys.add(key);
+    else this.#tombstoneKeys.delete(key);
   }
 
   #later(a: Version | null, b: Version | null): Version | null {
@@ -504,20 +504,20 @@ export class Store extends Archived {
   }
 
   archive(field: Archive): void {
-    const slots = [...this.#slots].sort(([a], [b]) => byCodeUnits(a, b));
+    const slots = [...this.#slots].sort(([a], [b]) => compareCodeUnits(a, b));
     for (const [key, slot] of field(list(pair(string, SLOT)), slots)) this.#slots.set(key, slot);
-    this.#standing = field(STANDING, this.#standing);
-    this.#uncovered = field(mapBy(dotName, VERSION), this.#uncovered);
+    this.#metadata = field(STORE_METADATA, this.#metadata);
+    this.#awaitingDependencies = field(mapBy(dotName, VERSION), this.#awaitingDependencies);
     archivePart(field, this.#feed);
-    this.#collected = field(varint, this.#collected);
-    this.#superseded = field(varint, this.#superseded);
+    this.#collectedCount = field(varint, this.#collectedCount);
+    this.#supersededCount = field(varint, this.#supersededCount);
     this.#checkpoint = field(orNull(CHECKPOINT), this.#checkpoint);
   }
 
   override load(reader: ByteReader): void {
     this.#slots.clear();
     this.#sorted.clear();
-    this.#deleted.clear();
+    this.#tombstoneKeys.clear();
     super.load(reader);
     for (const [key, slot] of this.#slots) {
       this.#sorted.add(key);
@@ -534,7 +534,7 @@ export class Store extends Archived {
 
   #writeDigest(writer: ByteWriter): void {
     for (const key of this.keys()) {
-      for (const { id, count, value } of setOf(this.siblings(key, false)).dots()) {
+      for (const { id, count, value } of toSiblingSet(this.siblings(key, false)).dots()) {
         writer.string(key);
         writer.string(id);
         writer.varint(count);
@@ -552,18 +552,18 @@ export class Store extends Archived {
   /** Returns the sequence number of the directory's last logged write. The next one must be higher. */
   lastSequence(member: number, incarnation: number): number {
     const origin = originOf(member, incarnation);
-    let last = this.#standing.vector.get(origin);
-    for (const { dot } of this.#uncovered.values()) if (dot?.origin === origin) last = Math.max(last, dot.sequence);
+    let last = this.#metadata.vector.get(origin);
+    for (const { dot } of this.#awaitingDependencies.values()) if (dot?.origin === origin) last = Math.max(last, dot.sequence);
     return last;
   }
 }
 
 /** Orders like `<`, which is the same on every machine. */
-function byCodeUnits(a: string, b: string): number {
+function compareCodeUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }
 
 /** Copies the metadata, including the collections that the store mutates. */
-function copyOf(standing: StoreMetadata): StoreMetadata {
+function copyMetadata(standing: StoreMetadata): StoreMetadata {
   return { ...standing, bindings: new Map(standing.bindings), gone: new Set(standing.gone) };
 }

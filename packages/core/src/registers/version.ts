@@ -89,7 +89,7 @@ export function covers(vector: VectorClock, dot: Dot): boolean {
 }
 
 /** Whether the vector covers a version. It never covers a weak one. */
-export function counts(vector: VectorClock, { dot }: Version): boolean {
+export function coversVersion(vector: VectorClock, { dot }: Version): boolean {
   return dot !== null && covers(vector, dot);
 }
 
@@ -108,7 +108,7 @@ function hasSuccessor({ time }: Tag): boolean {
  * Whether a client may supply this time in a token, a context or a retried write. Only the lower half of the time range
  * is allowed, so that successors never overflow.
  */
-export function mayBeNamed({ physicalMs }: HybridTime): boolean {
+export function isAcceptableTime({ physicalMs }: HybridTime): boolean {
   return physicalMs < MAX_PHYSICAL_MS / 2;
 }
 

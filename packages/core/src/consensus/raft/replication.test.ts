@@ -230,8 +230,7 @@ describe('a leader', () => {
     const effects = deliverRejection();
     expect(of(effects, 'warning')).toMatchObject([{ code: 'LostEntries', member: 2 }]);
     expect(sends(effects, 'append', 2)[0]?.message).toMatchObject({ previousIndex: 3, previousTerm: 1 });
-    // Two other members and the lost copy would be a majority, even more so if the network duplicates an old
-    // acknowledgement.
+    // The lost copy must not count towards the majority, even if the network duplicates its old acknowledgement.
     leader.appended(3, 6);
     leader.receive(2, { type: 'appended', term: 2, round: 1, matchIndex: 6 });
     expect(leader.commitIndex).toBe(5);
