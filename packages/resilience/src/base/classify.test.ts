@@ -25,8 +25,8 @@ const badJson = (): unknown => {
     return syntaxError;
   }
 };
-const kindOf = (thrown: unknown) => classify({ ok: false, error: thrown });
-const counts = (thrown: unknown) => isTargetFailure({ ok: false, error: thrown });
+const classifyThrown = (thrown: unknown) => classify({ ok: false, error: thrown });
+const countsAgainstTarget = (thrown: unknown) => isTargetFailure({ ok: false, error: thrown });
 
 describe('an error after which the work may have been done', () => {
   const socket = error('other side closed', { name: 'SocketError', code: 'UND_ERR_SOCKET' });
@@ -83,8 +83,8 @@ describe('an error after which the work may have been done', () => {
     ],
     ['MongoDB, a primary that stepped down', mongo(189)],
   ])('%s', (_, thrown) => {
-    expect(kindOf(thrown)).toBe('unknown');
-    expect(counts(thrown)).toBe(true);
+    expect(classifyThrown(thrown)).toBe('unknown');
+    expect(countsAgainstTarget(thrown)).toBe(true);
   });
 });
 
@@ -113,9 +113,9 @@ test.each<[string, unknown]>([
   ],
   ["Polder's client without a leader", store('NoLeader', 'notApplied')],
   ["Polder's client whose read got no answer", store('Timeout', 'notApplied', 'There was no answer within 5000 ms.')],
-])('work that was certainly not begun is rejected: %s', (_, thrown) => {
-  expect(kindOf(thrown)).toBe('refused');
-  expect(counts(thrown)).toBe(true);
+])('work that certainly never started is classified as refused: %s', (_, thrown) => {
+  expect(classifyThrown(thrown)).toBe('refused');
+  expect(countsAgainstTarget(thrown)).toBe(true);
 });
 
 test.each<[string, unknown]>([
@@ -139,8 +139,8 @@ test.each<[string, unknown]>([
   ['SQLite, a violated CHECK', error('CHECK constraint failed', { code: 'SQLITE_CONSTRAINT_CHECK' })],
   ['Mongoose', error('Path `name` is required', { name: 'ValidationError', _message: 'User validation failed' })],
 ])("a statement that the database rejects is the caller's fault: %s", (_, thrown) => {
-  expect(kindOf(thrown)).toBe('client');
-  expect(counts(thrown)).toBe(false);
+  expect(classifyThrown(thrown)).toBe('client');
+  expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
@@ -157,8 +157,8 @@ test.each<[string, unknown]>([
   ['a status in the text', error('HTTP error! status: 404')],
   ["Polder's client, a value that is too large", store('TooLarge', 'notApplied')],
 ])("a service's refusal of one caller's request says that the service works: %s", (_, thrown) => {
-  expect(kindOf(thrown)).toBe('client');
-  expect(counts(thrown)).toBe(false);
+  expect(classifyThrown(thrown)).toBe('client');
+  expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
@@ -177,9 +177,9 @@ test.each<[string, unknown]>([
     "Polder's client, a lock that somebody else has",
     Object.assign(store('Timeout', 'notApplied'), { isContended: true }),
   ],
-])('who lost against another one may try again, and the target works: %s', (_, thrown) => {
-  expect(kindOf(thrown)).toBe('conflict');
-  expect(counts(thrown)).toBe(false);
+])('a conflict is retryable, and does not count against the target: %s', (_, thrown) => {
+  expect(classifyThrown(thrown)).toBe('conflict');
+  expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
@@ -189,18 +189,18 @@ test.each<[string, unknown]>([
   ['GraphQL', graphql('THROTTLED')],
   ["Polder's client", store('TooManyRequests', 'notApplied')],
   ['an error around one', error('no user', { cause: status(429) })],
-])('too many requests count against nobody, and are retried: %s', (_, thrown) => {
-  expect(kindOf(thrown)).toBe('limited');
-  expect(counts(thrown)).toBe(false);
+])('rate limiting is retryable, and does not count against the target: %s', (_, thrown) => {
+  expect(classifyThrown(thrown)).toBe('limited');
+  expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
   ['gRPC', grpc(1, 'CANCELLED')],
   ["Polder's client", store('Aborted', 'unknown')],
   ["Polder's client after its end", store('Closed', 'notApplied')],
-])('a cancelled call says nothing: %s', (_, thrown) => {
-  expect(kindOf(thrown)).toBe('aborted');
-  expect(counts(thrown)).toBe(false);
+])('a cancelled call does not count against the target: %s', (_, thrown) => {
+  expect(classifyThrown(thrown)).toBe('aborted');
+  expect(countsAgainstTarget(thrown)).toBe(false);
 });
 
 test.each<[string, unknown]>([
@@ -220,24 +220,24 @@ test.each<[string, unknown]>([
       return Object.assign(own, { cause: own });
     })(),
   ],
-])('other errors stay mere failures: %s', (_, thrown) => {
-  expect(kindOf(thrown)).toBe('failed');
+])('other errors are unclassified failures: %s', (_, thrown) => {
+  expect(classifyThrown(thrown)).toBe('failed');
 });
 
-test('a programming error that mentions a connection stays one', () => {
-  expect(kindOf(typeError('connection.closed is not a function'))).toBe('bug');
-  expect(kindOf(new SyntaxError('Invalid regular expression'))).toBe('bug');
+test('a programming error is still a bug if it mentions a connection', () => {
+  expect(classifyThrown(typeError('connection.closed is not a function'))).toBe('bug');
+  expect(classifyThrown(new SyntaxError('Invalid regular expression'))).toBe('bug');
 });
 
-test('a 503 may come from a proxy that lost the connection after the work, unless its cause tells', () => {
-  expect(kindOf(status(503))).toBe('unavailable');
-  expect(kindOf(grpc(14, 'UNAVAILABLE', 'Connection dropped'))).toBe('unavailable');
-  expect(kindOf(Object.assign(status(503), { cause: refused() }))).toBe('refused');
-  expect(counts(status(503))).toBe(true);
+test('a 503 is ambiguous, unless its cause shows that the connection was refused', () => {
+  expect(classifyThrown(status(503))).toBe('unavailable');
+  expect(classifyThrown(grpc(14, 'UNAVAILABLE', 'Connection dropped'))).toBe('unavailable');
+  expect(classifyThrown(Object.assign(status(503), { cause: refused() }))).toBe('refused');
+  expect(countsAgainstTarget(status(503))).toBe(true);
 });
 
-test('a budget that ran out counts as the failure that it ended with', () => {
+test('an exhausted budget is classified by its cause', () => {
   const exhausted = (cause: unknown) => new ResilienceError('BUDGET_EXHAUSTED', 'no more', undefined, { cause });
-  expect(counts(exhausted(refused()))).toBe(true);
-  expect(counts(exhausted(status(429)))).toBe(false);
+  expect(countsAgainstTarget(exhausted(refused()))).toBe(true);
+  expect(countsAgainstTarget(exhausted(status(429)))).toBe(false);
 });

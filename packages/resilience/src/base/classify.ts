@@ -11,11 +11,11 @@ interface ClassTraits {
   readonly retry: boolean;
   /** Whether the work may have been executed, so that only idempotent work is retried. */
   readonly ambiguous: boolean;
-  /** What it says about the target's health. */
+  /** What the outcome says about the target's health. */
   readonly target: 'works' | 'fails' | 'nothing';
 }
 
-const traits = (retry: boolean, ambiguous: boolean, target: ClassTraits['target']): ClassTraits => ({
+const createTraits = (retry: boolean, ambiguous: boolean, target: ClassTraits['target']): ClassTraits => ({
   retry,
   ambiguous,
   target,
@@ -23,32 +23,32 @@ const traits = (retry: boolean, ambiguous: boolean, target: ClassTraits['target'
 
 /** The classes of outcomes. All policies decide by this table. */
 const TRAITS = {
-  success: traits(false, false, 'works'),
+  success: createTraits(false, false, 'works'),
   /** The target was unreachable, or rejected the call because it is overloaded. */
-  refused: traits(true, false, 'fails'),
+  refused: createTraits(true, false, 'fails'),
   /** The target is healthy, but rate-limits this caller. */
-  limited: traits(true, false, 'works'),
+  limited: createTraits(true, false, 'works'),
   /** A local policy rejected the call before it reached the target. */
-  held: traits(true, false, 'nothing'),
+  held: createTraits(true, false, 'nothing'),
   /** The call lost a race, such as a transaction conflict. */
-  conflict: traits(true, false, 'works'),
+  conflict: createTraits(true, false, 'works'),
   /**
    * A 503. With Retry-After it counts as `refused`. Without, it may come from a proxy that lost the connection after
    * the work was done.
    */
-  unavailable: traits(true, true, 'fails'),
+  unavailable: createTraits(true, true, 'fails'),
   /** The response was lost, late or unreadable. */
-  unknown: traits(true, true, 'fails'),
+  unknown: createTraits(true, true, 'fails'),
   /** The target reported a server error that a retry rarely fixes. */
-  broken: traits(true, true, 'fails'),
+  broken: createTraits(true, true, 'fails'),
   /** An error that could not be classified. */
-  failed: traits(true, false, 'fails'),
+  failed: createTraits(true, false, 'fails'),
   /** The caller's mistake. */
-  client: traits(false, false, 'works'),
-  bug: traits(false, false, 'nothing'),
-  aborted: traits(false, false, 'nothing'),
+  client: createTraits(false, false, 'works'),
+  bug: createTraits(false, false, 'nothing'),
+  aborted: createTraits(false, false, 'nothing'),
   /** A policy's error that must not be retried. */
-  final: traits(false, false, 'nothing'),
+  final: createTraits(false, false, 'nothing'),
 } satisfies Readonly<Record<string, ClassTraits>>;
 
 export type OutcomeClass = keyof typeof TRAITS;
@@ -117,8 +117,8 @@ const MORE_SPECIFIC: ReadonlySet<OutcomeClass> = new Set<OutcomeClass>([
 function classifyCauses(error: object, seen: Set<unknown>): OutcomeClass {
   // `original` is Sequelize's name for the cause, `networkError` that of GraphQL's clients.
   const { cause, original, networkError, errors } = error as Readonly<Record<string, unknown>>;
-  const several: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
-  const classes = [cause, original, networkError, ...several].map((each) => classifyError(each, seen));
+  const nested: readonly unknown[] = Array.isArray(errors) ? errors.slice(0, MAX_CAUSES) : [];
+  const classes = [cause, original, networkError, ...nested].map((each) => classifyError(each, seen));
   // If any one attempt may have been executed, the whole outcome is ambiguous.
   const ambiguous = classes.find((each) => TRAITS[each].ambiguous);
   return ambiguous ?? classes.find((each) => each !== 'failed') ?? 'failed';
@@ -168,7 +168,7 @@ export function isTransient(outcome: Outcome<unknown>): boolean {
  */
 export function isTargetFailure(outcome: Outcome<unknown>): boolean {
   checkOutcome(outcome, 'isTargetFailure');
-  return targetOf(outcome) === 'fails';
+  return targetHealth(outcome) === 'fails';
 }
 
 /** What an outcome says about the target's health. */
@@ -190,12 +190,12 @@ export function verdictOf(call: Call, depth: number, on: OutcomePredicate | unde
   if (on?.(outcome)) return 'failure';
   if (outcome.ok) return 'success';
   if (on !== undefined) return isTargetResponse(outcome.error) ? 'success' : 'ignored';
-  return VERDICTS[targetOf(outcome)];
+  return VERDICTS[targetHealth(outcome)];
 }
 
-function targetOf(outcome: Outcome<unknown>): ClassTraits['target'] {
+function targetHealth(outcome: Outcome<unknown>): ClassTraits['target'] {
   if (!outcome.ok && isResilienceError(outcome.error) && outcome.error.code === 'BUDGET_EXHAUSTED') {
-    return targetOf({ ok: false, error: outcome.error.cause });
+    return targetHealth({ ok: false, error: outcome.error.cause });
   }
   return TRAITS[classify(outcome)].target;
 }

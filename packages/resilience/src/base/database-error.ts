@@ -48,8 +48,8 @@ const STATES: ReadonlyMap<string, OutcomeClass> = new Map([
 ]);
 
 /**
- * Classes that the caller causes: unsupported features, bad data, violated constraints, rejected logins, missing databases and schemas,
- * syntax and rights, exceeded limits of a statement, and what a procedure raised itself.
+ * SQLSTATE classes that the caller causes: unsupported features, bad data, violated constraints, rejected logins,
+ * missing databases and schemas, syntax and permissions, exceeded statement limits, and errors raised by a procedure.
  */
 const CLIENT_CLASSES = new Set(['0A', '21', '22', '23', '28', '3D', '3F', '42', '44', '45', '54', 'P0']);
 
@@ -82,8 +82,8 @@ const MYSQL_SERVER_FAULTS = new Set([
 ]);
 
 function classifyMysqlNumber(errno: number): OutcomeClass | undefined {
-  const isTrouble = (errno > 1_010 && errno < 1_042 && errno !== 1_031) || MYSQL_SERVER_FAULTS.has(errno);
-  if (isTrouble) return 'failed';
+  const isServerFault = (errno > 1_010 && errno < 1_042 && errno !== 1_031) || MYSQL_SERVER_FAULTS.has(errno);
+  if (isServerFault) return 'failed';
   // This range belongs to the server. Higher numbers come from the client library.
   return errno >= 1_000 && errno < 7_000 ? 'client' : undefined;
 }
@@ -107,7 +107,7 @@ const PRISMA: ReadonlyMap<string, OutcomeClass> = new Map([
 const ORACLE: readonly (readonly [RegExp, OutcomeClass])[] = [
   [/^ORA-(00054|00060|08177)$/, 'conflict'],
   [/^(ORA-(03113|03114|03135)|NJS-500)$/, 'unknown'],
-  // Violated constraints, unknown names, rights, dates and numbers that cannot be read, and what a procedure raised itself.
+  // Violated constraints, unknown names, permissions, unparsable dates and numbers, and errors raised by a procedure.
   [/^ORA-(00001|009\d\d|01031|014\d\d|017\d\d|018[2-8]\d|0229\d|06502|12899|20\d{3})$/, 'client'],
 ];
 

@@ -9,10 +9,10 @@ export interface Hold extends Disposable {
 }
 
 export function hold(release: () => void): Hold {
-  let held = true;
+  let isHeld = true;
   const once = (): void => {
-    if (!held) return;
-    held = false;
+    if (!isHeld) return;
+    isHeld = false;
     release();
   };
   return { release: once, [Symbol.dispose]: once };
@@ -47,14 +47,14 @@ export class Listeners<Event> {
       try {
         // TypeScript accepts an async function as a listener. Its unhandled rejection would end the process.
         const result: unknown = listener(event);
-        if (result !== undefined) Promise.resolve(result).catch(this.#count);
+        if (result !== undefined) Promise.resolve(result).catch(this.#countThrown);
       } catch {
-        this.#count();
+        this.#countThrown();
       }
     }
   }
 
-  readonly #count = (): void => {
+  readonly #countThrown = (): void => {
     this.#thrown++;
   };
 }

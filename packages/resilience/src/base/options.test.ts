@@ -1,4 +1,4 @@
-/** What programs in JavaScript, or options from files and the environment, can get wrong. */
+/** Mistakes that types cannot catch in JavaScript, or in options from files and the environment. */
 import { expect, test } from 'vitest';
 import { AimdLimit } from '../cores.ts';
 import * as policies from '../index.ts';
@@ -9,7 +9,7 @@ const votes = new MemoryVotes(new VirtualPlatform());
 const shared = { consecutiveFailures: 1, votes, target: 'users', observer: 'a', quorum: 2 };
 
 test.each([
-  // Nothing, where something is needed.
+  // Missing required options.
   ['breaker', 'consecutiveFailures', []],
   ['bulkhead', 'limit', []],
   ['bulkhead', 'limit', [{}]],
@@ -74,7 +74,7 @@ test.each([
   );
 });
 
-test('an option that is undefined is one that was left out', () => {
+test('an undefined option counts as omitted', () => {
   expect(() => make['bulkhead']?.({ limit: 5, queue: undefined, misspelt: undefined })).not.toThrow();
 });
 
@@ -83,7 +83,7 @@ test('an adaptive limit begins within the bounds that it was given', () => {
   expect(policies.adaptiveLimit({ min: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
 });
 
-test('least and most still work as aliases of min and max, but not beside them', () => {
+test('least and most still work as aliases of min and max, but not together with them', () => {
   expect(policies.adaptiveLimit({ most: 10 }).inspect()).toMatchObject({ limit: 10 });
   expect(policies.adaptiveLimit({ least: 2_000 }).inspect()).toMatchObject({ limit: 2_000 });
   expect(() => policies.adaptiveLimit({ most: 10, max: 10 })).toThrow('Both max and its deprecated alias most');
@@ -92,7 +92,7 @@ test('least and most still work as aliases of min and max, but not beside them',
   expect(limit.limit).toBe(5);
 });
 
-test('changing an object of options afterwards changes no policy that was made with it', async () => {
+test('mutating the options object does not affect an existing policy', async () => {
   const clock = new VirtualPlatform();
   const options = { runtime: clock.runtime, idempotent: true, retryAfter: () => 7 };
   const policy = policies.retry(options);

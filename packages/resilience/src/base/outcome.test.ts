@@ -15,7 +15,7 @@ test('errors of another copy of the package are recognised', async () => {
   }
 });
 
-test('other errors are not', async () => {
+test('other errors are not mistaken for a ResilienceError', async () => {
   const { runtime } = new VirtualPlatform();
   const named = Object.assign(new Error('x'), { name: 'ResilienceError' });
   const coded = Object.assign(new Error('x'), { code: 'TIMEOUT' });

@@ -18,7 +18,7 @@ interface DiagnosticsChannels {
 
 const REDIRECT_STATUSES = [301, 302, 303, 307, 308];
 
-/** Undefined before the first use, and null on platforms without them. */
+/** Node's diagnostics channels: undefined before the first use, and null on platforms without them. */
 let channels: DiagnosticsChannels | null | undefined;
 /** The serial number of the newest attempt when an unsafe request was last redirected. */
 let redirectedAtSerial = -1;

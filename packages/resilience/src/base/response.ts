@@ -55,11 +55,11 @@ export function isUnreadResponse(value: unknown): value is UnreadResponse {
 export async function bufferResponse(response: UnreadResponse): Promise<() => unknown> {
   const bytes = await response.arrayBuffer();
   const { status, statusText, headers } = response;
-  const about = REQUEST_PROPERTIES.map((name) => [
+  const descriptors = REQUEST_PROPERTIES.map((name) => [
     name,
     { value: (response as unknown as Record<string, unknown>)[name] },
   ]);
-  const properties = Object.fromEntries(about) as PropertyDescriptorMap;
+  const properties = Object.fromEntries(descriptors) as PropertyDescriptorMap;
   return () => {
     const copy = new (response.constructor as ResponseClass)(bytes, { status, statusText, headers });
     return Object.defineProperties(copy, properties);
@@ -108,7 +108,7 @@ export function retryAfterOf(
   let subject = outcome.ok ? outcome.value : outcome.error;
   // Programs wrap the errors of their clients, so follow the causes.
   for (let link = 0; link < MAX_CAUSES; link++) {
-    const afterMs = retryAfterOfLink(subject, platform);
+    const afterMs = readRetryAfter(subject, platform);
     const cause = outcome.ok ? undefined : (subject as { cause?: unknown } | null | undefined)?.cause;
     if (afterMs !== undefined || cause === undefined) return afterMs;
     subject = cause;
@@ -119,7 +119,7 @@ export function retryAfterOf(
 /** Bounds the walk through an error's causes. */
 const MAX_CAUSES = 10;
 
-function retryAfterOfLink(subject: unknown, platform: Pick<Platform, 'unixMs'>): number | undefined {
+function readRetryAfter(subject: unknown, platform: Pick<Platform, 'unixMs'>): number | undefined {
   if (isResilienceError(subject)) return subject.retryAfterMs;
   if (typeof subject !== 'object' || subject === null) return undefined;
   const { retryAfterMs, headers, response } = subject as Record<string, unknown>;
@@ -128,10 +128,10 @@ function retryAfterOfLink(subject: unknown, platform: Pick<Platform, 'unixMs'>):
   const value = header(source, 'retry-after');
   if (value === undefined) return undefined;
   if (/^\d+$/.test(value)) return Number(value) * 1_000;
-  const then = httpDateMs(value);
-  if (then === undefined) return undefined;
-  const sent = httpDateMs(header(source, 'date') ?? '') ?? platform.unixMs?.();
-  return sent === undefined ? undefined : Math.max(0, then - sent);
+  const retryAtMs = parseHttpDate(value);
+  if (retryAtMs === undefined) return undefined;
+  const sentAtMs = parseHttpDate(header(source, 'date') ?? '') ?? platform.unixMs?.();
+  return sentAtMs === undefined ? undefined : Math.max(0, retryAtMs - sentAtMs);
 }
 
 function header(headers: unknown, name: string): string | undefined {
@@ -144,7 +144,7 @@ function header(headers: unknown, name: string): string | undefined {
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
-/** The three forms that recipients must accept (RFC 9110, 5.6.7): today's, that of RFC 850, and that of C's asctime. */
+/** The three formats that recipients must accept (RFC 9110, 5.6.7): IMF-fixdate, RFC 850, and C's asctime. */
 const HTTP_DATES = [
   /^\w{3}, (?<day>\d\d) (?<month>\w{3}) (?<year>\d{4}) (?<time>\d\d:\d\d:\d\d) GMT$/,
   /^\w{6,9}, (?<day>\d\d)-(?<month>\w{3})-(?<year>\d\d) (?<time>\d\d:\d\d:\d\d) GMT$/,
@@ -152,7 +152,7 @@ const HTTP_DATES = [
 ];
 
 /** Parses an HTTP date to milliseconds since 1970. */
-function httpDateMs(text: string): number | undefined {
+function parseHttpDate(text: string): number | undefined {
   for (const form of HTTP_DATES) {
     const { day, month = '', year, time = '' } = form.exec(text)?.groups ?? {};
     const monthIndex = MONTHS.indexOf(month);

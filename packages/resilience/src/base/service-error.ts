@@ -14,7 +14,7 @@ export function classifyServiceError(error: object): OutcomeClass | undefined {
  * Returns the HTTP status of a response, or of an error that carries one (`status`, `statusCode`, `response.status`).
  */
 export function statusOf(value: unknown): number | undefined {
-  const { status, statusCode, response } = fieldsOf(value);
+  const { status, statusCode, response } = asFields(value);
   if (typeof status === 'number') return status;
   if (typeof statusCode === 'number') return statusCode;
   return response === undefined || response === value ? undefined : statusOf(response);
@@ -23,10 +23,10 @@ export function statusOf(value: unknown): number | undefined {
 /** Like `statusOf`, but also looks in AWS's metadata, Google's `code`, and the message. */
 export function statusOfError(error: object, text: string): number | undefined {
   const { $metadata, code } = error as Fields;
-  const { httpStatusCode } = fieldsOf($metadata);
+  const { httpStatusCode } = asFields($metadata);
   if (typeof httpStatusCode === 'number') return httpStatusCode;
   const isStatus = typeof code === 'number' && code >= 400 && code < 600;
-  return statusOf(error) ?? (isStatus ? code : statusInText(text));
+  return statusOf(error) ?? (isStatus ? code : parseStatus(text));
 }
 
 /** `HTTP 404`, `HTTP/1.1 503`, `HTTP error! status: 500`, `status code 502`, `"status":504`. */
@@ -36,7 +36,7 @@ const STATUS_IN_TEXT = /(?:\bHTTP(?:\/[\d.]+)?(?: error)?|status(?: ?code)?["']?
 const STATUS_WITH_REASON =
   /\b([45]\d\d) \(?(?:Bad Request|Unauthorized|Forbidden|Not Found|Conflict|Gone|Unprocessable|Too Many Requests|Internal Server Error|Bad Gateway|Service Unavailable|Gateway Time)/;
 
-function statusInText(text: string): number | undefined {
+function parseStatus(text: string): number | undefined {
   const found = (STATUS_IN_TEXT.exec(text) ?? STATUS_WITH_REASON.exec(text))?.[1];
   return found === undefined ? undefined : Number(found);
 }
@@ -53,10 +53,10 @@ export function isSafeMethod(method: string): boolean {
  * method.
  */
 export function isErrorOfSafeRequest(error: unknown): boolean {
-  for (const link of chainOf(error)) {
+  for (const link of causeChain(error)) {
     const { config, options, request, response } = link;
-    const named = [config, options, request, fieldsOf(response)['req']].map((each) => fieldsOf(each)['method']);
-    const method = named.find((each) => typeof each === 'string');
+    const methods = [config, options, request, asFields(response)['req']].map((each) => asFields(each)['method']);
+    const method = methods.find((each) => typeof each === 'string');
     if (method !== undefined) return isSafeMethod(method);
   }
   return false;
@@ -73,12 +73,12 @@ export interface LibraryRetries {
 
 /** Returns null unless the error shows that its client library retried the request. */
 export function libraryRetriesOf(error: unknown): LibraryRetries | null {
-  for (const { $metadata, request, options, data, retries, name, response } of chainOf(error)) {
+  for (const { $metadata, request, options, data, retries, name, response } of causeChain(error)) {
     const known: readonly (readonly [string, string, unknown])[] = [
-      ['The AWS SDK', 'set its option maxAttempts to 1', fieldsOf($metadata)['attempts']],
-      ['got', 'set its option retry to { limit: 0 }', plusOne(fieldsOf(request)['retryCount'])],
-      ['ky', 'set its option retry to 0', kyAttempts(fieldsOf(options), response)],
-      ['undici', 'leave its RetryAgent out', name === 'RequestRetryError' ? fieldsOf(data)['count'] : undefined],
+      ['The AWS SDK', 'set its option maxAttempts to 1', asFields($metadata)['attempts']],
+      ['got', 'set its option retry to { limit: 0 }', plusOne(asFields(request)['retryCount'])],
+      ['ky', 'set its option retry to 0', kyAttempts(asFields(options), response)],
+      ['undici', 'leave its RetryAgent out', name === 'RequestRetryError' ? asFields(data)['count'] : undefined],
       ['superagent', 'leave .retry() out', plusOne(retries)],
     ];
     for (const [client, remedy, attempts] of known) {
@@ -94,10 +94,10 @@ function plusOne(retries: unknown): unknown {
 
 /** ky does not report a count, but its options say which statuses it retries. */
 function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
-  const { limit, methods, statusCodes } = fieldsOf(retry);
-  const repeats = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
-  const isRepeated = repeats(methods, String(method).toLowerCase()) && repeats(statusCodes, statusOf(response));
-  return isRepeated ? plusOne(limit) : undefined;
+  const { limit, methods, statusCodes } = asFields(retry);
+  const listIncludes = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
+  const isRetried = listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, statusOf(response));
+  return isRetried ? plusOne(limit) : undefined;
 }
 
 // ── gRPC ───────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -140,10 +140,10 @@ const AWS_CONFLICT = /^(TransactionConflict|TransactionInProgress|ConcurrentModi
 function classifyAws(error: object): OutcomeClass | undefined {
   if (!('$metadata' in error)) return undefined;
   const { name, $fault, $retryable, $metadata, CancellationReasons: reasons } = error as Fields;
-  const names = [name, ...(Array.isArray(reasons) ? reasons.map((each) => fieldsOf(each)['Code']) : [])].map(String);
-  if (fieldsOf($retryable)['throttling'] === true || names.some((each) => AWS_LIMITED.test(each))) return 'limited';
+  const names = [name, ...(Array.isArray(reasons) ? reasons.map((each) => asFields(each)['Code']) : [])].map(String);
+  if (asFields($retryable)['throttling'] === true || names.some((each) => AWS_LIMITED.test(each))) return 'limited';
   if (names.some((each) => AWS_CONFLICT.test(each))) return 'conflict';
-  if (fieldsOf($metadata)['httpStatusCode'] !== undefined) return undefined;
+  if (asFields($metadata)['httpStatusCode'] !== undefined) return undefined;
   return $fault === 'client' ? 'client' : $fault === 'server' ? 'unknown' : undefined;
 }
 
@@ -160,10 +160,10 @@ const GRAPHQL_CLASSES: readonly (readonly [RegExp, OutcomeClass])[] = [
  */
 function classifyGraphql(error: object): OutcomeClass | undefined {
   const { response, graphQLErrors, name, errors } = error as Fields;
-  const { errors: answered, status } = fieldsOf(response);
-  const all = answered ?? graphQLErrors ?? (name === 'CombinedGraphQLErrors' ? errors : undefined);
+  const { errors: responseErrors, status } = asFields(response);
+  const all = responseErrors ?? graphQLErrors ?? (name === 'CombinedGraphQLErrors' ? errors : undefined);
   if (!Array.isArray(all) || all.length === 0 || (typeof status === 'number' && status >= 400)) return undefined;
-  const codes = all.map((each) => fieldsOf(fieldsOf(each)['extensions'])['code'] ?? fieldsOf(each)['type']);
+  const codes = all.map((each) => asFields(asFields(each)['extensions'])['code'] ?? asFields(each)['type']);
   if (codes.some((code) => typeof code !== 'string')) return 'unknown';
   return GRAPHQL_CLASSES.find(([pattern]) => codes.some((code) => pattern.test(code as string)))?.[1];
 }
@@ -179,7 +179,7 @@ const STORE_FAULTS = new Set([
 function classifyStoreError(error: object): OutcomeClass | undefined {
   const { code, outcome, cause, isContended } = error as Fields;
   if (typeof code !== 'string' || (outcome !== 'notApplied' && outcome !== 'unknown')) return undefined;
-  if (code === 'Aborted') return fieldsOf(cause)['name'] === 'TimeoutError' ? 'unknown' : 'aborted';
+  if (code === 'Aborted') return asFields(cause)['name'] === 'TimeoutError' ? 'unknown' : 'aborted';
   if (code === 'Closed' || code === 'Stopped') return 'aborted';
   if (outcome === 'unknown') return 'unknown';
   if (code === 'TooManyRequests') return 'limited';
@@ -194,7 +194,7 @@ function classifyStoreError(error: object): OutcomeClass | undefined {
 const MAX_CAUSES = 10;
 
 /** Yields the error and its causes. */
-function* chainOf(error: unknown): Generator<Fields> {
+function* causeChain(error: unknown): Generator<Fields> {
   let link = error;
   for (let count = 0; count < MAX_CAUSES && typeof link === 'object' && link !== null; count++) {
     yield link as Fields;
@@ -202,6 +202,6 @@ function* chainOf(error: unknown): Generator<Fields> {
   }
 }
 
-function fieldsOf(value: unknown): Fields {
+function asFields(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {};
 }

@@ -1,11 +1,11 @@
-/** The breaker's state machine explored exhaustively at small scope, and beside a model at random. */
+/** Tests the breaker's state machine exhaustively on short paths, and with random long ones. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Verdict } from '../base/classify.ts';
 import { type BreakerChange, BreakerCore, type BreakerRules, NO_PERMIT } from './breaker-core.ts';
 import { CountWindow, TimeWindow, type Window } from './window.ts';
 
-const rules = (over: Partial<BreakerRules> = {}): BreakerRules => ({
+const rules = (overrides: Partial<BreakerRules> = {}): BreakerRules => ({
   consecutiveFailures: 2,
   window: null,
   failureRate: Infinity,
@@ -19,7 +19,7 @@ const rules = (over: Partial<BreakerRules> = {}): BreakerRules => ({
   successes: 2,
   probeForMs: 10,
   mode: 'enforcing',
-  ...over,
+  ...overrides,
 });
 
 type Step = 'call' | 'wait' | { readonly end: 'first' | 'last'; readonly verdict: Verdict };
@@ -39,7 +39,7 @@ interface Permit {
   readonly epoch: number;
 }
 
-/** Runs a path and checks after each step what must hold whatever happened. */
+/** Runs a path of steps and checks the invariants after each one. */
 class Explorer {
   readonly rules: BreakerRules;
   readonly core: BreakerCore;
@@ -48,8 +48,8 @@ class Explorer {
   now = 0;
   epoch = 0;
 
-  constructor(over: Partial<BreakerRules> = {}) {
-    this.rules = rules(over);
+  constructor(overrides: Partial<BreakerRules> = {}) {
+    this.rules = rules(overrides);
     this.core = new BreakerCore(
       this.rules,
       () => 0,
@@ -79,7 +79,7 @@ class Explorer {
       if (ended === undefined) return;
       this.core.settle(this.now, ended.permit, step.verdict, 0);
       const unchanged = this.core.state === before.state && this.core.failures(this.now) === before.failures;
-      // P11, P10: an earlier epoch and an ignored end decide nothing.
+      // P11, P10: a result from an earlier epoch, or an ignored one, changes nothing.
       if ((ended.epoch !== before.epoch || step.verdict === 'ignored') && !unchanged)
         throw new Error('it decided something');
     }
@@ -106,18 +106,18 @@ describe('the breaker, exhaustively', () => {
     ['two in a row, two probes', {}],
     ['one failure, one of two probes enough', { consecutiveFailures: 1, successes: 1 }],
     ['a rate of the last three', { consecutiveFailures: Infinity, failureRate: 0.5, minimumCalls: 2 }],
-  ] as const)('P8, P10, P11: keeps its promises on every path of 6 steps: %s', (_, over) => {
+  ] as const)('P8, P10, P11: keeps its invariants on every path of 6 steps: %s', (_, overrides) => {
     let paths = 0;
     const reached = new Set<string>();
     const walk = (path: readonly Step[]): void => {
-      const window = 'failureRate' in over ? { window: new CountWindow(3) } : {};
-      const explorer = new Explorer({ ...over, ...window });
+      const window = 'failureRate' in overrides ? { window: new CountWindow(3) } : {};
+      const explorer = new Explorer({ ...overrides, ...window });
       for (const step of path) explorer.step(step);
       reached.add(explorer.core.state);
       paths++;
       if (path.length < 6) for (const step of STEPS) walk([...path, step]);
     };
-    // Opened beforehand in half of the walks, so that six steps reach far into half-open.
+    // Half of the walks start from an open breaker, so that six steps reach far into half-open.
     walk([]);
     const opening: Step[] = [
       'call',
@@ -126,8 +126,8 @@ describe('the breaker, exhaustively', () => {
       { end: 'first', verdict: 'failure' },
     ];
     const opened = (path: readonly Step[]): void => {
-      const window = 'failureRate' in over ? { window: new CountWindow(3) } : {};
-      const explorer = new Explorer({ ...over, ...window });
+      const window = 'failureRate' in overrides ? { window: new CountWindow(3) } : {};
+      const explorer = new Explorer({ ...overrides, ...window });
       for (const step of [...opening, 'wait', 'wait', ...path] as const) explorer.step(step);
       reached.add(explorer.core.state);
       paths++;
@@ -140,7 +140,7 @@ describe('the breaker, exhaustively', () => {
 });
 
 describe('the breaker, at random', () => {
-  test('P8, P9, P11: keeps its promises on long paths', () => {
+  test('P8, P9, P11: keeps its invariants on long paths', () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...STEPS), { maxLength: 200 }),
@@ -155,7 +155,7 @@ describe('the breaker, at random', () => {
     );
   });
 
-  test('recovers: whatever happened, a target that is well again gets its calls', () => {
+  test('closes from any state once the target has recovered', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 100 }), (path) => {
         const explorer = new Explorer();
@@ -171,7 +171,7 @@ describe('the breaker, at random', () => {
     );
   });
 
-  test('P12: the same calls at other times of day make the same decisions', () => {
+  test('P12: shifting all times by a constant changes no decision', () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom(...STEPS), { maxLength: 100 }),
@@ -190,7 +190,7 @@ describe('the breaker, at random', () => {
     );
   });
 
-  test('a snapshot taken over at any moment goes on as the original would, probes aside', () => {
+  test('a breaker restored from any snapshot behaves like the original, except for probes', () => {
     fc.assert(
       fc.property(fc.array(fc.constantFrom(...STEPS), { maxLength: 60 }), (path) => {
         const one = new Explorer();
@@ -212,7 +212,7 @@ describe('windows', () => {
     { maxLength: 200 },
   );
 
-  test('of calls count exactly the last ones', () => {
+  test('a count window holds exactly the last calls', () => {
     fc.assert(
       fc.property(calls, fc.integer({ min: 1, max: 20 }), (all, size) => {
         const window: Window = new CountWindow(size);
@@ -225,7 +225,7 @@ describe('windows', () => {
     );
   });
 
-  test('P5: of time count all of nine tenths, none older than the whole, and never a negative number', () => {
+  test('P5: a time window covers 90% to 100% of its length, and its counts are never negative', () => {
     fc.assert(
       fc.property(calls, (all) => {
         const window: Window = new TimeWindow(100);

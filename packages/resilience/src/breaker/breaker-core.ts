@@ -115,7 +115,7 @@ export class BreakerCore {
   #probes: Probe[] = [];
   #probeSuccesses = 0;
   #probeFailures = 0;
-  #refused = 0;
+  #rejectedCount = 0;
   #lastFailureMs: number | null = null;
 
   constructor(rules: BreakerRules, random: () => number, onChange: (change: BreakerChange) => void) {
@@ -134,7 +134,7 @@ export class BreakerCore {
   }
 
   get refused(): number {
-    return this.#refused;
+    return this.#rejectedCount;
   }
 
   get lastFailureMs(): number | null {
@@ -165,7 +165,7 @@ export class BreakerCore {
   decide(now: number): number {
     if (this.#isolated) return this.#reject();
     if (this.#state === 'closed') return this.#epoch;
-    if (this.#state === 'open' && now >= this.#openUntilMs) this.#change('half-open', 'probing');
+    if (this.#state === 'open' && now >= this.#openUntilMs) this.#transition('half-open', 'probing');
     if (this.#state === 'half-open') {
       this.#expireProbes(now);
       const { probes, probeForMs } = this.rules;
@@ -210,14 +210,14 @@ export class BreakerCore {
     const wasOpen = this.#state === 'open';
     this.#openUntilMs = wasOpen ? Math.max(this.#openUntilMs, now + forMs) : now + forMs;
     this.#failuresWhileOpen = this.failures(now);
-    if (!wasOpen) this.#change('open', 'votes');
+    if (!wasOpen) this.#transition('open', 'votes');
   }
 
   /** Closes the breaker and clears its counts. */
   reset(): void {
     this.#openings = 0;
     if (this.#state === 'closed') this.#clearCounts();
-    else this.#change('closed', 'reset');
+    else this.#transition('closed', 'reset');
     this.#updateFastPath();
   }
 
@@ -246,7 +246,7 @@ export class BreakerCore {
   }
 
   #reject(): typeof NO_PERMIT {
-    this.#refused++;
+    this.#rejectedCount++;
     return NO_PERMIT;
   }
 
@@ -266,13 +266,13 @@ export class BreakerCore {
     rules.window?.record(now, failed, slow);
     // Only a failed or slow call can trip the breaker.
     if (!failed && !slow) return;
-    const reason = this.#trippedBy(now);
+    const reason = this.#tripReason(now);
     if (reason === null || rules.mode === 'forced-closed') return;
     this.#failuresWhileOpen = reason === 'failures' ? this.#consecutive : this.failures(now);
     this.#open(now, reason);
   }
 
-  #trippedBy(now: number): BreakerChange['reason'] | null {
+  #tripReason(now: number): BreakerChange['reason'] | null {
     const { rules } = this;
     if (this.#consecutive >= rules.consecutiveFailures) return 'failures';
     const window = rules.window;
@@ -298,7 +298,7 @@ export class BreakerCore {
     else this.#probeFailures++;
     if (this.#probeSuccesses >= rules.successes) {
       this.#openings = 0;
-      this.#change('closed', 'recovered');
+      this.#transition('closed', 'recovered');
     } else if (this.#probeFailures > rules.probes - rules.successes) {
       this.#open(now, 'probe-failed');
     }
@@ -310,10 +310,10 @@ export class BreakerCore {
     for (let step = 0; step < this.#openings && forMs < maxOpenForMs; step++) forMs *= 2;
     this.#openings++;
     this.#openUntilMs = now + Math.min(forMs, maxOpenForMs) * (1 + jitter * this.#random());
-    this.#change('open', reason);
+    this.#transition('open', reason);
   }
 
-  #change(to: BreakerState, reason: BreakerChange['reason']): void {
+  #transition(to: BreakerState, reason: BreakerChange['reason']): void {
     const from = this.#state;
     this.#state = to;
     this.#clearCounts();

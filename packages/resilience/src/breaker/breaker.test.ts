@@ -17,12 +17,12 @@ import type { BreakerChange, BreakerSnapshot } from './breaker-core.ts';
 function setUp(options: BreakerOptions) {
   const clock = new VirtualPlatform();
   const guard = breaker({ runtime: clock.runtime, jitter: 0, openFor: '10s', ...options });
-  const ok = () => guard.tryRun(() => 'ok');
-  const bad = (error: unknown = failure()) => guard.tryRun(() => Promise.reject(error));
-  return { clock, guard, ok, bad };
+  const succeed = () => guard.tryRun(() => 'ok');
+  const fail = (error: unknown = failure()) => guard.tryRun(() => Promise.reject(error));
+  return { clock, guard, ok: succeed, bad: fail };
 }
 
-async function opened(options: BreakerOptions = { consecutiveFailures: 1 }) {
+async function setUpOpen(options: BreakerOptions = { consecutiveFailures: 1 }) {
   const world = setUp(options);
   await world.bad();
   expect(world.guard.state.state).toBe('open');
@@ -31,44 +31,44 @@ async function opened(options: BreakerOptions = { consecutiveFailures: 1 }) {
 
 describe('a closed breaker', () => {
   test('P4, S12: with a threshold of five, four failures, a success and a failure leave it closed', async () => {
-    const { guard, ok, bad } = setUp({ consecutiveFailures: 5 });
-    for (let call = 0; call < 4; call++) await bad();
-    await ok();
-    await bad();
+    const { guard, ok: succeed, bad: fail } = setUp({ consecutiveFailures: 5 });
+    for (let call = 0; call < 4; call++) await fail();
+    await succeed();
+    await fail();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 1, threshold: 5 });
-    for (let call = 0; call < 4; call++) await bad();
+    for (let call = 0; call < 4; call++) await fail();
     expect(guard.state).toMatchObject({
       state: 'open',
       lastFailure: { error: { message: 'the backend failed' }, agoMs: 0 },
     });
   });
 
-  test('P5: failures spread over hours do not open a breaker that samples a window of time', async () => {
-    const { clock, guard, ok, bad } = setUp({ failureRate: 0.5, window: '30s', minimumCalls: 5 });
+  test('P5: failures spread over hours do not open a breaker with a time window', async () => {
+    const { clock, guard, ok: succeed, bad: fail } = setUp({ failureRate: 0.5, window: '30s', minimumCalls: 5 });
     for (let hour = 0; hour < 50; hour++) {
-      await bad();
-      await ok();
+      await fail();
+      await succeed();
       await clock.advance(3_600_000);
     }
     expect(guard.state.state).toBe('closed');
-    for (let call = 0; call < 5; call++) await bad();
+    for (let call = 0; call < 5; call++) await fail();
     expect(guard.state.state).toBe('open');
   });
 
-  test('P5: a rate of fewer calls than the minimum means nothing', async () => {
-    const { guard, bad, ok } = setUp({ failureRate: 0.5, minimumCalls: 4 });
-    for (let call = 0; call < 3; call++) await bad();
+  test('P5: the failure rate is ignored below minimumCalls', async () => {
+    const { guard, bad: fail, ok: succeed } = setUp({ failureRate: 0.5, minimumCalls: 4 });
+    for (let call = 0; call < 3; call++) await fail();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 3, threshold: 0.5 });
-    await ok();
+    await succeed();
     expect(guard.state.state).toBe('closed');
-    await bad();
+    await fail();
     expect(guard.state.state).toBe('open');
   });
 
-  test('forgets what left its window of time, tenth by tenth', async () => {
-    const { clock, guard, bad } = setUp({ failureRate: 0.5, window: '10s', minimumCalls: 100 });
+  test('expires calls from its time window one bucket at a time', async () => {
+    const { clock, guard, bad: fail } = setUp({ failureRate: 0.5, window: '10s', minimumCalls: 100 });
     for (let second = 0; second < 20; second++) {
-      await bad();
+      await fail();
       await clock.advance(1_000);
     }
     expect(guard.state.failures).toBe(9);
@@ -76,26 +76,26 @@ describe('a closed breaker', () => {
     expect(guard.state.failures).toBe(4);
   });
 
-  test('counts the last calls with a window of calls', async () => {
-    const { guard, bad, ok } = setUp({ failureRate: 0.5, calls: 4 });
-    await bad();
-    for (let call = 0; call < 4; call++) await ok();
+  test('counts only the last calls with a count window', async () => {
+    const { guard, bad: fail, ok: succeed } = setUp({ failureRate: 0.5, calls: 4 });
+    await fail();
+    for (let call = 0; call < 4; call++) await succeed();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
-    await bad();
-    await bad();
+    await fail();
+    await fail();
     expect(guard.state.state).toBe('open');
   });
 
   test('opens when too many calls are slow, though they succeed', async () => {
     const { clock, guard } = setUp({ slow: { after: '1s', rate: 0.5 }, minimumCalls: 2 });
-    const taking = (ms: number) =>
+    const runSlowCall = (ms: number) =>
       watch(guard.run(() => new Promise((resolve) => void clock.schedule(ms, () => resolve(1)))));
-    taking(10);
-    taking(999);
-    taking(1_000);
+    runSlowCall(10);
+    runSlowCall(999);
+    runSlowCall(1_000);
     await clock.advance(1_000);
     expect(guard.state.state).toBe('closed');
-    taking(3_000);
+    runSlowCall(3_000);
     await clock.advance(3_000);
     expect(guard.state.state).toBe('open');
   });
@@ -106,12 +106,12 @@ describe('a closed breaker', () => {
     ['too many requests', () => status(429)],
     ['a programming error', () => new TypeError('x is undefined')],
   ])('P6, S12: %s is no failure', async (_, error) => {
-    const { guard, bad } = setUp({ consecutiveFailures: 1 });
-    await bad(error());
+    const { guard, bad: fail } = setUp({ consecutiveFailures: 1 });
+    await fail(error());
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
 
-  test('P6: an aborted call is no failure, whatever the work makes of it', async () => {
+  test('P6: an aborted call is no failure, however the work reacts', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const controller = new AbortController();
     watch(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
@@ -121,7 +121,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P6: what policies further in reject is no failure', async () => {
+  test('P6: a rejection by an inner policy is no failure', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const users = pipeline('users', guard, bulkhead({ limit: 1, runtime: clock.runtime }));
     void users.run(() => new Promise(() => {}));
@@ -129,7 +129,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P6: but a failure is one also when the retry budget further in ran out', async () => {
+  test('P6: a failure still counts if an inner retry budget is exhausted', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const empty = retry({ runtime: clock.runtime, budget: retryBudget({ burst: 0, ratio: 0 }) });
     expect(await pipeline('users', guard, empty).tryRun(() => Promise.reject(refused()))).toMatchObject({
@@ -156,7 +156,7 @@ describe('a closed breaker', () => {
     expect(guard.state.state).toBe('open');
   });
 
-  test('but not when the calls spent that time in a queue and never reached the target', async () => {
+  test('stays closed when calls time out in a queue and never reach the target', async () => {
     const { clock, guard } = setUp({ consecutiveFailures: 1 });
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, queue: 9, runtime });
@@ -167,7 +167,7 @@ describe('a closed breaker', () => {
   });
 
   test('P12: depends on no wall clock: only differences of monotonic time are ever used', async () => {
-    const { clock, guard } = await opened();
+    const { clock, guard } = await setUpOpen();
     const twin = setUp({ consecutiveFailures: 1 });
     await twin.clock.advance(1e12);
     await twin.bad();
@@ -180,7 +180,7 @@ describe('a closed breaker', () => {
 
 describe('an open breaker', () => {
   test('rejects immediately, with retryAfterMs', async () => {
-    const { clock, guard } = await opened();
+    const { clock, guard } = await setUpOpen();
     await clock.advance(4_000);
     let calls = 0;
     expect(await guard.tryRun(() => calls++)).toMatchObject({
@@ -193,7 +193,7 @@ describe('an open breaker', () => {
   });
 
   test('P11: a late result from an earlier epoch changes nothing', async () => {
-    const { clock, guard, ok } = setUp({ consecutiveFailures: 1 });
+    const { clock, guard, ok: succeed } = setUp({ consecutiveFailures: 1 });
     const [lateGood, lateBad] = [new Deferred<number>(), new Deferred<number>()];
     watch(guard.run(() => lateGood.promise));
     watch(guard.run(() => lateBad.promise));
@@ -202,29 +202,29 @@ describe('an open breaker', () => {
     await clock.settle();
     expect(guard.state.state).toBe('open');
     await clock.advance(10_000);
-    await ok();
+    await succeed();
     expect(guard.state.state).toBe('closed');
     lateBad.reject(failure());
     await clock.settle();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
 
-  test('P13: stays open longer with each failed probing, up to a limit, and as at first once it had closed', async () => {
-    const { clock, guard, bad, ok } = await opened({ consecutiveFailures: 1, maxOpenFor: '35s' });
+  test('P13: the open time doubles with each failed probe up to a limit, and resets on closing', async () => {
+    const { clock, guard, bad: fail, ok: succeed } = await setUpOpen({ consecutiveFailures: 1, maxOpenFor: '35s' });
     const opens: number[] = [];
     for (let round = 0; round < 4; round++) {
       opens.push(guard.state.retryAfterMs);
       await clock.advance(guard.state.retryAfterMs);
-      await bad();
+      await fail();
     }
     expect(opens).toEqual([10_000, 20_000, 35_000, 35_000]);
     await clock.advance(35_000);
-    await ok();
-    await bad();
+    await succeed();
+    await fail();
     expect(guard.state.retryAfterMs).toBe(10_000);
   });
 
-  test('stays open for 5 s at first by default, or for its limit if that is less', async () => {
+  test('initially stays open for 5 s by default, or for maxOpenFor if that is less', async () => {
     const first = async (options: Pick<BreakerOptions, 'maxOpenFor'>): Promise<number> => {
       const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: new VirtualPlatform().runtime, ...options });
       await guard.tryRun(() => Promise.reject(failure()));
@@ -285,7 +285,7 @@ describe('a rejection of a later attempt has the failure of the earlier ones as 
     expect(error.cause).toBeUndefined();
   });
 
-  test('but not for callers who join such a call', async () => {
+  test('except for callers that join a coalesced call', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, queue: 1, queueFor: '1s', runtime });
@@ -302,7 +302,7 @@ describe('a rejection of a later attempt has the failure of the earlier ones as 
     }
   });
 
-  test('also after a full queue in between', async () => {
+  test('even after a rejection by a full bulkhead in between', async () => {
     const clock = new VirtualPlatform();
     const { runtime } = clock;
     const limit = bulkhead({ limit: 1, runtime });
@@ -316,13 +316,13 @@ describe('a rejection of a later attempt has the failure of the earlier ones as 
 });
 
 describe('a half-open breaker', () => {
-  async function halfOpen(options: BreakerOptions) {
-    const world = await opened({ ...options });
+  async function setUpHalfOpen(options: BreakerOptions) {
+    const world = await setUpOpen({ ...options });
     await world.clock.advance(10_000);
     return world;
   }
 
-  test('closes also if its target takes longer than the time open', async () => {
+  test('closes even if a probe takes longer than the open time', async () => {
     const clock = new VirtualPlatform();
     const guard = breaker({ consecutiveFailures: 1, jitter: 0, runtime: clock.runtime });
     await guard.tryRun(() => Promise.reject(failure()));
@@ -332,8 +332,8 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P8, S12: of a thousand callers exactly the allowed number pass, the others hear when to come back', async () => {
-    const { clock, guard } = await halfOpen({ consecutiveFailures: 1, probes: 3 });
+  test('P8, S12: admits exactly the allowed probes of 1,000 callers, and gives the rest retryAfterMs', async () => {
+    const { clock, guard } = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3 });
     const work = new Deferred<number>();
     let reached = 0;
     const outcomes: unknown[] = [];
@@ -354,15 +354,15 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('closes after enough successes, and opens once they cannot be reached', async () => {
-    const enough = await halfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
+  test('closes after enough successes, and reopens once too many probes have failed', async () => {
+    const enough = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
     await enough.ok();
     await enough.bad();
     expect(enough.guard.state.state).toBe('half-open');
     await enough.ok();
     expect(enough.guard.state.state).toBe('closed');
 
-    const few = await halfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
+    const few = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
     await few.bad();
     expect(few.guard.state.state).toBe('half-open');
     await few.bad();
@@ -370,11 +370,11 @@ describe('a half-open breaker', () => {
   });
 
   test('P9: a probe that hangs eventually frees its permit, and its late result is ignored', async () => {
-    const { clock, guard, ok } = await halfOpen({ consecutiveFailures: 1, probeFor: '5s' });
+    const { clock, guard, ok: succeed } = await setUpHalfOpen({ consecutiveFailures: 1, probeFor: '5s' });
     const hung = new Deferred<number>();
     watch(guard.run(() => hung.promise));
     await clock.advance(4_999);
-    expect(await ok()).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN', retryAfterMs: 1 } });
+    expect(await succeed()).toMatchObject({ ok: false, error: { code: 'CIRCUIT_OPEN', retryAfterMs: 1 } });
     await clock.advance(1);
     const second = new Deferred<number>();
     watch(guard.run(() => second.promise));
@@ -386,23 +386,23 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P10: a cancelled probe gives its permit back and decides nothing', async () => {
-    const { clock, guard, ok } = await halfOpen({ consecutiveFailures: 1 });
+  test('P10: a cancelled probe releases its permit without changing the state', async () => {
+    const { clock, guard, ok: succeed } = await setUpHalfOpen({ consecutiveFailures: 1 });
     const controller = new AbortController();
     watch(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
     controller.abort();
     await clock.settle();
     expect(guard.state.state).toBe('half-open');
-    await ok();
+    await succeed();
     expect(guard.state.state).toBe('closed');
   });
 
-  test('P10: an ignored probe gives its permit back and decides nothing', async () => {
-    const { guard, ok, bad } = await halfOpen({ consecutiveFailures: 1 });
-    for (let probe = 0; probe < 5; probe++) await bad(new TypeError('x is undefined'));
+  test('P10: an ignored probe releases its permit without changing the state', async () => {
+    const { guard, ok: succeed, bad: fail } = await setUpHalfOpen({ consecutiveFailures: 1 });
+    for (let probe = 0; probe < 5; probe++) await fail(new TypeError('x is undefined'));
     expect(guard.state.state).toBe('half-open');
-    await ok();
+    await succeed();
     expect(guard.state.state).toBe('closed');
   });
 
@@ -418,15 +418,15 @@ describe('a half-open breaker', () => {
     expect(guard.state.state).toBe('closed');
   });
 
-  test('learns nothing from a call that a policy further in rejected', async () => {
-    const { clock, guard } = await halfOpen({ consecutiveFailures: 1 });
+  test('ignores a probe that an inner policy rejected', async () => {
+    const { clock, guard } = await setUpHalfOpen({ consecutiveFailures: 1 });
     const full = bulkhead({ limit: 1, runtime: clock.runtime });
     watch(full.run(() => new Promise(() => {})));
     expect(await pipeline('users', guard, full).tryRun(() => 1)).toMatchObject({ error: { code: 'REJECTED' } });
     expect(guard.state.state).toBe('half-open');
   });
 
-  test('a slow probe is a failed one where slow calls count', async () => {
+  test('a slow probe fails if the slow option is set', async () => {
     const { clock, guard } = setUp({ failureRate: 1, slow: { after: '1s', rate: 1 }, minimumCalls: 1 });
     await guard.tryRun(() => Promise.reject(failure()));
     await clock.advance(10_000);
@@ -436,20 +436,20 @@ describe('a half-open breaker', () => {
   });
 });
 
-describe('a breaker under orders', () => {
-  test('metrics-only: changes state and says so, and rejects nobody', async () => {
+describe('a breaker’s modes and manual controls', () => {
+  test('metrics-only: reports state changes, but rejects no call', async () => {
     const changes: BreakerChange[] = [];
-    const { clock, guard, bad, ok } = setUp({
+    const { clock, guard, bad: fail, ok: succeed } = setUp({
       consecutiveFailures: 2,
       mode: 'metrics-only',
       onStateChange: (change) => changes.push(change),
     });
-    await bad();
-    await bad();
+    await fail();
+    await fail();
     expect(guard.state.state).toBe('open');
-    expect(await ok()).toEqual({ ok: true, value: 'ok' });
+    expect(await succeed()).toEqual({ ok: true, value: 'ok' });
     await clock.advance(10_000);
-    await ok();
+    await succeed();
     expect(changes).toEqual([
       { from: 'closed', to: 'open', reason: 'failures' },
       { from: 'open', to: 'half-open', reason: 'probing' },
@@ -458,34 +458,34 @@ describe('a breaker under orders', () => {
   });
 
   test('forced-closed: never opens', async () => {
-    const { guard, bad } = setUp({ consecutiveFailures: 1, mode: 'forced-closed' });
-    for (let call = 0; call < 10; call++) await bad();
+    const { guard, bad: fail } = setUp({ consecutiveFailures: 1, mode: 'forced-closed' });
+    for (let call = 0; call < 10; call++) await fail();
     expect(guard.state.state).toBe('closed');
   });
 
   test('P20: a listener that throws changes nothing', async () => {
-    const { guard, bad } = setUp({
+    const { guard, bad: fail } = setUp({
       consecutiveFailures: 1,
       onStateChange: () => {
         throw new Error('a broken listener');
       },
     });
-    expect(await bad()).toMatchObject({ ok: false, error: { message: 'the backend failed' } });
+    expect(await fail()).toMatchObject({ ok: false, error: { message: 'the backend failed' } });
     expect(guard.state.state).toBe('open');
   });
 
   test('isolation is counted, and ends with the last hold', async () => {
-    const { guard, ok } = setUp({ consecutiveFailures: 1 });
+    const { guard, ok: succeed } = setUp({ consecutiveFailures: 1 });
     const [first, second] = [guard.isolate(), guard.isolate()];
     first.release();
     first.release();
-    expect(await ok()).toMatchObject({ error: { code: 'ISOLATED' } });
+    expect(await succeed()).toMatchObject({ error: { code: 'ISOLATED' } });
     second[Symbol.dispose]();
-    expect(await ok()).toEqual({ ok: true, value: 'ok' });
+    expect(await succeed()).toEqual({ ok: true, value: 'ok' });
   });
 
-  test('a snapshot carries an open breaker over to another process, whose clock began elsewhere', async () => {
-    const { clock, guard } = await opened();
+  test('a snapshot carries an open breaker over to another process, with a different clock origin', async () => {
+    const { clock, guard } = await setUpOpen();
     await clock.advance(4_000);
     const other = setUp({ consecutiveFailures: 1 });
     await other.clock.advance(123_456);
@@ -496,7 +496,7 @@ describe('a breaker under orders', () => {
     expect(other.guard.state.state).toBe('closed');
   });
 
-  test('a snapshot of a closed one carries its failures in a row', async () => {
+  test('a snapshot of a closed breaker carries its consecutive failures', async () => {
     const one = setUp({ consecutiveFailures: 3 });
     await one.bad();
     await one.bad();
@@ -506,8 +506,8 @@ describe('a breaker under orders', () => {
     expect(other.guard.state.state).toBe('open');
   });
 
-  test('reset closes it and forgets', async () => {
-    const { guard } = await opened();
+  test('reset closes it and clears its counts', async () => {
+    const { guard } = await setUpOpen();
     guard.reset();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
@@ -520,14 +520,14 @@ describe('a breaker under orders', () => {
     ['snapshot', { version: 2, state: 'open', openings: 1, remainingMs: 5, consecutive: 0 }],
     ['snapshot', null],
   ])('a snapshot without a valid %s is rejected, and changes nothing', async (name, snapshot) => {
-    const { guard } = await opened();
+    const { guard } = await setUpOpen();
     expect(() => guard.hydrate(snapshot as unknown as BreakerSnapshot)).toThrow(
       expect.objectContaining({ code: 'MISCONFIGURED', message: expect.stringContaining(name) }),
     );
     expect(guard.state.state).toBe('open');
   });
 
-  test('options that make no sense are rejected when it is made', () => {
+  test('invalid options are rejected at construction', () => {
     const wrong = (options: unknown) => () => breaker(options as BreakerOptions);
     const misconfigured = expect.objectContaining({ code: 'MISCONFIGURED' });
     expect(wrong({})).toThrow(misconfigured);
@@ -570,10 +570,10 @@ describe('a breaker whose target is seldom called', () => {
     expect(calls).toBe(expected);
   });
 
-  test('a busy one goes by its rate, whatever fails in a row', async () => {
-    const { guard, ok, bad } = setUp({ failureRate: 0.5 });
-    for (let call = 0; call < 100; call++) await ok();
-    for (let call = 0; call < 20; call++) await bad();
+  test('with enough traffic, the failure rate applies instead of consecutive failures', async () => {
+    const { guard, ok: succeed, bad: fail } = setUp({ failureRate: 0.5 });
+    for (let call = 0; call < 100; call++) await succeed();
+    for (let call = 0; call < 20; call++) await fail();
     expect(guard.state.state).toBe('closed');
   });
 });
@@ -583,18 +583,18 @@ test.each<BreakerOptions>([
   { failureRate: 0.5, minimumCalls: 5 },
   { failureRate: 1, calls: 5 },
 ])('with %j, the failures are reported until the breaker closes, also after a restart', async (options) => {
-  const { clock, guard, ok, bad } = setUp({ probes: 2, ...options });
-  for (let call = 0; call < 7; call++) await bad();
+  const { clock, guard, ok: succeed, bad: fail } = setUp({ probes: 2, ...options });
+  for (let call = 0; call < 7; call++) await fail();
   await clock.advance(60_000);
   expect(guard.state).toMatchObject({ state: 'open', failures: 5 });
-  await bad();
+  await fail();
   const restarted = setUp(options).guard;
   restarted.hydrate(guard.snapshot());
   expect(restarted.state).toMatchObject({ state: 'open', failures: 6 });
   await clock.advance(60_000);
-  await ok();
+  await succeed();
   expect(prometheusText({ inspect: () => [pipeline('users', guard).inspect()] })).toMatch(/breaker_failures\{.*\} 6\n/);
   expect(guard.state).toMatchObject({ state: 'half-open', failures: 6 });
-  await ok();
+  await succeed();
   expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
 });

@@ -141,7 +141,7 @@ export class Breaker extends Policy {
   constructor(options: BreakerOptions) {
     const given = withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>('breaker', options, BREAKER_DEFAULTS);
     super('breaker', given);
-    this.core = new BreakerCore(rulesOf(given), this.runtime.random, (change) => this.#listeners.emit(change));
+    this.core = new BreakerCore(buildRules(given), this.runtime.random, (change) => this.#listeners.emit(change));
     this.#on = checkSyncCallback(given.on, 'on');
     this.#openMessage = `"${this.name}" is open, or half-open with all probes in flight. Retry after retryAfterMs.`;
     const onStateChange = checkCallback(given.onStateChange, 'onStateChange');
@@ -296,10 +296,10 @@ const OPEN_FOR_MS = 5_000;
 /** Longer than the default open time, so that a probe of a slow target can finish. */
 const PROBE_FOR_MS = 30_000;
 
-type Given = ReturnType<typeof withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>>;
+type ResolvedOptions = ReturnType<typeof withDefaults<AnyBreakerOptions, typeof BREAKER_DEFAULTS>>;
 
-function rulesOf(options: Given): BreakerRules {
-  const { openForMs, maxOpenForMs } = openTimesOf(options);
+function buildRules(options: ResolvedOptions): BreakerRules {
+  const { openForMs, maxOpenForMs } = resolveOpenTimes(options);
   const probes = checkInteger(options.probes, 'probes', 1);
   const successes = checkInteger(options.successes ?? probes, 'successes', 1);
   if (successes > probes)
@@ -315,9 +315,9 @@ function rulesOf(options: Given): BreakerRules {
   return {
     consecutiveFailures:
       consecutiveFailures === undefined ? NEVER : checkInteger(consecutiveFailures, 'consecutiveFailures', 1),
-    window: windowOf(options),
+    window: createWindow(options),
     failureRate: failureRate === undefined ? NEVER : checkRate(failureRate, 'failureRate'),
-    minimumCalls: minimumOf(options),
+    minimumCalls: resolveMinimumCalls(options),
     slowAfterMs: slow === undefined ? NEVER : positiveDurationMs(slow.after, 'slow.after'),
     slowRate: slow === undefined ? NEVER : checkRate(slow.rate, 'slow.rate'),
     openForMs,
@@ -337,7 +337,7 @@ function rejectUnusedOptions(options: Readonly<Record<string, unknown>>): void {
   if (given !== undefined) throw misconfigured(`${given} has no effect together with ${trigger}. Remove one of them.`);
 }
 
-function openTimesOf({ openFor, maxOpenFor }: Given): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {
+function resolveOpenTimes({ openFor, maxOpenFor }: ResolvedOptions): Pick<BreakerRules, 'openForMs' | 'maxOpenForMs'> {
   const maxMs = maxOpenFor === undefined ? null : positiveDurationMs(maxOpenFor, 'maxOpenFor');
   const openForMs =
     openFor === undefined ? Math.min(OPEN_FOR_MS, maxMs ?? OPEN_FOR_MS) : positiveDurationMs(openFor, 'openFor');
@@ -346,14 +346,14 @@ function openTimesOf({ openFor, maxOpenFor }: Given): Pick<BreakerRules, 'openFo
   throw misconfigured(`maxOpenFor (${maxOpenForMs} ms) is less than openFor (${openForMs} ms). Raise it.`);
 }
 
-function windowOf(options: Given): Window | null {
+function createWindow(options: ResolvedOptions): Window | null {
   if (options.consecutiveFailures !== undefined) return null;
   if (options.calls === undefined) return new TimeWindow(positiveDurationMs(options.window ?? '30s', 'window'));
   // The window uses one byte per call.
   return new CountWindow(checkInteger(checkRange(options.calls, 'calls', 1, 1e9), 'calls', 1));
 }
 
-function minimumOf(options: Given): number {
+function resolveMinimumCalls(options: ResolvedOptions): number {
   if (options.consecutiveFailures !== undefined) return 1;
   const minimum = checkInteger(options.minimumCalls ?? 10, 'minimumCalls', 1);
   if (options.calls === undefined || minimum <= options.calls) return minimum;

@@ -27,7 +27,7 @@ function fleet(size: number, quorum: number) {
 }
 
 describe('a shared breaker', () => {
-  test('one bad client opens its own and poisons no one', async () => {
+  test('one faulty client opens only its own breaker', async () => {
     const { clock, states, fail } = fleet(4, 2);
     for (let round = 0; round < 5; round++) {
       await fail(0);
@@ -43,7 +43,7 @@ describe('a shared breaker', () => {
     expect(states()).toEqual(['open', 'open', 'open', 'open']);
   });
 
-  test('it stays open for as long as a quorum stands, not as long as one voter wants', async () => {
+  test('it stays open as long as a quorum of votes lasts, not as long as the longest vote', async () => {
     const { clock, breakers, fail } = fleet(3, 2);
     await fail(0);
     await clock.advance(6_000);
@@ -65,7 +65,7 @@ describe('a shared breaker', () => {
     expect(states()[2]).toBe('open');
   });
 
-  test('an observer that was restarted is heard again', async () => {
+  test('the votes of a restarted observer count again', async () => {
     const { clock, votes, breakers, states, fail } = fleet(3, 2);
     for (let round = 0; round < 3; round++) {
       await fail(0);
@@ -80,7 +80,7 @@ describe('a shared breaker', () => {
     expect(states()[2]).toBe('open');
   });
 
-  test('tells its listeners when to come back, also when others opened it', async () => {
+  test('gives its listeners retryAfterMs, even when votes opened it', async () => {
     const { breakers, fail } = fleet(3, 2);
     const after: number[] = [];
     breakers[2]?.subscribe(() => after.push(breakers[2]?.state.retryAfterMs ?? -1));
@@ -101,7 +101,7 @@ describe('a shared breaker', () => {
     expect(states()[0]).toBe('closed');
   });
 
-  test('a recovery takes the vote back', async () => {
+  test('a recovery withdraws the vote', async () => {
     const { clock, breakers, states, fail } = fleet(3, 2);
     await fail(0);
     await clock.advance(10_000);
@@ -110,7 +110,7 @@ describe('a shared breaker', () => {
     expect(states()).toEqual(['closed', 'open', 'closed']);
   });
 
-  test('listens no more once disposed of', async () => {
+  test('ignores votes after it is disposed', async () => {
     const { breakers, states, fail } = fleet(3, 2);
     breakers[2]?.[Symbol.dispose]();
     await fail(0);

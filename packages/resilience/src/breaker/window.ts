@@ -30,13 +30,13 @@ export class CountWindow implements Window {
 
   record(_now: number, failed: boolean, slow: boolean): void {
     const old = this.#ring[this.#at] ?? 0;
-    const mark = (failed ? 1 : 0) | (slow ? 2 : 0);
-    this.#ring[this.#at] = mark;
+    const bits = (failed ? 1 : 0) | (slow ? 2 : 0);
+    this.#ring[this.#at] = bits;
     this.#at = this.#at + 1 === this.#ring.length ? 0 : this.#at + 1;
     // Until the ring is full, the overwritten entries are zeros and subtract nothing.
     if (this.calls < this.#ring.length) this.calls++;
-    this.failures += (mark & 1) - (old & 1);
-    this.slow += (mark >> 1) - (old >> 1);
+    this.failures += (bits & 1) - (old & 1);
+    this.slow += (bits >> 1) - (old >> 1);
   }
 
   advance(): void {}
@@ -93,7 +93,7 @@ export class TimeWindow implements Window {
       this.#endMs = now + this.#bucketMs;
       return;
     }
-    for (let step = 0; step < passed; step++) this.#drop();
+    for (let step = 0; step < passed; step++) this.#rotate();
     this.#endMs += passed * this.#bucketMs;
   }
 
@@ -107,7 +107,7 @@ export class TimeWindow implements Window {
   }
 
   /** Advances to the oldest bucket, and empties it. */
-  #drop(): void {
+  #rotate(): void {
     this.#at = (this.#at + 1) % BUCKETS;
     this.calls -= this.#calls[this.#at] ?? 0;
     this.failures -= this.#failures[this.#at] ?? 0;

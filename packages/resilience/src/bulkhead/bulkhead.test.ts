@@ -38,7 +38,7 @@ describe('a bulkhead', () => {
     expect(limit.inspect()).toEqual({ limit: 2, running: 0, waiting: 0 });
   });
 
-  test('lets higher priority go first, and equals in their order', async () => {
+  test('admits queued calls by priority, then in FIFO order', async () => {
     const { clock, start, started, finish } = setUp({ limit: 1, queue: 9 });
     start('running');
     start('low', { priority: -1 });
@@ -50,7 +50,7 @@ describe('a bulkhead', () => {
     expect(started).toEqual(['running', 'high', 'first', 'second', 'low']);
   });
 
-  test('a full queue puts out its last of lower priority for a newcomer of higher', async () => {
+  test('a full queue evicts its last call for a new call of higher priority', async () => {
     const { clock, start } = setUp({ limit: 1, queue: 2 });
     start('running');
     const [first, last] = [start('first'), start('last')];
@@ -91,13 +91,13 @@ describe('a bulkhead', () => {
     expect(clock.pending).toBe(0);
   });
 
-  test('P15, P21: a caller who leaves in the moment in which it gets its slot gives it back, and makes no call', async () => {
+  test('P15, P21: a caller that aborts just as it gets a slot releases it without running', async () => {
     const { clock, limit, start, started } = setUp({ limit: 1, queue: 1 });
     start('running');
     const controller = new AbortController();
     const queued = start('queued', { signal: controller.signal });
     await clock.settle();
-    // Somebody else gives the slot back, and the abort comes before the queued call goes on.
+    // Another call releases the slot, and the abort arrives before the queued call resumes.
     limit.core.release();
     controller.abort();
     await clock.settle();

@@ -18,7 +18,7 @@ function setUp() {
 }
 
 describe('coalescing', () => {
-  test('callers who ask for the same key at the same time share one call', async () => {
+  test('concurrent callers with the same key share one call', async () => {
     const { clock, shared, works, work } = setUp();
     const calls = ['a', 'a', 'b', 'a'].map((key) => watch(shared.run(work, { key })));
     await clock.settle();
@@ -33,7 +33,7 @@ describe('coalescing', () => {
     expect(works).toHaveLength(3);
   });
 
-  test('they share its failure too', async () => {
+  test('callers that share a call also share its failure', async () => {
     const { clock, shared, works, work } = setUp();
     const calls = [1, 2].map(() => watch(shared.run(work, { key: 'a' })));
     await clock.settle();
@@ -57,7 +57,7 @@ describe('coalescing', () => {
     expect(second).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
-  test('the work is stopped when all callers have left, and the next caller starts it again', async () => {
+  test('the work is aborted when all callers have aborted, and the next caller starts it again', async () => {
     const { clock, shared, works, signals, work } = setUp();
     const controllers = [new AbortController(), new AbortController()];
     for (const { signal } of controllers) watch(shared.run(work, { key: 'a', signal }));
@@ -72,7 +72,7 @@ describe('coalescing', () => {
     expect(late).toMatchObject({ state: 'ok', value: 'ann' });
   });
 
-  test('the work is stopped also when it aborted its only caller itself', async () => {
+  test('the work is aborted even if it triggered its only caller’s abort itself', async () => {
     const { shared } = setUp();
     const controller = new AbortController();
     let signal: AbortSignal | undefined;
@@ -97,13 +97,13 @@ describe('coalescing', () => {
     expect(responses.map(({ status, headers }) => [status, headers.get('etag')])).toEqual(Array(3).fill([203, 'x']));
   });
 
-  test('a caller who is alone gets the response itself, and need not wait for its body', async () => {
+  test('a single caller gets the original response, and need not wait for its body', async () => {
     const { shared } = setUp();
     const endless = new Response(new ReadableStream());
     expect(await shared.run(() => endless, { key: 'a' })).toBe(endless);
   });
 
-  test('a body that breaks off is an error for all who share it', async () => {
+  test('a truncated body is an error for all callers', async () => {
     const { shared } = setUp();
     const work = async () =>
       new Response(new ReadableStream({ pull: (controller) => controller.error(new Error('broken off')) }));
@@ -111,7 +111,7 @@ describe('coalescing', () => {
     expect(outcomes).toMatchObject(Array(2).fill({ ok: false, error: { message: 'broken off' } }));
   });
 
-  test('one set of retries serves all', async () => {
+  test('all callers share one sequence of retries', async () => {
     const { clock, shared } = setUp();
     const users = pipeline('users', shared, retry({ runtime: clock.runtime, baseDelay: 10 }));
     let calls = 0;

@@ -48,8 +48,8 @@ export class Coalesce extends Policy<never, 'key'> {
     // The work has begun, and may have aborted the caller's signal itself.
     if (signal.aborted) listener.handleEvent();
     else signal.addEventListener('abort', listener);
-    const outcomeForOne = await flight.outcomes;
-    return outcomeForOne();
+    const copyOutcome = await flight.outcomes;
+    return copyOutcome();
   }
 
   /** Starts a flight. It has its own signal, because the first caller may abort while others still wait. */

@@ -23,7 +23,7 @@ describe('a fallback', () => {
     expect(users.inspect()).toEqual({ used: 2 });
   });
 
-  test('may take its time, and may fail', async () => {
+  test('may be async, and may fail', async () => {
     const { runtime } = new VirtualPlatform();
     const slow = fallback(async (outcome) => (outcome.ok ? 'never' : 'later'), { runtime });
     expect(await slow.tryRun(() => Promise.reject(failure()))).toMatchObject({ value: 'later', degraded: 'fallback' });
@@ -71,7 +71,7 @@ describe('a fallback', () => {
     expect(call.state).toBe('failed');
   });
 
-  test('P14: an abort while the fallback takes its time settles immediately', async () => {
+  test('P14: an abort during an async fallback settles immediately', async () => {
     const clock = new VirtualPlatform();
     const controller = new AbortController();
     const copy = new Deferred<string>();
@@ -105,7 +105,7 @@ test.each([
   ['a fallback', (runtime: Runtime) => fallback(() => 'lesser', { runtime, on: isTransient })],
   ['a slow fallback', (runtime: Runtime) => fallback(async () => 'lesser', { runtime, on: isTransient })],
   ['a stale cache', (runtime: Runtime) => staleCache({ runtime, on: isTransient })],
-])('%s ends the body of a response that it replaces, which would keep its connection', async (_, make) => {
+])('%s cancels the body of a response that it replaces, to free its connection', async (_, make) => {
   const { runtime } = new VirtualPlatform();
   const users = make(runtime);
   const key = 'a';
@@ -146,7 +146,7 @@ describe('a stale cache', () => {
     expect(await users.tryRun(() => Promise.reject(failure()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
-  test('P23: keeps so many and no more, the last stored', async () => {
+  test('P23: keeps only the maxEntries most recently stored results', async () => {
     const { runtime } = new VirtualPlatform();
     const users = staleCache({ runtime, maxEntries: 3 });
     for (const key of ['a', 'b', 'c', 'a', 'd']) await users.run(() => key, { key });
@@ -176,7 +176,7 @@ describe('a stale cache', () => {
     }
   });
 
-  test('does not keep a response whose body broke off', async () => {
+  test('does not cache a response with a truncated body', async () => {
     const clock = new VirtualPlatform();
     const prices = staleCache({ runtime: clock.runtime });
     const body = new ReadableStream({ pull: (controller) => controller.error(new Error('broken off')) });
@@ -186,7 +186,7 @@ describe('a stale cache', () => {
     expect(await prices.tryRun(() => Promise.reject(failure()), { key: 'a' })).toMatchObject({ ok: false });
   });
 
-  test.each([404, 500, 503])('does not keep a returned %i as the last good answer', async (code) => {
+  test.each([404, 500, 503])('does not cache a returned %i as the last good result', async (code) => {
     const { runtime } = new VirtualPlatform();
     const prices = staleCache({ runtime });
     await prices.run(() => ({ status: 200 }), { key: 'a' });
@@ -194,7 +194,7 @@ describe('a stale cache', () => {
     expect(await prices.run(() => Promise.reject(failure()), { key: 'a' })).toEqual({ status: 200 });
   });
 
-  test('replaces and does not keep what `on` calls failed', async () => {
+  test('replaces, and does not cache, outcomes that `on` selects', async () => {
     const { runtime } = new VirtualPlatform();
     const hasErrors = (outcome: Outcome<unknown>) =>
       outcome.ok && (outcome.value as { errors?: unknown }).errors !== undefined;
@@ -208,7 +208,7 @@ describe('a stale cache', () => {
     }
   });
 
-  test('does not keep what a fallback further in made up', async () => {
+  test('does not cache the substitute of an inner fallback', async () => {
     const { runtime } = new VirtualPlatform();
     const users = pipeline(
       'users',

@@ -38,15 +38,15 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
       clock.schedule(latencyMs(), () => {
         const accepted = version === seen;
         if (accepted) version++;
-        clock.schedule(latencyMs(), () => answer(accepted));
+        clock.schedule(latencyMs(), () => onResponse(accepted));
       });
     };
-    const answer = (accepted: boolean): void => {
+    const onResponse = (accepted: boolean): void => {
       if (accepted) {
         completionMs = Math.max(completionMs, clock.now());
         return;
       }
-      previousMs = waitMs(jitter, ++failures, previousMs, random);
+      previousMs = retryDelayMs(jitter, ++failures, previousMs, random);
       clock.schedule(previousMs, read);
     };
     read();
@@ -57,7 +57,7 @@ export function simulateContention(clients: number, jitter: ContentionJitter, se
   return { completionMs, calls };
 }
 
-function waitMs(jitter: ContentionJitter, failures: number, previousMs: number, random: () => number): number {
+function retryDelayMs(jitter: ContentionJitter, failures: number, previousMs: number, random: () => number): number {
   const backoff = { growth: 'exponential', baseMs: 5, maxMs: 2_000 } as const;
   if (jitter !== 'tenth') return backoffMs({ ...backoff, jitter }, failures, previousMs, random);
   return backoffMs({ ...backoff, jitter: 'none' }, failures, previousMs, random) * (1 + random() * 0.1);

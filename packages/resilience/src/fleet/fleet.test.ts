@@ -37,13 +37,13 @@ describe('a fleet through a brown-out', () => {
   test.each([
     ['breakers', { breaker: true }],
     ['adaptive limits', { adaptiveLimit: true }],
-  ])('%s bring it back, too', (_, policies) => {
+  ])('%s also let the backend recover', (_, policies) => {
     const samples = run(policies);
     expect(mean(samples, 'load', 12_000, 20_000)).toBeLessThan(800);
     expect(mean(samples, 'goodput', 35_000, 45_000)).toBeGreaterThan(750);
   });
 
-  test('the backend works for clients that have given up, because its queue is longer than they wait', () => {
+  test('the backend wastes work on timed-out clients, because its queueing delay exceeds the timeout', () => {
     const last = run({}).at(-1);
     expect(last?.goodput).toBe(0);
     expect(last?.served).toBeGreaterThan(900);
@@ -55,7 +55,7 @@ describe('a fleet through a brown-out', () => {
     expect(mean(run({ budgetRatio: 0.1 }), 'goodput', 12_000, 20_000)).toBeLessThan(20);
   });
 
-  test('is the same every time', () => {
+  test('is deterministic', () => {
     expect(run({ budgetRatio: 0.1 }, 15_000)).toEqual(run({ budgetRatio: 0.1 }, 15_000));
   });
 });
@@ -70,7 +70,7 @@ describe("a hundred clients and one row (Brooker's simulation)", () => {
     };
   };
 
-  test('P19, S13: jitter ends the contention; a tenth of it does not', () => {
+  test('P19, S13: jitter ends the contention; 10% jitter does not', () => {
     const [none, tenth, equal, full, decorrelated] = [
       median('none'),
       median('tenth'),
@@ -84,7 +84,7 @@ describe("a hundred clients and one row (Brooker's simulation)", () => {
     expect(full.completionMs).toBeLessThan(6_000);
     expect(decorrelated.completionMs).toBeLessThan(6_000);
     expect(none.calls).toBeGreaterThan(1.8 * full.calls);
-    // Full jitter ends it with the fewest calls, which is why it is the default.
+    // Full jitter needs the fewest calls, which is why it is the default.
     for (const other of [none, tenth, equal, decorrelated]) expect(other.calls).toBeGreaterThanOrEqual(full.calls);
   });
 });

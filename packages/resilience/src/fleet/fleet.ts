@@ -79,18 +79,18 @@ export const BROWNOUT: Omit<FleetOptions, 'policies'> = {
 /** Simulates a fleet of clients through a brownout, using the production policy cores. It is deterministic. */
 export function simulateFleet(options: FleetOptions): FleetSample[] {
   checkUsage(
-    isFleet(options),
+    isValidFleet(options),
     "simulateFleet({ ...BROWNOUT, policies: { maxRetries: 3, jitter: 'full', budgetRatio: 0.2, breaker: true, adaptiveLimit: false, throttle: false } })",
   );
   const clock = new VirtualPlatform(options.seed);
   const random = (): number => clock.random();
   const backend = new Backend(clock, options.backend, random);
-  const tally = new Tally(clock, options.sampleMs, options.untilMs);
+  const counters = new Counters(clock, options.sampleMs, options.untilMs);
   clock.schedule(options.brownout.fromMs, () => backend.setWorkers(options.brownout.workers));
   clock.schedule(options.brownout.toMs, () => backend.setWorkers(options.backend.workers));
   const gapMs = (options.clients * 1_000) / options.callsPerSecond;
   for (let index = 0; index < options.clients; index++) {
-    const client = new Client(clock, backend, tally, options, random);
+    const client = new Client(clock, backend, counters, options, random);
     const next = (): void => {
       client.call();
       clock.schedule(gapMs * (0.5 + random()), next);
@@ -98,10 +98,10 @@ export function simulateFleet(options: FleetOptions): FleetSample[] {
     clock.schedule(gapMs * random(), next);
   }
   clock.advanceSynchronously(options.untilMs);
-  return tally.samples();
+  return counters.samples();
 }
 
-function isFleet(options: FleetOptions | undefined): boolean {
+function isValidFleet(options: FleetOptions | undefined): boolean {
   const { clients, callsPerSecond, timeoutMs, untilMs, sampleMs, backend, brownout, policies } = options ?? {};
   return (
     [clients, callsPerSecond, timeoutMs, untilMs, sampleMs].every(
@@ -123,7 +123,7 @@ function isFleet(options: FleetOptions | undefined): boolean {
 
 const ZERO_COUNTS = { offered: 0, load: 0, goodput: 0, refused: 0, retries: 0, served: 0, servedMs: 0 };
 
-class Tally {
+class Counters {
   readonly #clock: VirtualPlatform;
   readonly #sampleMs: number;
   readonly #counts: (typeof ZERO_COUNTS)[];
@@ -217,7 +217,7 @@ class Backend {
 class Client {
   readonly #clock: VirtualPlatform;
   readonly #backend: Backend;
-  readonly #tally: Tally;
+  readonly #counters: Counters;
   readonly #timeoutMs: number;
   readonly #random: () => number;
   readonly #retry: RetryCore;
@@ -226,11 +226,11 @@ class Client {
   readonly #throttle: ThrottleCore | null;
   #running = 0;
 
-  constructor(clock: VirtualPlatform, backend: Backend, tally: Tally, options: FleetOptions, random: () => number) {
+  constructor(clock: VirtualPlatform, backend: Backend, counters: Counters, options: FleetOptions, random: () => number) {
     const { policies } = options;
     this.#clock = clock;
     this.#backend = backend;
-    this.#tally = tally;
+    this.#counters = counters;
     this.#timeoutMs = options.timeoutMs;
     this.#random = random;
     this.#retry = new RetryCore({
@@ -243,13 +243,13 @@ class Client {
           ? null
           : new RetryBudget({ ratio: policies.budgetRatio, retriesPerSecond: 0, burst: 3 }),
     });
-    this.#breaker = policies.breaker ? breakerOf(random) : null;
+    this.#breaker = policies.breaker ? createBreaker(random) : null;
     this.#limit = policies.adaptiveLimit ? new GradientLimit({ initial: 4, min: 1, max: 50 }) : null;
     this.#throttle = policies.throttle ? new ThrottleCore(2, 10_000) : null;
   }
 
   call(): void {
-    this.#tally.add('offered');
+    this.#counters.add('offered');
     this.#retry.begin(false);
     this.#attempt({ failures: 0, previousDelayMs: 0 });
   }
@@ -258,12 +258,12 @@ class Client {
     const startedMs = this.#clock.now();
     const permit = this.#admit();
     if (permit === null) {
-      this.#tally.add('refused');
+      this.#counters.add('refused');
       return;
     }
     this.#running++;
-    this.#tally.add('load');
-    if (progress.failures > 0) this.#tally.add('retries');
+    this.#counters.add('load');
+    if (progress.failures > 0) this.#counters.add('retries');
     const running = this.#running;
     let ended = false;
     const end = (served: boolean): void => {
@@ -274,14 +274,14 @@ class Client {
       this.#breaker?.settle(now, permit, served ? 'success' : 'failure', now - startedMs);
       this.#throttle?.settle(now, served);
       this.#limit?.onSample({ durationMs: now - startedMs, running, dropped: !served });
-      if (served) this.#tally.add('goodput');
+      if (served) this.#counters.add('goodput');
       else this.#onFailure(progress);
     };
     this.#clock.schedule(this.#timeoutMs, () => end(false));
     this.#backend.request((served) => {
       if (served) {
-        this.#tally.add('served');
-        this.#tally.add('servedMs', this.#clock.now() - startedMs);
+        this.#counters.add('served');
+        this.#counters.add('servedMs', this.#clock.now() - startedMs);
       }
       end(served);
     });
@@ -310,7 +310,7 @@ class Client {
   }
 }
 
-function breakerOf(random: () => number): BreakerCore {
+function createBreaker(random: () => number): BreakerCore {
   const rules = {
     consecutiveFailures: Infinity,
     window: new TimeWindow(5_000),

@@ -7,7 +7,7 @@ import { failure, refused, VirtualPlatform, watch } from '../testing/support.tes
 import { timeout } from '../timeout/timeout.ts';
 import { type HedgeOptions, hedge } from './hedge.ts';
 
-/** Work whose n-th start takes so long; it heeds its signal and says when it was stopped. */
+/** The n-th attempt takes `durationsMs[n]`, and fails if that is negative. Records when attempts start and abort. */
 function setUp(durationsMs: number[], options: Partial<HedgeOptions> = {}) {
   const clock = new VirtualPlatform();
   const started: number[] = [];
@@ -33,7 +33,7 @@ describe('a hedge', () => {
     expect(stopped).toContain(150);
   });
 
-  test('leaves the signal of the winning attempt alone: the body of its response may still be on the way', async () => {
+  test('does not abort the winning attempt, whose response body may still be streaming', async () => {
     const { clock, policy } = setUp([]);
     const signals: AbortSignal[] = [];
     const work = ({ signal }: { signal: AbortSignal }) => {
@@ -45,7 +45,7 @@ describe('a hedge', () => {
     expect(signals.map((signal) => signal.aborted)).toEqual([true, false]);
   });
 
-  test('does nothing more for work that is fast enough, or that failed before it was slow', async () => {
+  test('does not hedge work that succeeds or fails before the delay', async () => {
     const fast = setUp([99]);
     const call = watch(fast.policy.run(fast.work));
     await fast.clock.advance(10_000);
@@ -70,8 +70,8 @@ describe('a hedge', () => {
   });
 
   describe('P7: with `on`, a returned 503', () => {
-    /** Two starts that answer after 150 ms: the first with a 503, the second with this status. */
-    async function answers(second: number, on: typeof isTransient) {
+    /** Runs two attempts that each respond after 150 ms: the first with a 503, the second with the status `second`. */
+    async function raceTwoResponses(second: number, on: typeof isTransient) {
       const { clock, policy } = setUp([], { on });
       const cancelled: number[] = [];
       const work = ({ attempt }: { attempt: number }) =>
@@ -87,17 +87,17 @@ describe('a hedge', () => {
     }
 
     test('does not win while another attempt may still succeed', async () => {
-      const { early, call, cancelled } = await answers(200, isTransient);
+      const { early, call, cancelled } = await raceTwoResponses(200, isTransient);
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 200, [1]]);
     });
 
     test('is returned when every attempt failed, with a body to read', async () => {
-      const { early, call, cancelled } = await answers(502, isTransient);
+      const { early, call, cancelled } = await raceTwoResponses(502, isTransient);
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
     });
 
     test('is replaced by what `on` throws', async () => {
-      const { call } = await answers(200, () => {
+      const { call } = await raceTwoResponses(200, () => {
         throw failure();
       });
       expect(call).toMatchObject({ state: 'failed', error: { message: 'the backend failed' } });
@@ -126,14 +126,14 @@ describe('a hedge', () => {
     expect(started.length).toBeLessThanOrEqual(115);
   });
 
-  test('P16: does not start a call twice that says it is not idempotent', async () => {
+  test('P16: does not hedge a call with idempotent: false', async () => {
     const { clock, policy, work, started } = setUp([1_000]);
     watch(policy.run(work, { idempotent: false }));
     await clock.advance(1_000);
     expect(started).toEqual([0]);
   });
 
-  test('learns how long to wait from a percentile of the latencies', async () => {
+  test('derives its delay from a percentile of the latencies', async () => {
     const { clock, policy } = setUp([], { after: { percentile: 0.9, initial: '1s' } });
     expect(policy.delayMs()).toBe(1_000);
     for (let call = 0; call < 48; call++) {
@@ -156,7 +156,7 @@ describe('a hedge', () => {
     expect(clock.pending).toBe(0);
   });
 
-  test('stands between other policies', async () => {
+  test('composes with outer and inner policies', async () => {
     const { clock, policy, work, started } = setUp([5_000, 5_000, 5_000, 20]);
     const { runtime } = clock;
     const users = pipeline(
