@@ -17,7 +17,7 @@ function run(...args) {
   return execFileSync(process.execPath, [buf, ...args], { cwd: root, stdio: ['ignore', 'pipe', 'inherit'] });
 }
 
-function symbolsOf(file) {
+function listSymbols(file) {
   const symbols = [];
   const prefix = file.package === '' ? '' : `${file.package}.`;
   const visit = (scope, message) => {
@@ -48,7 +48,7 @@ try {
     name: file.name,
     dependencies: file.dependency,
     services: file.service.map((service) => `${file.package}.${service.name}`),
-    symbols: symbolsOf(file),
+    symbols: listSymbols(file),
     base64: Buffer.from(toBinary(FileDescriptorProtoSchema, file)).toString('base64'),
   }));
   const type = '{ name: string; dependencies: string[]; services: string[]; symbols: string[]; base64: string }[]';

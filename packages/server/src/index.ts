@@ -1,4 +1,4 @@
-/** @packageDocumentation A Polder member in the real world: TCP, files, the etcd v3 API. */
+/** @packageDocumentation A Polder member on real I/O: TCP, files, the etcd v3 API. */
 
 export * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 export { Event_EventType as EventType } from '@polder/client/generated/mvccpb/kv';

@@ -88,7 +88,7 @@ describe('sessions', () => {
 
 describe('SQLite transactions that wait for a leader', () => {
   /** Starts calls that no leader answers, aborts them, and returns the code that each one failed with. */
-  async function codesOf(argumentBytes: readonly number[]): Promise<unknown[]> {
+  async function callAndAbort(argumentBytes: readonly number[]): Promise<unknown[]> {
     const calls = new PendingTransactions({
       member: 1,
       boot: async () => 1,
@@ -106,10 +106,10 @@ describe('SQLite transactions that wait for a leader', () => {
   }
 
   test('have at most 1 MiB of arguments each', async () => {
-    expect(await codesOf([MIB - 100, MIB + 1])).toEqual(['Aborted', 'CommandTooLarge']);
+    expect(await callAndAbort([MIB - 100, MIB + 1])).toEqual(['Aborted', 'CommandTooLarge']);
   });
 
   test('have at most 64 MiB of arguments together', async () => {
-    expect((await codesOf(Array(65).fill(MIB - 100))).slice(63)).toEqual(['Aborted', 'TooManyRequests']);
+    expect((await callAndAbort(Array(65).fill(MIB - 100))).slice(63)).toEqual(['Aborted', 'TooManyRequests']);
   });
 });

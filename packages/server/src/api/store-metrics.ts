@@ -35,7 +35,7 @@ export function writeStoreMetrics(store: Store, usage: StorageUsage | null, out:
     'Peers with a working connection in both directions.',
     status.peersReachable.length,
   );
-  // As in etcd, the first is what the quota limits. Free pages of the file are reused, so they do not count as
+  // As in etcd, the quota limits the total size. Free pages of the file are reused, so they do not count as
   // fragmentation.
   out.gauge('etcd_mvcc_db_total_size_in_bytes', 'Size of the data, which the quota limits.', status.sizeBytes);
   out.gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'The same: all of it is in use.', status.sizeBytes);

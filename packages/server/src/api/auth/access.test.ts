@@ -1,4 +1,4 @@
-/** Members with authentication: every way to the data checks the caller's permission. */
+/** With authentication enabled, every API that reaches the data checks the caller's permission. */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
@@ -11,7 +11,7 @@ import { type Member, startMember } from '../../embed/member/member.ts';
 import { Client, grant, guard } from '../../testing/client.ts';
 
 const DENIED = { code: 7, message: 'etcdserver: permission denied' };
-const NAMELESS = { code: 3, message: 'etcdserver: user name is empty' };
+const USER_EMPTY = { code: 3, message: 'etcdserver: user name is empty' };
 
 async function revoke(client: Client, key: string, rangeEnd = ''): Promise<void> {
   const fields = { role: 'some', key: utf8(key), rangeEnd: utf8(rangeEnd) };
@@ -20,7 +20,7 @@ async function revoke(client: Client, key: string, rangeEnd = ''): Promise<void>
 
 describe('one member with authentication', () => {
   let member: Member;
-  let nobody: Client;
+  let anonymous: Client;
   let root: Client;
   let ann: Client;
 
@@ -30,31 +30,31 @@ describe('one member with authentication', () => {
     member = await startMember({ name: 'm1', members: [self], breakable: true });
     await member.put('secret', 'hidden');
     await member.registers.write('secret', 'hidden');
-    nobody = await Client.of(member);
-    await guard(nobody);
-    root = await nobody.as('root');
-    ann = await nobody.as('ann');
+    anonymous = await Client.of(member);
+    await guard(anonymous);
+    root = await anonymous.as('root');
+    ann = await anonymous.as('ann');
   });
 
   afterAll(async () => {
-    await nobody.close();
+    await anonymous.close();
     await member.close();
   });
 
-  test('lets users access permitted keys, and the process everything', async () => {
+  test('lets users access permitted keys, and the embedding process all keys', async () => {
     await ann.put('a');
     expect(await ann.get('a')).toEqual(['v']);
     await expect(ann.get('secret')).rejects.toMatchObject(DENIED);
     await expect(ann.get('secret', { serializable: true })).rejects.toMatchObject(DENIED);
     await expect(ann.put('secret')).rejects.toMatchObject(DENIED);
-    await expect(nobody.get('a')).rejects.toMatchObject(NAMELESS);
+    await expect(anonymous.get('a')).rejects.toMatchObject(USER_EMPTY);
     expect(await root.get('secret')).toEqual(['hidden']);
     expect(await member.get('secret')).toMatchObject({ value: utf8('hidden') });
   });
 
-  test('rejects wrong passwords and invalid tokens, without saying more', async () => {
+  test('rejects wrong passwords and invalid tokens, without revealing details', async () => {
     const failed = { code: 3, message: 'etcdserver: authentication failed, invalid user ID or password' };
-    for (const name of ['ann', 'nix']) await expect(nobody.login(name, 'wrong')).rejects.toMatchObject(failed);
+    for (const name of ['ann', 'nix']) await expect(anonymous.login(name, 'wrong')).rejects.toMatchObject(failed);
     const forged = await Client.of(member, 'KzyvqzSwzVLjRfhX.12');
     await expect(forged.get('a')).rejects.toMatchObject({ code: 16, message: 'etcdserver: invalid auth token' });
     await forged.close();
@@ -63,7 +63,7 @@ describe('one member with authentication', () => {
   test('writes no rejected request to the log', async () => {
     const before = member.status().appliedIndex;
     await expect(ann.put('secret')).rejects.toMatchObject(DENIED);
-    await expect(nobody.put('a')).rejects.toMatchObject(NAMELESS);
+    await expect(anonymous.put('a')).rejects.toMatchObject(USER_EMPTY);
     await expect(ann.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'x', password: 'x' })).rejects.toMatchObject(
       DENIED,
     );
@@ -71,12 +71,12 @@ describe('one member with authentication', () => {
   });
 
   test('hides other keys from a watch at any revision, and ends it when its permission is revoked (etcd issue 12385)', async () => {
-    const refused = { created: true, canceled: true, watchId: -1n };
+    const rejection = { created: true, canceled: true, watchId: -1n };
     for (const fields of [{ startRevision: 1n }, { rangeEnd: utf8('\0') }]) {
       const { value } = await ann.watch('secret', fields).next();
-      expect(value).toMatchObject({ ...refused, cancelReason: expect.stringContaining(DENIED.message) });
+      expect(value).toMatchObject({ ...rejection, cancelReason: expect.stringContaining(DENIED.message) });
     }
-    expect((await ann.watch('a', { rangeEnd: utf8('\0') }).next()).value).toMatchObject(refused);
+    expect((await ann.watch('a', { rangeEnd: utf8('\0') }).next()).value).toMatchObject(rejection);
     await grant(root, 'watched');
     const watch = ann.watch('watched');
     expect((await watch.next()).value).toMatchObject({ created: true, canceled: false });
@@ -89,16 +89,16 @@ describe('one member with authentication', () => {
     await watch.return(undefined);
   });
 
-  test('renews a lease only for clients that may write its keys, and lets them lock only names that they may write', async () => {
-    const grantOf = async (client: Client): Promise<bigint> =>
+  test('requires write permission to renew a lease with keys, and to take a lock', async () => {
+    const grantLease = async (client: Client): Promise<bigint> =>
       rpc.LeaseGrantResponse.decode(await client.call('Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n })).ID;
-    const lease = await grantOf(ann);
+    const lease = await grantLease(ann);
     expect(await ann.keepAlive(lease)).toBe(60n);
     await root.put('secret2', { lease });
     await expect(ann.keepAlive(lease)).rejects.toMatchObject(DENIED);
     await expect(ann.put('a', { lease })).rejects.toMatchObject(DENIED);
-    await expect(nobody.keepAlive(lease)).rejects.toMatchObject(NAMELESS);
-    await expect(grantOf(nobody)).rejects.toMatchObject(NAMELESS);
+    await expect(anonymous.keepAlive(lease)).rejects.toMatchObject(USER_EMPTY);
+    await expect(grantLease(anonymous)).rejects.toMatchObject(USER_EMPTY);
     const show = { ID: lease, keys: true };
     await expect(ann.call('Lease/LeaseTimeToLive', rpc.LeaseTimeToLiveRequest, show)).rejects.toMatchObject(DENIED);
     expect((await ann.lock('a/lock')).length).toBeGreaterThan(0);
@@ -111,10 +111,10 @@ describe('one member with authentication', () => {
     expect((await ann.http('/polder/registers/siblings', read))[0]).toBe(403);
     expect((await ann.http('/polder/registers/range', { prefix: '' }))[0]).toBe(403);
     expect((await ann.http('/polder/registers/write', { ...read, value: 'x' }))[0]).toBe(403);
-    expect((await nobody.http('/polder/registers/delete', read))[0]).toBe(401);
+    expect((await anonymous.http('/polder/registers/delete', read))[0]).toBe(401);
     expect((await ann.http('/polder/registers/write', { key: 'a', value: 'x' }))[0]).toBe(200);
     expect(await root.http('/polder/registers/read', read)).toEqual([200, expect.stringContaining('hidden')]);
-    for (const client of [nobody, ann]) {
+    for (const client of [anonymous, ann]) {
       expect((await client.http('/polder/snapshot'))[0]).toBeGreaterThan(400);
       expect((await client.http('/polder/links', []))[0]).toBeGreaterThan(400);
       const transfer = { request: { type: 'transfer', to: 1 }, timeoutMs: 1_000 };
@@ -123,15 +123,15 @@ describe('one member with authentication', () => {
         /denied|empty/,
       );
     }
-    await expect(nobody.call('Cluster/MemberList', rpc.MemberListRequest)).rejects.toMatchObject(NAMELESS);
+    await expect(anonymous.call('Cluster/MemberList', rpc.MemberListRequest)).rejects.toMatchObject(USER_EMPTY);
     for (const name of ['Defragment', 'Hash', 'HashKV', 'Snapshot']) {
       await expect(ann.call(`Maintenance/${name}`, rpc.HashRequest), name).rejects.toMatchObject(DENIED);
     }
     expect(await ann.http('/v3/kv/range', { key: 'c2VjcmV0' })).toEqual([403, expect.stringContaining(DENIED.message)]);
     expect(await root.http('/v3/kv/range', { key: 'c2VjcmV0' })).toEqual([200, expect.stringContaining('kvs')]);
-    expect((await nobody.http('/polder/status'))[1]).not.toContain('clientUrl');
+    expect((await anonymous.http('/polder/status'))[1]).not.toContain('clientUrl');
     expect((await ann.http('/polder/status'))[1]).toContain('clientUrl');
-    expect((await nobody.http('/livez'))[0]).toBe(200);
+    expect((await anonymous.http('/livez'))[0]).toBe(200);
     expect((await root.http('/polder/snapshot'))[0]).toBe(200);
   });
 
@@ -180,11 +180,11 @@ describe('members of a cluster', () => {
     clients.push(client);
     await guard(client);
     await Promise.all(others.map((member) => member.close()));
-    const ask = async (user: string, key: string): Promise<number> => {
+    const readStatus = async (user: string, key: string): Promise<number> => {
       const authorization = `Basic ${Buffer.from(user).toString('base64')}`;
       return (await client.http('/polder/registers/read', { key }, { authorization }))[0];
     };
-    expect([await ask('ann:ann', 'a'), await ask('ann:ann', 'secret'), await ask('ann:no', 'a')]).toEqual([
+    expect([await readStatus('ann:ann', 'a'), await readStatus('ann:ann', 'secret'), await readStatus('ann:no', 'a')]).toEqual([
       200, 403, 401,
     ]);
   });
@@ -215,7 +215,7 @@ describe('members of a cluster', () => {
       expect(bytes.includes(password) || bytes.includes(token), file.name).toBe(false);
     }
     const after = await start();
-    await expect(after.get('a')).rejects.toMatchObject(NAMELESS);
+    await expect(after.get('a')).rejects.toMatchObject(USER_EMPTY);
     const ann = await after.as('ann', password);
     await ann.put('a');
     await expect(ann.get('b')).rejects.toMatchObject(DENIED);

@@ -10,11 +10,11 @@ import type { LoginService } from '../etcd/auth.ts';
 import { etcdError } from '../etcd/errors.ts';
 import type { Claims, JsonWebTokens } from './json-web-tokens.ts';
 import { Passwords } from './passwords.ts';
-import { type Services, servicesFor } from './services.ts';
-import { type GuardedHost, reportsState, StartGuard } from './start-guard.ts';
-import { hashOfToken, type Tokens } from './tokens.ts';
+import { type Services, guardServices } from './services.ts';
+import { type GuardedHost, isAlwaysOpen, StartGuard } from './start-guard.ts';
+import { hashToken, type Tokens } from './tokens.ts';
 
-/** Services without restrictions, as this process itself uses them. */
+/** Services without permission checks, as this process itself uses them. */
 export interface MemberServices extends Services {
   readonly store: MemberStore;
 }
@@ -30,7 +30,7 @@ export interface Requester {
   readonly certificateName: string | null;
 }
 
-/** Caller for an unknown token. It has no permissions, because no user has existed since revision 0. */
+/** Caller for an unknown token. It has no permissions, because no user was created at revision 0. */
 const UNKNOWN_CALLER: Caller = { user: '?', since: 0 };
 const CONFIRM_TIMEOUT_MS = 2_000;
 /** Password checks run one at a time, so a hundred concurrent clients need several seconds. */
@@ -46,7 +46,7 @@ export class Access {
   readonly #webTokens: JsonWebTokens | null;
   readonly #passwords: Passwords;
   readonly #startGuard: StartGuard;
-  readonly #rights: Authorizer = { refusal: (...asked) => this.#startGuard.users.refusal(...asked) };
+  readonly #authorizer: Authorizer = { refusal: (...args) => this.#startGuard.users.refusal(...args) };
 
   /** If `webTokens` is null, logins are replicated through the log and kept in `tokens`. */
   constructor(
@@ -74,9 +74,9 @@ export class Access {
   }
 
   /**
-   * Returns the caller by token, by HTTP name and password, or by certificate. It is a promise if the member has just
-   * started, if the token may be newer than this member's state, or if a password must be checked. Throws a GrpcError
-   * `unavailable`, `resourceExhausted` or `deadlineExceeded` if the caller cannot be determined.
+   * Identifies the caller by token, by HTTP Basic credentials, or by certificate. Returns a promise if the member has
+   * just started, if the token may be newer than this member's state, or if a password must be checked. Throws a
+   * GrpcError `unavailable`, `resourceExhausted` or `deadlineExceeded` if the caller cannot be determined.
    */
   callerOf(requester: Requester): Caller | Promise<Caller> {
     const started = this.#startGuard.wait(requester.path);
@@ -92,15 +92,15 @@ export class Access {
       headers.authorization,
       headers['grpc-metadata-authorization'],
     ].find((each) => typeof each === 'string' && each !== '') as string | undefined;
-    if (given === undefined) return certificateName === null ? NOBODY : this.#byCertificate(certificateName);
+    if (given === undefined) return certificateName === null ? NOBODY : this.#identifyByCertificate(certificateName);
     const [, scheme = '', credentials = given] = /^(basic|bearer) +(.*)$/i.exec(given) ?? [];
-    if (scheme.toLowerCase() === 'basic') return this.#byPassword(credentials, requester);
-    if (this.#webTokens !== null) return this.#bySignature(this.#webTokens.claimsOf(credentials), requester.path);
+    if (scheme.toLowerCase() === 'basic') return this.#identifyByPassword(credentials, requester);
+    if (this.#webTokens !== null) return this.#identifyByClaims(this.#webTokens.claimsOf(credentials), requester.path);
     return this.#tokens.callerOf(this.#host.nowUs(), credentials) ?? this.#confirmToken(credentials);
   }
 
   /** Checks a signed token's claims against the users that this member knows. */
-  #bySignature(claims: Claims | null, path: string): Caller | Promise<Caller> {
+  #identifyByClaims(claims: Claims | null, path: string): Caller | Promise<Caller> {
     if (claims === null) return UNKNOWN_CALLER;
     const { auth } = this.#startGuard.users;
     // This member may be behind.
@@ -110,17 +110,17 @@ export class Access {
       return { user: claims.username, since: auth.user(claims.username)?.since ?? 0 };
     }
     // Users or roles have changed since the login. As in etcd, the client must log in again.
-    return reportsState(path) ? UNKNOWN_CALLER : Promise.reject(etcdError('authOldRevision'));
+    return isAlwaysOpen(path) ? UNKNOWN_CALLER : Promise.reject(etcdError('authOldRevision'));
   }
 
   async #confirmClaims(claims: Claims, path: string): Promise<Caller> {
     await this.#confirm();
     // As in etcd, a token from another issuer may name a future revision.
     const revision = Math.min(claims.revision, this.#startGuard.users.auth.revision);
-    return this.#bySignature({ ...claims, revision }, path);
+    return this.#identifyByClaims({ ...claims, revision }, path);
   }
 
-  #byCertificate(name: string): Caller | Promise<Caller> {
+  #identifyByCertificate(name: string): Caller | Promise<Caller> {
     const { auth } = this.#startGuard.users;
     if (!auth.enabled) return NOBODY;
     const user = auth.user(name);
@@ -130,7 +130,7 @@ export class Access {
   }
 
   /** Checks passwords against this member's own state, so that an administrator can log in even without a quorum. */
-  async #byPassword(encoded: string, requester: Requester): Promise<Caller> {
+  async #identifyByPassword(encoded: string, requester: Requester): Promise<Caller> {
     const { auth } = this.#startGuard.users;
     if (!auth.enabled) return NOBODY;
     const text = decodeStrictUtf8(Buffer.from(encoded, 'base64'));
@@ -139,15 +139,15 @@ export class Access {
     for (const [name, password] of this.#splitCredentials(text)) {
       // Read the user before checking, because the password may change meanwhile.
       const user = auth.user(name);
-      const isRight = await this.#checkPassword(name, password, signal, requester.address);
-      if (isRight && user !== undefined) return { user: name, since: user.since };
+      const isValid = await this.#checkPassword(name, password, signal, requester.address);
+      if (isValid && user !== undefined) return { user: name, since: user.since };
     }
     return UNKNOWN_CALLER;
   }
 
   /**
-   * Returns possible names and passwords: `a:b:c` is user `a` with password `b:c`, or user `a:b` with password `c`.
-   * There is always one, because an unknown user must take as long as a known one.
+   * Returns the candidate name and password pairs: `a:b:c` is user `a` with password `b:c`, or user `a:b` with password
+   * `c`. Always returns at least one, because checking an unknown user must take as long as checking a known one.
    */
   #splitCredentials(text: string): [name: string, password: string][] {
     const colons = [...text.matchAll(/:/g)].map(({ index }) => index);
@@ -160,8 +160,8 @@ export class Access {
     const user = this.#startGuard.users.auth.user(name);
     // Checks are queued per address and user, and all unknown users share one queue, so that guessing delays mainly the
     // guesser.
-    const who = `${address} ${user === undefined ? '' : name}`;
-    return this.#passwords.matches(user?.password ?? null, password, signal, who);
+    const queueKey = `${address} ${user === undefined ? '' : name}`;
+    return this.#passwords.matches(user?.password ?? null, password, signal, queueKey);
   }
 
   async #confirmToken(token: string): Promise<Caller> {
@@ -175,14 +175,14 @@ export class Access {
   }
 
   servicesFor(caller: Caller): Services {
-    return servicesFor(this.#services.store.for(caller, this.#rights), this.#services);
+    return guardServices(this.#services.store.for(caller, this.#authorizer), this.#services);
   }
 
   write(out: Exposition): void {
     out.gauge('polder_password_checks_waiting', 'Password checks that wait.', this.#passwords.queue.waiting);
   }
 
-  /** `onFull` is called with a log message when too many password checks wait. */
+  /** Sets the callback that gets a log message when the queue of password checks is full. */
   reportTo(onFull: (message: string) => void): void {
     this.#passwords.queue.onFull = onFull;
   }
@@ -215,18 +215,18 @@ export class Access {
       // If the password changes during the check, the token gets the old revision and is invalid.
       const { revision } = auth;
       const user = auth.user(name);
-      const isRight = await this.#checkPassword(name, password, signal, address);
-      if (isRight && user !== undefined) {
+      const isValid = await this.#checkPassword(name, password, signal, address);
+      if (isValid && user !== undefined) {
         if (this.#webTokens !== null) return this.#webTokens.issue({ username: name, revision });
         const token = randomBytes(TOKEN_BYTES).toString('base64url');
-        const command = { do: 'letIn', user: name, since: user.since, token: hashOfToken(token) } as const;
+        const command = { do: 'letIn', user: name, since: user.since, token: hashToken(token) } as const;
         const { result } = await store.propose({ type: 'auth', command }, { signal });
         if (result.type !== 'error' || result.code !== 'authFailed') {
           responseOf(result, 'auth');
           return token;
         }
       }
-      // As in etcd, a password that was set meanwhile is checked, too.
+      // As in etcd, retry if the password was changed during the check.
       if (this.#host.machine.auth.user(name)?.since === user?.since) throw etcdError('authFailed');
     }
   }

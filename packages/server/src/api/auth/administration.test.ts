@@ -48,7 +48,7 @@ test('resetPassword rejects a user without a password, and does not make it root
   expect(rpc.AuthUserGetResponse.decode(user).roles).toEqual([]);
 });
 
-test('an empty range that is in the log already is applied, and can be revoked', async () => {
+test('a permission for an empty range that is already in the log is applied, and can be revoked', async () => {
   const range = { key: utf8('z'), rangeEnd: utf8('a') };
   await client.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'reader' });
   const command = { do: 'grantPermission', role: 'reader', permission: { access: 'read', ...range } } as const;

@@ -12,7 +12,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function withRoot(): KvStateMachine {
+function createMachineWithRoot(): KvStateMachine {
   const machine = new KvStateMachine();
   for (const command of [
     { do: 'addUser', user: 'root', password: utf8('#') },
@@ -26,8 +26,8 @@ function withRoot(): KvStateMachine {
   return machine;
 }
 
-test('the next process uses the stored users until its own state is as new', () => {
-  const { auth } = withRoot();
+test('after a restart, the cached users apply until the state has caught up', () => {
+  const { auth } = createMachineWithRoot();
   new AuthCache(directory).keep(auth);
   const next = new AuthCache(directory);
   const found = next.newerThan(new KvStateMachine().auth);
@@ -41,22 +41,22 @@ test('a cluster that never had authentication stores nothing', () => {
   expect(readdirSync(directory)).toEqual([]);
 });
 
-test('a damaged file counts as unknown users, and is replaced later', () => {
+test('a damaged file is reported as unreadable, and is replaced later', () => {
   writeFileSync(join(directory, 'access'), 'torn');
-  const note = new AuthCache(directory);
-  const { auth } = withRoot();
-  expect(note.newerThan(auth)).toBe('unreadable');
-  note.keep(auth);
-  expect(note.newerThan(auth)).toBeNull();
+  const cache = new AuthCache(directory);
+  const { auth } = createMachineWithRoot();
+  expect(cache.newerThan(auth)).toBe('unreadable');
+  cache.keep(auth);
+  expect(cache.newerThan(auth)).toBeNull();
 });
 
-test('users that the disk rejects still count against an empty machine, and are stored later', () => {
+test('users stay cached in memory if the write fails, and are stored later', () => {
   const missing = join(directory, 'missing');
-  const note = new AuthCache(missing);
-  const { auth } = withRoot();
-  expect(() => note.keep(auth)).toThrow('ENOENT');
-  expect(note.newerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
+  const cache = new AuthCache(missing);
+  const { auth } = createMachineWithRoot();
+  expect(() => cache.keep(auth)).toThrow('ENOENT');
+  expect(cache.newerThan(new KvStateMachine().auth)).toMatchObject({ auth: { enabled: true } });
   mkdirSync(missing);
-  note.keep(auth);
+  cache.keep(auth);
   expect(readdirSync(missing)).toEqual(['access']);
 });

@@ -29,8 +29,8 @@ export class AuthCache {
   }
 
   /**
-   * Returns the cached users if they are newer than this state, otherwise null. `unreadable` means that this is
-   * unknown.
+   * Returns the cached users if they are newer than the given state, otherwise null. Returns `unreadable` if the file
+   * is damaged.
    */
   newerThan({ enabled, revision }: Auth): KnownUsers | 'unreadable' | null {
     if (this.#cached === null) return null;
@@ -44,13 +44,13 @@ export class AuthCache {
   /** Whether these users are already cached, or need not be. */
   has({ enabled, revision }: Auth): boolean {
     if (this.#cached === null) return !enabled || this.#directory === null;
-    const noted = this.#cached.users?.auth;
-    return noted?.revision === revision && noted.enabled === enabled;
+    const cached = this.#cached.users?.auth;
+    return cached?.revision === revision && cached.enabled === enabled;
   }
 
   /**
-   * Stores the users. The file is durable when this returns, before anybody learns of the change. Clusters that never
-   * enabled authentication have no file. Throws the file system's error.
+   * Stores the users. The file is durable when this returns, before any client learns of the change. Clusters that
+   * never enabled authentication have no file. Throws the file system's error.
    */
   keep(auth: Auth): void {
     if (this.#directory === null || (this.has(auth) && this.#isStored)) return;
@@ -59,9 +59,9 @@ export class AuthCache {
     const bytes = writer.finish();
     this.#cached = { users: new KnownUsers(bytes) };
     this.#isStored = false;
-    const draft = join(this.#directory, TEMP_FILE);
-    writeFileSync(draft, bytes, { mode: FILE_MODE, flush: true });
-    renameSync(draft, join(this.#directory, FILE));
+    const tempPath = join(this.#directory, TEMP_FILE);
+    writeFileSync(tempPath, bytes, { mode: FILE_MODE, flush: true });
+    renameSync(tempPath, join(this.#directory, FILE));
     syncDirectorySync(this.#directory);
     this.#isStored = true;
   }

@@ -1,4 +1,4 @@
-/** How clients authenticate, and which requests are refused before they reach the log. */
+/** How clients authenticate, and which requests are rejected before they reach the log. */
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -23,35 +23,35 @@ const basic = (credentials: string | Buffer): string => `Basic ${Buffer.from(cre
 
 describe('a member with users', () => {
   let member: Member;
-  let nobody: Client;
+  let anonymous: Client;
   let root: Client;
 
   beforeEach(async () => {
     member = await startMember(SELF);
-    nobody = await Client.of(member);
-    await guard(nobody);
-    root = await nobody.as('root');
+    anonymous = await Client.of(member);
+    await guard(anonymous);
+    root = await anonymous.as('root');
   });
 
   afterEach(async () => {
-    await nobody.close();
+    await anonymous.close();
     await member.close();
   });
 
   /** Returns the HTTP status of reading `a` as JSON. */
   const read = async (headers: Record<string, string>): Promise<number> =>
-    (await nobody.http('/v3/kv/range', { key: KEY_A }, headers))[0];
+    (await anonymous.http('/v3/kv/range', { key: KEY_A }, headers))[0];
 
   test('accepts tokens wherever etcd does, and schemes in upper or lower case', async () => {
-    const token = await nobody.login('ann', 'ann');
-    const places = [
+    const token = await anonymous.login('ann', 'ann');
+    const headerVariants = [
       { authorization: token },
       { 'Grpc-Metadata-Token': token },
       { 'Grpc-Metadata-Authorization': token },
       { authorization: `bearer ${token}` },
       { authorization: basic('ann:ann').replace('Basic', 'BASIC') },
     ];
-    for (const headers of places) expect(await read(headers), Object.keys(headers)[0]).toBe(200);
+    for (const headers of headerVariants) expect(await read(headers), Object.keys(headers)[0]).toBe(200);
     expect(await read({ authorization: '' })).toBe(400);
     expect(await read({ authorization: basic('ann:Ann') })).toBe(401);
   });
@@ -62,7 +62,7 @@ describe('a member with users', () => {
     expect(await read({ authorization: basic('ann:ops:x:y') })).toBe(200);
     expect(await read({ authorization: basic('ann:ann') })).toBe(200);
     expect(await read({ authorization: basic('ann:ops:x') })).toBe(401);
-    await (await nobody.as('ann:ops', 'x:y')).get('a');
+    await (await anonymous.as('ann:ops', 'x:y')).get('a');
   });
 
   test('accepts a password while an administrator sets it again', async () => {
@@ -71,16 +71,16 @@ describe('a member with users', () => {
         name: 'ann',
         password: 'ann',
       });
-      const logins = [nobody.login('ann', 'ann'), nobody.login('ann', 'ann')];
+      const logins = [anonymous.login('ann', 'ann'), anonymous.login('ann', 'ann')];
       await change;
-      logins.push(nobody.login('ann', 'ann'));
+      logins.push(anonymous.login('ann', 'ann'));
       await Promise.all(logins);
     }
   });
 
   test('invalidates all tokens when authentication is disabled', async () => {
     await root.call('Auth/AuthDisable', rpc.AuthDisableRequest);
-    await nobody.call('Auth/AuthEnable', rpc.AuthEnableRequest);
+    await anonymous.call('Auth/AuthEnable', rpc.AuthEnableRequest);
     await expect(root.get('a')).rejects.toMatchObject({ code: 16 });
   });
 
@@ -92,7 +92,7 @@ describe('a member with users', () => {
   });
 
   test('rejects invalid Unicode, because different passwords could become equal', async () => {
-    const [latin, half] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
+    const [latin, loneSurrogate] = [Buffer.from('päss', 'latin1'), '"\\ud800"'];
     const field = (number: number, value: Uint8Array): Uint8Array =>
       Buffer.concat([Buffer.from([number * 8 + 2, value.length]), value]);
     const { hostname, port } = new URL(member.clientUrl ?? '');
@@ -109,7 +109,7 @@ describe('a member with users', () => {
       return (await fetch(new URL(path, member.clientUrl ?? ''), { method: 'POST', headers, body })).status;
     };
     const quoted = Buffer.concat([Buffer.from('"'), latin, Buffer.from('"')]);
-    for (const value of [Buffer.from(half), quoted]) {
+    for (const value of [Buffer.from(loneSurrogate), quoted]) {
       const body = (name: string): Buffer => Buffer.concat([Buffer.from(`{"${name}":`), value, Buffer.from('}')]);
       expect(await post('/v3/auth/user/add', body('name'))).toBe(400);
       expect(await post('/polder/registers/read', body('key'))).toBe(400);
@@ -117,7 +117,7 @@ describe('a member with users', () => {
     }
   });
 
-  test('does not quote unreadable requests in its errors', async () => {
+  test('does not echo malformed requests in its errors', async () => {
     for (const password of ['hunter2', '73194265', '{"p":"hunter2"}']) {
       const body = `{"name":"ann","password":${password}}`;
       const response = await fetch(new URL('/v3/auth/authenticate', member.clientUrl ?? ''), { method: 'POST', body });
@@ -130,29 +130,29 @@ describe('a member with users', () => {
 
 describe('a member without users', () => {
   let member: Member;
-  let nobody: Client;
+  let anonymous: Client;
 
   beforeEach(async () => {
     member = await startMember({ ...SELF, breakable: false });
-    nobody = await Client.of(member);
+    anonymous = await Client.of(member);
   });
 
   afterEach(async () => {
-    await nobody.close();
+    await anonymous.close();
     await member.close();
   });
 
   test('rejects all requests from web pages', async () => {
     const origin = { origin: 'http://page.example' };
     for (const path of ['/v3/kv/range', '/polder/registers/write', '/polder/members', '/polder/links', '/polder/nix']) {
-      expect((await nobody.http(path, {}, origin))[0], path).toBe(403);
+      expect((await anonymous.http(path, {}, origin))[0], path).toBe(403);
     }
-    expect((await nobody.http('/polder/snapshot', undefined, origin))[0]).toBe(403);
+    expect((await anonymous.http('/polder/snapshot', undefined, origin))[0]).toBe(403);
   });
 
-  test('gives no backup to a web page that points its own host name at the member', async () => {
+  test('rejects a backup request that uses DNS rebinding', async () => {
     const { port } = new URL(member.clientUrl ?? '');
-    const statusFor = (host: string): Promise<number | undefined> =>
+    const fetchStatus = (host: string): Promise<number | undefined> =>
       new Promise((resolve, reject) => {
         const asked = request({ host: '127.0.0.1', port, path: '/polder/snapshot', headers: { host } }, (response) => {
           response.resume();
@@ -160,22 +160,22 @@ describe('a member without users', () => {
         });
         asked.on('error', reject).end();
       });
-    expect(await statusFor(`page.example:${port}`)).toBe(403);
+    expect(await fetchStatus(`page.example:${port}`)).toBe(403);
     for (const host of ['127.0.0.1', 'localhost', 'polder', 'polder.prod.svc', '[::1]']) {
-      expect(await statusFor(`${host}:${port}`), host).toBe(200);
+      expect(await fetchStatus(`${host}:${port}`), host).toBe(200);
     }
   });
 
-  test('refuses to enable authentication while root could not log in', async () => {
+  test('refuses to enable authentication unless root would be able to log in', async () => {
     const options = { noPassword: true };
-    await nobody.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'root', options });
-    await nobody.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'root' });
-    await nobody.call('Auth/UserGrantRole', rpc.AuthUserGrantRoleRequest, { user: 'root', role: 'root' });
-    await expect(nobody.call('Auth/AuthEnable', rpc.AuthEnableRequest)).rejects.toMatchObject({
+    await anonymous.call('Auth/UserAdd', rpc.AuthUserAddRequest, { name: 'root', options });
+    await anonymous.call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'root' });
+    await anonymous.call('Auth/UserGrantRole', rpc.AuthUserGrantRoleRequest, { user: 'root', role: 'root' });
+    await expect(anonymous.call('Auth/AuthEnable', rpc.AuthEnableRequest)).rejects.toMatchObject({
       code: 9,
       message: expect.stringContaining('root has no password'),
     });
-    await nobody.put('a');
+    await anonymous.put('a');
   });
 });
 
@@ -191,7 +191,7 @@ describe('client certificates', () => {
   const pem = (path: string): string => readFileSync(path, 'utf8');
 
   /** Starts a member, and clients with certificates for these names. */
-  async function started(clientCertAuth: boolean, names: readonly string[]): Promise<[Member, ...Client[]]> {
+  async function startWithClients(clientCertAuth: boolean, names: readonly string[]): Promise<[Member, ...Client[]]> {
     const files = await authority.issue('member');
     const clientTls = { ...files, trustedCaFile: authority.caFile, clientCertAuth };
     const member = await startMember({ ...SELF, clientTls });
@@ -203,7 +203,7 @@ describe('client certificates', () => {
   }
 
   test('identify gRPC clients, with client-cert-auth', async () => {
-    const [member, root, ann, stranger] = await started(true, ['root', 'ann', 'stranger']);
+    const [member, root, ann, stranger] = await startWithClients(true, ['root', 'ann', 'stranger']);
     if (root === undefined || ann === undefined || stranger === undefined) throw new Error('there are three');
     await member.put('a', 'for ann');
     await member.put('secret', 'hidden');
@@ -218,35 +218,35 @@ describe('client certificates', () => {
     await member.close();
   });
 
-  test('identify HTTP clients that prove to be no proxy and no web page', async () => {
-    const [member, root] = await started(true, ['root']);
+  test('identify HTTP clients only with proof that they are not a proxy or a web page', async () => {
+    const [member, root] = await startWithClients(true, ['root']);
     if (root === undefined) throw new Error('there is one');
     await guard(root);
     const url = member.clientUrl ?? '';
     const { certFile, keyFile } = await authority.issue('root');
     const tls = { ca: pem(authority.caFile), cert: pem(certFile), key: pem(keyFile) };
-    const statusFor = async (isCertificateUser: boolean): Promise<number> => {
+    const fetchStatus = async (isCertificateUser: boolean): Promise<number> => {
       const asked = new PolderMember(url, { tls, isCertificateUser });
       const response = await asked.fetch('/polder/snapshot', { asUser: true });
       await response.body?.cancel();
       return response.status;
     };
-    expect([await statusFor(true), await statusFor(false)]).toEqual([200, 401]);
-    // A proxy passes on what its client sends, which may be the proof of another connection.
+    expect([await fetchStatus(true), await fetchStatus(false)]).toEqual([200, 401]);
+    // A proxy forwards its client's headers, which may contain the proof of another connection.
     const other = connect({ ...tls, host: '127.0.0.1', port: Number(new URL(url).port) });
     await once(other, 'secureConnect');
     const headers = { [PROOF_HEADER]: certificateProof(other).toString('base64') };
-    const passedOn = requestTls(`${url}/polder/snapshot`, { ...tls, headers }).end();
-    const [{ statusCode }] = (await once(passedOn, 'response')) as [IncomingMessage];
+    const forwarded = requestTls(`${url}/polder/snapshot`, { ...tls, headers }).end();
+    const [{ statusCode }] = (await once(forwarded, 'response')) as [IncomingMessage];
     expect(statusCode).toBe(401);
-    passedOn.destroy();
+    forwarded.destroy();
     other.destroy();
     await root.close();
     await member.close();
   });
 
   test('do not identify clients without client-cert-auth', async () => {
-    const [member, root] = await started(false, ['root']);
+    const [member, root] = await startWithClients(false, ['root']);
     if (root === undefined) throw new Error('there is one');
     await guard(root);
     await expect(root.get('a')).rejects.toMatchObject({ message: 'etcdserver: user name is empty' });

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { startMember } from '../../embed/member/member.ts';
 import { authFacts } from '../../testing/auth-facts.ts';
 
-/** The answers of etcd 3.4.23. */
-const ETCD_FACTS = `
+/** The responses of etcd 3.4.23. */
+const ETCD_RESPONSES = `
 nobody: Auth/AuthEnable 9 etcdserver: root user does not exist
 nobody: Auth/UserAdd 3 etcdserver: user name is empty
 nobody: Auth/UserAdd done
@@ -101,22 +101,22 @@ root: Auth/AuthDisable done
 nobody: KV/Put done
 `;
 
-const linesOf = (facts: readonly string[]): string => `\n${facts.join('\n')}\n`;
+const joinLines = (facts: readonly string[]): string => `\n${facts.join('\n')}\n`;
 
-test('users, roles and permissions give the same answers as in etcd', async () => {
+test('users, roles and permissions give the same responses as in etcd', async () => {
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
   try {
     const { hostname, port } = new URL(member.clientUrl ?? '');
-    expect(linesOf(await authFacts(hostname, Number(port)))).toBe(ETCD_FACTS);
+    expect(joinLines(await authFacts(hostname, Number(port)))).toBe(ETCD_RESPONSES);
   } finally {
     await member.close();
   }
 });
 
-test.skipIf(!(await hasEtcd()))('etcd itself gives these answers', async () => {
+test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
   const facts = await askEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
     return authFacts(hostname, Number(port));
   });
-  expect(linesOf(facts)).toBe(ETCD_FACTS);
+  expect(joinLines(facts)).toBe(ETCD_RESPONSES);
 });

@@ -7,15 +7,15 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 /** Enough jobs for about a minute of password checks. */
 const MAX_WAITING = 1_000;
 
-interface Waiting {
+interface QueuedJob {
   readonly work: () => Promise<void>;
   readonly reject: (error: GrpcError) => void;
 }
 
 export class FairQueue {
   readonly #maxWaiting: number;
-  /** Jobs by owner. The first owner is next. No queue is empty. */
-  readonly #queues = new Map<string, Waiting[]>();
+  /** One queue per owner, in round-robin order. No queue is empty. */
+  readonly #queues = new Map<string, QueuedJob[]>();
   #waiting = 0;
   #isBusy = false;
   #isFull = false;
@@ -60,8 +60,8 @@ export class FairQueue {
   }
 
   /**
-   * Drops the last job of the longest queue, so that a flood drops its own jobs. Among equally long queues the newest
-   * loses.
+   * Drops the last job of the longest queue, so that a flooding owner loses its own jobs. On a tie, the last queue in
+   * round-robin order is chosen.
    */
   #dropOne(): void {
     const [who, queue] = [...this.#queues].reduce((one, other) => (other[1].length >= one[1].length ? other : one));

@@ -35,7 +35,7 @@ const p521 = writePair('p521', pairs.p521);
 const ed = writePair('ed', pairs.ed);
 const secret = write('secret', 'a secret of thirty-two characters');
 
-function tokensOf(setting: string): JsonWebTokens {
+function createTokens(setting: string): JsonWebTokens {
   const tokens = readAuthToken(setting);
   if (tokens === null) throw new Error('the tokens are signed');
   return tokens;
@@ -56,8 +56,8 @@ test.each([
   ['ES512', p521] as const,
   ['EdDSA', ed] as const,
 ])('%s: a token is valid wherever the public key is known, and with no other key', (method, { key, pub }) => {
-  const token = tokensOf(`jwt,sign-method=${method},priv-key=${key},pub-key=${pub}`).issue(ANN);
-  const checker = tokensOf(`jwt,sign-method=${method},pub-key=${pub}`);
+  const token = createTokens(`jwt,sign-method=${method},priv-key=${key},pub-key=${pub}`).issue(ANN);
+  const checker = createTokens(`jwt,sign-method=${method},pub-key=${pub}`);
   expect(checker.claimsOf(token)).toMatchObject(ANN);
   const [header, , signature] = token.split('.');
   const root = Buffer.from(JSON.stringify({ username: 'root', revision: 8 })).toString('base64url');
@@ -67,13 +67,13 @@ test.each([
 
 test('HS256, HS384 and HS512 need the same secret', () => {
   for (const method of ['HS256', 'HS384', 'HS512']) {
-    const token = tokensOf(`jwt,sign-method=${method},priv-key=${secret}`).issue(ANN);
-    expect(tokensOf(`jwt,sign-method=${method},priv-key=${secret}`).claimsOf(token)).toMatchObject(ANN);
-    expect(tokensOf(`jwt,sign-method=${method},priv-key=${rsa.pub}`).claimsOf(token)).toBeNull();
+    const token = createTokens(`jwt,sign-method=${method},priv-key=${secret}`).issue(ANN);
+    expect(createTokens(`jwt,sign-method=${method},priv-key=${secret}`).claimsOf(token)).toMatchObject(ANN);
+    expect(createTokens(`jwt,sign-method=${method},priv-key=${rsa.pub}`).claimsOf(token)).toBeNull();
   }
 });
 
-test('a key that others may know or guess gets a warning that names its file', () => {
+test('a weak or public key gets a warning that names its file', () => {
   const small = writePair('small', generateKeyPairSync('rsa', { modulusLength: 1_024 }));
   const [letter, long] = [write('letter', 'a'), write('long', 'x'.repeat(64))];
   for (const [method, file, why] of [
@@ -93,8 +93,8 @@ test('a key that others may know or guess gets a warning that names its file', (
   }
 });
 
-test('a token cannot choose how it is checked', () => {
-  const tokens = tokensOf(RS256);
+test('a token cannot choose its verification algorithm', () => {
+  const tokens = createTokens(RS256);
   expect(tokens.claimsOf(forge({ alg: 'RS256', typ: 'JWT' }, ANN))).toMatchObject(ANN);
   const unsigned = forge({ alg: 'none' }, ANN).replace(/[^.]*$/, '');
   const [signed = ''] = /^[^.]+\.[^.]+/.exec(forge({ alg: 'HS256' }, ANN)) ?? [];
@@ -105,19 +105,19 @@ test('a token cannot choose how it is checked', () => {
 });
 
 test('a token is valid only in its period, and only with the claims of etcd', () => {
-  const tokens = tokensOf(RS256);
+  const tokens = createTokens(RS256);
   const now = Math.floor(Date.now() / 1_000);
   const claims = (more: object) => tokens.claimsOf(forge({ alg: 'RS256' }, { ...ANN, ...more }));
   expect([claims({ exp: now + 60 }), claims({ nbf: now - 60 }), claims({ iss: 'login.example' })]).not.toContain(null);
   for (const wrong of [{ exp: now - 1 }, { nbf: now + 60 }, { exp: 'never' }, { username: 7 }, { revision: '8' }]) {
     expect(claims(wrong), JSON.stringify(wrong)).toBeNull();
   }
-  const [, payload = ''] = tokensOf(`${RS256},ttl=2h`).issue(ANN).split('.');
+  const [, payload = ''] = createTokens(`${RS256},ttl=2h`).issue(ANN).split('.');
   const { exp } = JSON.parse(Buffer.from(payload, 'base64url').toString());
   expect(exp - now).toBeGreaterThanOrEqual(7_200);
 });
 
-test('a setting that cannot work is rejected, and the error names the reason', () => {
+test('an invalid setting is rejected, and the error names the reason', () => {
   expect([readAuthToken(), readAuthToken('simple')]).toEqual([null, null]);
   for (const [setting, reason] of [
     ['', 'must be "simple"'],
@@ -150,7 +150,7 @@ test('a setting that cannot work is rejected, and the error names the reason', (
 });
 
 test('a token with a critical header extension is invalid', () => {
-  const tokens = tokensOf(RS256);
+  const tokens = createTokens(RS256);
   expect(tokens.claimsOf(forge({ alg: 'RS256', x: 1 }, ANN))).toMatchObject(ANN);
   for (const crit of [['x'], [], null]) expect(tokens.claimsOf(forge({ alg: 'RS256', x: 1, crit }, ANN))).toBeNull();
 });

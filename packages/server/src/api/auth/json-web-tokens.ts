@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
 import { parseDuration } from '@polder/resilience/duration';
-import { type SigningKeys, signingKeys } from './signing-keys.ts';
+import { type SigningKeys, loadSigningKeys } from './signing-keys.ts';
 
 /** The claims of a token. */
 export interface Claims {
@@ -16,7 +16,7 @@ export interface Claims {
 }
 
 /** The validity period, as Unix times in seconds. */
-interface Period {
+interface ValidityPeriod {
   readonly exp?: number;
   readonly nbf?: number;
 }
@@ -28,7 +28,7 @@ const TTL = '5m';
  * Size of the cache of verified tokens. Clients send a token with every request, and verifying it costs more than the
  * request.
  */
-const MAX_CHECKED = 1_000;
+const MAX_CACHED_TOKENS = 1_000;
 
 /**
  * Parses etcd's setting. Returns null for `simple`, which is the default. Calls `warn` if the key is weak. Throws
@@ -37,26 +37,26 @@ const MAX_CHECKED = 1_000;
 export function readAuthToken(setting = 'simple', warn: (message: string) => void = () => {}): JsonWebTokens | null {
   const [kind, ...pairs] = setting.split(',');
   if (kind === 'simple' && pairs.length === 0) return null;
-  if (kind !== 'jwt') throw invalid('it must be "simple", or begin with "jwt,"');
+  if (kind !== 'jwt') throw invalidSettingError('it must be "simple", or begin with "jwt,"');
   const given = new Map<string, string>();
   for (const pair of pairs) {
     const [name = '', value = '', ...rest] = pair.split('=');
-    if (!OPTIONS.includes(name)) throw invalid(`"${name}" is unknown. After "jwt" there can be ${OPTIONS.join(', ')}`);
-    if (value === '' || rest.length > 0 || given.has(name)) throw invalid(`${name} needs one value, as in ${name}=…`);
+    if (!OPTIONS.includes(name)) throw invalidSettingError(`"${name}" is unknown. After "jwt" there can be ${OPTIONS.join(', ')}`);
+    if (value === '' || rest.length > 0 || given.has(name)) throw invalidSettingError(`${name} needs one value, as in ${name}=…`);
     given.set(name, value);
   }
   const method = given.get('sign-method');
-  if (method === undefined) throw invalid('sign-method is missing, such as sign-method=RS256');
+  if (method === undefined) throw invalidSettingError('sign-method is missing, such as sign-method=RS256');
   const ttlMs = Math.round(parseDuration(given.get('ttl') ?? TTL)) || 0;
-  if (ttlMs < 1_000) throw invalid('ttl must be a duration of at least 1s, such as 5m');
+  if (ttlMs < 1_000) throw invalidSettingError('ttl must be a duration of at least 1s, such as 5m');
   const [privateKey, publicKey] = ['priv-key', 'pub-key'].map((name) => readKey(name, given.get(name)));
   try {
-    const keys = signingKeys(method, privateKey ?? null, publicKey ?? null);
+    const keys = loadSigningKeys(method, privateKey ?? null, publicKey ?? null);
     if (keys.weakness !== null)
-      warn(weaknessText(method, given.get('priv-key') ?? given.get('pub-key'), keys.weakness));
+      warn(formatWeakKeyWarning(method, given.get('priv-key') ?? given.get('pub-key'), keys.weakness));
     return new JsonWebTokens(method, keys, ttlMs);
   } catch (cause) {
-    throw invalid(cause instanceof Error ? cause.message : String(cause), cause);
+    throw invalidSettingError(cause instanceof Error ? cause.message : String(cause), cause);
   }
 }
 
@@ -65,7 +65,7 @@ export class JsonWebTokens {
   readonly #keys: SigningKeys;
   readonly #ttlMs: number;
   /** Claims of tokens with a valid signature. */
-  readonly #checked = new Map<string, Claims & Period>();
+  readonly #verifiedTokens = new Map<string, Claims & ValidityPeriod>();
 
   constructor(method: string, keys: SigningKeys, ttlMs: number) {
     this.#method = method;
@@ -89,14 +89,14 @@ export class JsonWebTokens {
 
   /** Returns null if the token is not valid now. */
   claimsOf(token: string): Claims | null {
-    const claims = this.#checked.get(token) ?? this.#check(token);
+    const claims = this.#verifiedTokens.get(token) ?? this.#verify(token);
     if (claims === null) return null;
     const { exp = Number.POSITIVE_INFINITY, nbf = 0 } = claims;
     const nowSeconds = Date.now() / 1_000;
     return nbf <= nowSeconds && nowSeconds < exp ? claims : null;
   }
 
-  #check(token: string): (Claims & Period) | null {
+  #verify(token: string): (Claims & ValidityPeriod) | null {
     const [header = '', payload = '', signature = '', ...rest] = token.split('.');
     const fields = decode(header);
     // Never let the token choose its algorithm. Otherwise anybody could sign one with the public key, or with `none`.
@@ -106,15 +106,15 @@ export class JsonWebTokens {
     if (!this.#keys.verify(Buffer.from(`${header}.${payload}`), Buffer.from(signature, 'base64url'))) return null;
     const claims = decode(payload);
     if (claims === null || !hasValidClaims(claims)) return null;
-    if (this.#checked.size >= MAX_CHECKED) this.#checked.clear();
-    this.#checked.set(token, claims);
+    if (this.#verifiedTokens.size >= MAX_CACHED_TOKENS) this.#verifiedTokens.clear();
+    this.#verifiedTokens.set(token, claims);
     return claims;
   }
 }
 
 function hasValidClaims(
   claims: Readonly<Record<string, unknown>>,
-): claims is Record<string, unknown> & Claims & Period {
+): claims is Record<string, unknown> & Claims & ValidityPeriod {
   const { username, revision, exp, nbf } = claims;
   const isTime = (value: unknown): boolean => value === undefined || typeof value === 'number';
   return typeof username === 'string' && typeof revision === 'number' && isTime(exp) && isTime(nbf);
@@ -139,18 +139,18 @@ function readKey(name: string, path: string | undefined): Buffer | null {
     return readFileSync(path);
   } catch (cause) {
     const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
-    throw invalid(`cannot read ${name} ${path} (${code})`, cause);
+    throw invalidSettingError(`cannot read ${name} ${path} (${code})`, cause);
   }
 }
 
-function weaknessText(method: string, path: string | undefined, weakness: string): string {
+function formatWeakKeyWarning(method: string, path: string | undefined, weakness: string): string {
   const advice = method.startsWith('HS')
     ? 'Create another one for all members, such as with "openssl rand -out FILE 64".'
     : 'Create a larger one for all members.';
   return `The key of authToken (--auth-token) in ${path} is weak: ${weakness}. Anyone who obtains it can log in as root. ${advice}`;
 }
 
-function invalid(why: string, cause?: unknown): PolderError {
+function invalidSettingError(why: string, cause?: unknown): PolderError {
   const message = `authToken (--auth-token) is not valid: ${why}. The member was not started.`;
   return new PolderError('InvalidOptions', message, cause === undefined ? undefined : { cause });
 }

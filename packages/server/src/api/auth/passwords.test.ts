@@ -1,44 +1,44 @@
 import { describe, expect, test } from 'vitest';
 import { Passwords } from './passwords.ts';
 
-const ALWAYS = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 describe('a password', () => {
   test('matches its hash, which does not contain it and differs each time', async () => {
-    const hashes = [await new Passwords().hash('secret', ALWAYS), await new Passwords().hash('secret', ALWAYS)];
+    const hashes = [await new Passwords().hash('secret', NEVER_ABORTED), await new Passwords().hash('secret', NEVER_ABORTED)];
     expect(Buffer.from(hashes[0] ?? []).includes('secret')).toBe(false);
     expect(hashes[0]).not.toEqual(hashes[1]);
     const passwords = new Passwords(0);
-    for (const hash of hashes) expect(await passwords.matches(hash, 'secret', ALWAYS)).toBe(true);
-    expect(await passwords.matches(hashes[0] ?? null, 'Secret', ALWAYS)).toBe(false);
+    for (const hash of hashes) expect(await passwords.matches(hash, 'secret', NEVER_ABORTED)).toBe(true);
+    expect(await passwords.matches(hashes[0] ?? null, 'Secret', NEVER_ABORTED)).toBe(false);
   });
 
   test('is rejected if it is too long', async () => {
-    await expect(new Passwords().hash('x'.repeat(1_025), ALWAYS)).rejects.toThrow('at most 1024 bytes');
+    await expect(new Passwords().hash('x'.repeat(1_025), NEVER_ABORTED)).rejects.toThrow('at most 1024 bytes');
   });
 
-  test('is never right for a user without one, even if it is empty', async () => {
-    expect(await new Passwords(0).matches(null, '', ALWAYS)).toBe(false);
+  test('never matches for a user without a password, even if it is empty', async () => {
+    expect(await new Passwords(0).matches(null, '', NEVER_ABORTED)).toBe(false);
   });
 
-  test('is accepted without waiting for other guesses if it was right before', async () => {
+  test('skips the queue of guesses if it was verified before', async () => {
     const passwords = new Passwords(0);
-    const hash = await passwords.hash('secret', ALWAYS);
-    expect(await passwords.matches(hash, 'secret', ALWAYS)).toBe(true);
-    const gone = new AbortController();
-    const ended = Promise.allSettled([1, 2, 3].map((n) => passwords.matches(hash, String(n), gone.signal)));
-    const first = await Promise.race([passwords.matches(hash, 'secret', ALWAYS), ended.then(() => 'the guesses')]);
+    const hash = await passwords.hash('secret', NEVER_ABORTED);
+    expect(await passwords.matches(hash, 'secret', NEVER_ABORTED)).toBe(true);
+    const controller = new AbortController();
+    const ended = Promise.allSettled([1, 2, 3].map((n) => passwords.matches(hash, String(n), controller.signal)));
+    const first = await Promise.race([passwords.matches(hash, 'secret', NEVER_ABORTED), ended.then(() => 'the guesses')]);
     expect(first).toBe(true);
-    gone.abort();
+    controller.abort();
     expect((await ended).map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected']);
   });
 
   test('is checked once for a hundred simultaneous clients', async () => {
     const passwords = new Passwords(0);
-    const hash = await passwords.hash('secret', ALWAYS);
-    const clients = Array.from({ length: 100 }, (_, n) => passwords.matches(hash, 'secret', ALWAYS, String(n)));
+    const hash = await passwords.hash('secret', NEVER_ABORTED);
+    const clients = Array.from({ length: 100 }, (_, n) => passwords.matches(hash, 'secret', NEVER_ABORTED, String(n)));
     // A later check waits for one other check, not for a hundred.
-    const later = passwords.matches(hash, 'guess', ALWAYS, 'later').then(() => 'later');
+    const later = passwords.matches(hash, 'guess', NEVER_ABORTED, 'later').then(() => 'later');
     expect(await Promise.race([Promise.all(clients).then((all) => all.every(Boolean)), later])).toBe(true);
     await later;
   });

@@ -5,8 +5,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FairQueue } from './fair-queue.ts';
 
 /**
- * Parameters of scrypt: 16 MiB, and about as slow as etcd’s bcrypt. Each hash contains them, so they can be raised
- * later.
+ * Parameters of scrypt: 16 MiB, and about as slow as etcd’s bcrypt. Each hash stores them, so they can be raised later.
  */
 const COST_LOG2 = 14;
 const BLOCK_SIZE = 8;
@@ -14,25 +13,25 @@ const SALT_BYTES = 16;
 const KEY_BYTES = 32;
 const HASH_BYTES = 2 + SALT_BYTES + KEY_BYTES;
 const MAX_PASSWORD_BYTES = 1024;
-const MAX_RECOGNIZED = 10_000;
+const MAX_VERIFIED_PROOFS = 10_000;
 /** Delay before the response to a wrong password. Only the client that sent it waits. */
-const WRONG_PAUSE_MS = 250;
+const FAILURE_DELAY_MS = 250;
 /** A dummy hash for unknown users and those without a password, so that timing does not reveal who exists. */
-const NO_PASSWORD = new Uint8Array(HASH_BYTES).fill(0).fill(COST_LOG2, 0, 1).fill(BLOCK_SIZE, 1, 2);
+const DUMMY_HASH = new Uint8Array(HASH_BYTES).fill(0).fill(COST_LOG2, 0, 1).fill(BLOCK_SIZE, 1, 2);
 
 export class Passwords {
-  /** HMAC key for the proofs below, which makes them useless outside this process. */
+  /** HMAC key for the password proofs below, which makes them useless outside this process. */
   readonly #secret = randomBytes(KEY_BYTES);
   /** HMACs of passwords that were verified before, so that their clients skip scrypt. */
-  readonly #recognized = new Set<string>();
-  /** Checks in flight by proof, so that concurrent clients with the same password share one check. */
+  readonly #verifiedProofs = new Set<string>();
+  /** In-flight checks, keyed by HMAC, so that concurrent clients with the same password share one check. */
   readonly #checks = new Map<string, Promise<boolean>>();
   /** The queue of checks and hash computations. */
   readonly queue = new FairQueue();
-  readonly #pauseMs: number;
+  readonly #failureDelayMs: number;
 
-  constructor(pauseMs = WRONG_PAUSE_MS) {
-    this.#pauseMs = pauseMs;
+  constructor(failureDelayMs = FAILURE_DELAY_MS) {
+    this.#failureDelayMs = failureDelayMs;
   }
 
   async hash(password: string, signal: AbortSignal): Promise<Uint8Array> {
@@ -41,7 +40,7 @@ export class Passwords {
       throw new GrpcError(GrpcCode.invalidArgument, text);
     }
     const head = new Uint8Array([COST_LOG2, BLOCK_SIZE, ...randomBytes(SALT_BYTES)]);
-    const hashed = this.queue.run('', async () => Buffer.concat([head, await keyOf(head, password)]));
+    const hashed = this.queue.run('', async () => Buffer.concat([head, await deriveKey(head, password)]));
     return unlessAborted(hashed, signal);
   }
 
@@ -52,22 +51,22 @@ export class Passwords {
   async matches(hash: Uint8Array | null, password: string, signal: AbortSignal, who = ''): Promise<boolean> {
     if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) return false;
     const proof = createHmac('sha256', this.#secret)
-      .update(hash ?? NO_PASSWORD)
+      .update(hash ?? DUMMY_HASH)
       .update(password)
       .digest('base64');
-    if (this.#recognized.has(proof)) return true;
-    const isRight = await unlessAborted(this.#checks.get(proof) ?? this.#check(proof, hash, password, who), signal);
-    if (!isRight) await sleep(this.#pauseMs);
-    return isRight;
+    if (this.#verifiedProofs.has(proof)) return true;
+    const isValid = await unlessAborted(this.#checks.get(proof) ?? this.#check(proof, hash, password, who), signal);
+    if (!isValid) await sleep(this.#failureDelayMs);
+    return isValid;
   }
 
   #check(proof: string, hash: Uint8Array | null, password: string, who: string): Promise<boolean> {
     const check = this.queue.run(who, async () => {
-      const key = await keyOf(hash ?? NO_PASSWORD, password);
-      const isRight = hash !== null && timingSafeEqual(key, hash.subarray(-KEY_BYTES));
-      if (this.#recognized.size >= MAX_RECOGNIZED) this.#recognized.clear();
-      if (isRight) this.#recognized.add(proof);
-      return isRight;
+      const key = await deriveKey(hash ?? DUMMY_HASH, password);
+      const isValid = hash !== null && timingSafeEqual(key, hash.subarray(-KEY_BYTES));
+      if (this.#verifiedProofs.size >= MAX_VERIFIED_PROOFS) this.#verifiedProofs.clear();
+      if (isValid) this.#verifiedProofs.add(proof);
+      return isValid;
     });
     this.#checks.set(proof, check);
     const forget = (): void => void this.#checks.delete(proof);
@@ -86,7 +85,7 @@ function unlessAborted<Result>(result: Promise<Result>, signal: AbortSignal): Pr
   });
 }
 
-function keyOf(hash: Uint8Array, password: string): Promise<Buffer> {
+function deriveKey(hash: Uint8Array, password: string): Promise<Buffer> {
   const [costLog2 = 0, blockSize = 0] = hash;
   const salt = hash.subarray(2, 2 + SALT_BYTES);
   const cost = { N: 2 ** costLog2, r: blockSize, p: 1 };

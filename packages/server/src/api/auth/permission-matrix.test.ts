@@ -1,4 +1,4 @@
-/** Every RPC and HTTP route, called without a name and without the permission. A new one needs an entry here. */
+/** Calls every RPC and HTTP route anonymously and without the permission. Each new RPC or route needs an entry here. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
@@ -138,7 +138,7 @@ afterAll(async () => {
 });
 
 /** Resolves with `allowed` at the first response, or with the message of the error. */
-async function outcomeOf(path: string, request: Uint8Array, token?: string): Promise<string> {
+async function tryCall(path: string, request: Uint8Array, token?: string): Promise<string> {
   const options = { timeoutMs: 30_000, metadata: token === undefined ? {} : { token } };
   try {
     if (!/Observe|Snapshot|KeepAlive/.test(path)) await connection.call(path, request, options);
@@ -173,14 +173,14 @@ describe('gRPC', () => {
   });
 
   test.each(Object.entries(DENIED_RPCS))('%s rejects a caller without the permission', async (path, request) => {
-    expect(await outcomeOf(path, request, annToken)).toContain('permission denied');
-    expect(await outcomeOf(path, request)).toContain('user name is empty');
-    expect(await outcomeOf(path, request, 'unknown')).toContain('invalid auth token');
+    expect(await tryCall(path, request, annToken)).toContain('permission denied');
+    expect(await tryCall(path, request)).toContain('user name is empty');
+    expect(await tryCall(path, request, 'unknown')).toContain('invalid auth token');
   });
 
   test.each(Object.entries(USER_RPCS))('%s serves a user, but no anonymous client', async (path, request) => {
-    expect(await outcomeOf(path, request, annToken)).toBe('allowed');
-    expect(await outcomeOf(path, request)).toContain('user name is empty');
+    expect(await tryCall(path, request, annToken)).toBe('allowed');
+    expect(await tryCall(path, request)).toContain('user name is empty');
   });
 
   test('a watch is cancelled at its creation without the permission', async () => {

@@ -34,7 +34,7 @@ afterAll(async () => {
   await member.close();
 });
 
-async function statusOf(route: string, body: object): Promise<number> {
+async function fetchStatus(route: string, body: object): Promise<number> {
   const [status] = await ann.http(`/polder/registers/${route}`, { ...body, timeoutMs: TIMEOUT_MS });
   return status;
 }
@@ -48,8 +48,8 @@ test.each([
   { operation: 'a deletion of siblings', needs: 'write', route: 'delete', key: 'cart', context: '' },
 ])('$operation needs the permission to $needs', async ({ needs, route, key, value, context }) => {
   const other = needs === 'read' ? 'write' : 'read';
-  expect(await statusOf(route, { key: `${needs}/${key}`, value, context })).toBe(200);
-  expect(await statusOf(route, { key: `${other}/${key}`, value, context })).toBe(403);
+  expect(await fetchStatus(route, { key: `${needs}/${key}`, value, context })).toBe(200);
+  expect(await fetchStatus(route, { key: `${other}/${key}`, value, context })).toBe(403);
 });
 
 test.each([
@@ -59,5 +59,5 @@ test.each([
   ['write/', 403],
   ['', 403],
 ])('a range needs the permission to read all keys with its prefix "%s"', async (prefix, status) => {
-  expect(await statusOf('range', { prefix })).toBe(status);
+  expect(await fetchStatus('range', { prefix })).toBe(status);
 });

@@ -1,4 +1,4 @@
-/** What a member offers on its client port, and how a client may use it. */
+/** The services on a member's client port, and their per-client permission checks. */
 import { utf8 } from '@polder/core';
 import { FOR_ROOT, type OwnRequest } from '@polder/core/kv';
 import type { RegisterRequest } from '@polder/core/registers';
@@ -23,7 +23,7 @@ export interface Services {
  * Wraps the services with the permission checks of one client; `store` is that client's view. Each method is listed
  * here, so a new one does not compile until someone has decided who may call it.
  */
-export function servicesFor(
+export function guardServices(
   store: Store,
   { membership, leases, registers, faults }: Omit<Services, 'store'>,
 ): Services {
@@ -49,7 +49,7 @@ export function servicesFor(
         return leases.keepAlive(id, options);
       },
     },
-    registers: registers && registers.guarded((request) => checkPermission(store, sameInStore(request))),
+    registers: registers && registers.guarded((request) => checkPermission(store, toStoreRequest(request))),
     faults: faults && {
       apply: (rules) => {
         checkPermission(store, FOR_ROOT);
@@ -63,13 +63,13 @@ export function servicesFor(
 const TO_THE_END = new Uint8Array([0]);
 
 /** Returns the equivalent store request. Permissions apply to key names, whether in the store or in the registers. */
-function sameInStore(request: RegisterRequest): OwnRequest {
-  if (request.type === 'range') return { type: 'range', ...withPrefix(request.prefix) };
+function toStoreRequest(request: RegisterRequest): OwnRequest {
+  if (request.type === 'range') return { type: 'range', ...prefixRange(request.prefix) };
   const isWrite = request.type === 'write' || request.type === 'writeSibling';
   return { type: isWrite ? 'deleteRange' : 'range', key: utf8(request.key) };
 }
 
-function withPrefix(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+function prefixRange(prefix: string): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   const key = utf8(prefix);
   const last = key.at(-1);
   if (last === undefined) return { key: TO_THE_END, rangeEnd: TO_THE_END };

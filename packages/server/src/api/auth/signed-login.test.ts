@@ -1,4 +1,4 @@
-/** Members that sign the tokens of their clients. */
+/** Tests logins with signed tokens (JWT). */
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,8 +14,8 @@ const directory = temporaryDirectory();
 const keyFile = join(directory, 'key');
 writeFileSync(keyFile, generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' }));
 const authToken = `jwt,sign-method=EdDSA,priv-key=${keyFile}`;
-const OLD = { code: 3, message: 'etcdserver: revision of auth store is old' };
-const INVALID = { code: 16, message: 'etcdserver: invalid auth token' };
+const OLD_REVISION = { code: 3, message: 'etcdserver: revision of auth store is old' };
+const INVALID_TOKEN = { code: 16, message: 'etcdserver: invalid auth token' };
 
 let members: Member[] = [];
 const clients: Client[] = [];
@@ -25,7 +25,7 @@ afterEach(async () => {
   await Promise.all(members.map((member) => member.close()));
 });
 
-async function clientOf(member: Member, token?: string): Promise<Client> {
+async function connect(member: Member, token?: string): Promise<Client> {
   const client = await Client.of(member, token);
   clients.push(client);
   return client;
@@ -36,45 +36,45 @@ test('all members accept a token until users or roles change, without an entry i
   members = await Promise.all(addresses.map(({ name }) => startMember({ name, members: addresses, authToken })));
   const [first] = members;
   if (first === undefined) throw new Error('there are three');
-  const nobody = await clientOf(first);
-  await guard(nobody);
+  const anonymous = await connect(first);
+  await guard(anonymous);
   const before = first.status().appliedIndex;
-  const token = await nobody.login('ann', 'ann');
+  const token = await anonymous.login('ann', 'ann');
   expect(first.status().appliedIndex).toBe(before);
-  const everywhere = await Promise.all(members.map((member) => clientOf(member, token)));
+  const everywhere = await Promise.all(members.map((member) => connect(member, token)));
   for (const client of everywhere) {
     await client.put('a');
     await expect(client.put('secret')).rejects.toMatchObject({ code: 7 });
   }
-  await (await nobody.as('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
-  // Each member refuses the token as soon as it has received the change.
-  for (const client of everywhere) await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD);
-  // With this error, clients of etcd 3.4 log in again, too.
-  await expect(everywhere[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID);
-  await (await nobody.as('ann')).put('a');
+  await (await anonymous.as('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
+  // Each member rejects the token as soon as it has received the change.
+  for (const client of everywhere) await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
+  // This error makes clients of etcd 3.4 log in again, too.
+  await expect(everywhere[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
+  await (await anonymous.as('ann')).put('a');
 });
 
-test('a token outlives a restart, but not a new password. One of another issuer may name a later revision', async () => {
+test('a token survives a restart but not a password change, and may name a future revision', async () => {
   const alone = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], authToken };
   const start = async (): Promise<Member> => {
     const member = await startMember({ ...alone, dataDirectory: join(directory, 'data') });
     members = [member];
     return member;
   };
-  const nobody = await clientOf(await start());
-  await guard(nobody);
-  const token = await nobody.login('ann', 'ann');
+  const anonymous = await connect(await start());
+  await guard(anonymous);
+  const token = await anonymous.login('ann', 'ann');
   await members[0]?.close();
   const member = await start();
-  const ann = await clientOf(member, token);
+  const ann = await connect(member, token);
   await ann.put('a');
-  const root = await (await clientOf(member)).as('root');
+  const root = await (await connect(member)).as('root');
   await root.call('Auth/UserChangePassword', rpc.AuthUserChangePasswordRequest, { name: 'ann', password: 'new' });
-  await expect(ann.put('a')).rejects.toMatchObject(OLD);
+  await expect(ann.put('a')).rejects.toMatchObject(OLD_REVISION);
   const issuer = readAuthToken(authToken);
   const issued = issuer?.issue({ username: 'ann', revision: Number.MAX_SAFE_INTEGER });
-  await (await clientOf(member, issued)).put('a');
-  const unknown = await clientOf(member, issuer?.issue({ username: 'nix', revision: Number.MAX_SAFE_INTEGER }));
-  await expect(unknown.put('a')).rejects.toMatchObject(INVALID);
-  await expect((await clientOf(member, `${issued}x`)).put('a')).rejects.toMatchObject(INVALID);
+  await (await connect(member, issued)).put('a');
+  const unknown = await connect(member, issuer?.issue({ username: 'nix', revision: Number.MAX_SAFE_INTEGER }));
+  await expect(unknown.put('a')).rejects.toMatchObject(INVALID_TOKEN);
+  await expect((await connect(member, `${issued}x`)).put('a')).rejects.toMatchObject(INVALID_TOKEN);
 });

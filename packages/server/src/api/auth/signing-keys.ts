@@ -31,35 +31,35 @@ const FAMILIES: Readonly<Record<string, Family>> = {
   ES: { keys: ['ec'], options: { dsaEncoding: 'ieee-p1363' } },
   EdDSA: { keys: ['ed25519'], options: {} },
 };
-/** RFC 7518, section 3.3. */
+/** Minimum RSA key size (RFC 7518, section 3.3). */
 const MIN_RSA_BITS = 2048;
-const PUBLIC = /-----BEGIN (?:[A-Z0-9]+ )*(?:PUBLIC KEY|CERTIFICATE)-----|^(?:ssh|ecdsa)-\S+ AAAA/;
+const PUBLIC_KEY_PATTERN = /-----BEGIN (?:[A-Z0-9]+ )*(?:PUBLIC KEY|CERTIFICATE)-----|^(?:ssh|ecdsa)-\S+ AAAA/;
 const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: 'secp384r1', ES512: 'secp521r1' };
 
 /** `privateKey` and `publicKey` are the contents of files. Throws an Error that says what is wrong with them. */
-export function signingKeys(method: string, privateKey: Buffer | null, publicKey: Buffer | null): SigningKeys {
+export function loadSigningKeys(method: string, privateKey: Buffer | null, publicKey: Buffer | null): SigningKeys {
   const [, family = '', bits] = /^(HS|RS|PS|ES)(256|384|512)$/.exec(method) ?? [null, method, null];
   const digest = bits === null ? null : `sha${bits}`;
-  if (family === 'HS' && digest !== null) return withSecret(digest, Number(bits) / 8, privateKey);
+  if (family === 'HS' && digest !== null) return createHmacKeys(digest, Number(bits) / 8, privateKey);
   const known = FAMILIES[family];
   if (known === undefined) {
     throw new Error(`sign-method=${method} is unknown. Use RS, PS, ES or HS with 256, 384 or 512, or EdDSA`);
   }
   const ownKey = privateKey === null ? null : parseKey('priv-key', () => createPrivateKey(privateKey));
   if (ownKey === null && publicKey === null) throw new Error('priv-key is missing');
-  const checking = parseKey('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
-  for (const key of ownKey === null ? [checking] : [ownKey, checking]) checkType(method, known, key);
-  if (ownKey !== null && !createPublicKey(ownKey).equals(checking)) {
+  const verificationKey = parseKey('pub-key', () => createPublicKey(publicKey ?? (privateKey as Buffer)));
+  for (const key of ownKey === null ? [verificationKey] : [ownKey, verificationKey]) checkType(method, known, key);
+  if (ownKey !== null && !createPublicKey(ownKey).equals(verificationKey)) {
     throw new Error('pub-key and priv-key do not match');
   }
   const [signing, verifying] = [RSA_PSS_SALTLEN_DIGEST, RSA_PSS_SALTLEN_AUTO].map((saltLength) =>
     family === 'PS' ? { ...known.options, saltLength } : known.options,
   );
-  const { modulusLength: rsaBits = MIN_RSA_BITS } = checking.asymmetricKeyDetails ?? {};
+  const { modulusLength: rsaBits = MIN_RSA_BITS } = verificationKey.asymmetricKeyDetails ?? {};
   return {
     weakness: rsaBits < MIN_RSA_BITS ? `the key is shorter than ${MIN_RSA_BITS} bits` : null,
     sign: ownKey === null ? null : (data) => sign(digest, data, { key: ownKey, ...signing }),
-    verify: (data, signature) => verify(digest, data, { key: checking, ...verifying }, signature),
+    verify: (data, signature) => verify(digest, data, { key: verificationKey, ...verifying }, signature),
   };
 }
 
@@ -71,18 +71,18 @@ function parseKey(option: string, parse: () => KeyObject): KeyObject {
   }
 }
 
-function withSecret(digest: string, digestBytes: number, secret: Buffer | null): SigningKeys {
+function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | null): SigningKeys {
   if (secret === null || secret.length === 0) throw new Error('priv-key is missing or empty');
   const signed = (data: Buffer): Buffer => createHmac(digest, secret).update(data).digest();
-  // RFC 7518, section 3.2.
+  // The secret must be at least as long as the digest (RFC 7518, section 3.2).
   const isShort = secret.length < digestBytes;
   const length = `the secret is shorter than ${digestBytes} bytes`;
   return {
-    weakness: PUBLIC.test(secret.toString('latin1')) ? 'the secret is a public key' : isShort ? length : null,
+    weakness: PUBLIC_KEY_PATTERN.test(secret.toString('latin1')) ? 'the secret is a public key' : isShort ? length : null,
     sign: signed,
     verify: (data, signature) => {
-      const right = signed(data);
-      return right.length === signature.length && timingSafeEqual(right, signature);
+      const expected = signed(data);
+      return expected.length === signature.length && timingSafeEqual(expected, signature);
     },
   };
 }

@@ -1,4 +1,4 @@
-/** Members that start while the others know users that they do not know yet. */
+/** Tests members that start with a stale view of the cluster's users. */
 
 import { join } from 'node:path';
 import { performance } from 'node:perf_hooks';
@@ -49,7 +49,7 @@ async function stop(...names: string[]): Promise<void> {
   for (const name of names) running.delete(name);
 }
 
-/** Writes at m3. Registers of a new cluster accept strong writes only after the members have met. */
+/** Writes at m3, with retries: a new cluster accepts strong register writes only once its members have connected. */
 async function writeRegister(key: string, value: string): Promise<void> {
   const write = async (): Promise<boolean> => {
     const written = running.get('m3')?.registers.write(key, value, { level: 'strong' });
@@ -67,23 +67,23 @@ const basic = (text: string): Record<string, string> => ({
   authorization: `Basic ${Buffer.from(text).toString('base64')}`,
 });
 
-describe('a member that was away when authentication was enabled', () => {
+describe('a member that was down when authentication was enabled', () => {
   test('reveals nothing while it catches up', async () => {
     const [first] = await startAll('lmdb');
     await running.get('m1')?.put('secret', 'hidden');
     await stop('m3');
-    // More than the member can apply during a few requests.
+    // Writes a backlog that the member cannot apply within a few requests.
     for (let n = 0; n < 10; n++) await Promise.all(Array.from({ length: 200 }, (_, i) => first.put(`k${n * 200 + i}`)));
     await guard(first);
     const late = await start('m3', 'lmdb');
-    const answers = await Promise.all(Array.from({ length: 50 }, () => late.http('/v3/kv/range', SECRET)));
-    expect(new Set(answers.map(([status]) => status))).toEqual(new Set([400]));
-    expect(answers.join()).not.toContain(HIDDEN);
+    const responses = await Promise.all(Array.from({ length: 50 }, () => late.http('/v3/kv/range', SECRET)));
+    expect(new Set(responses.map(([status]) => status))).toEqual(new Set([400]));
+    expect(responses.join()).not.toContain(HIDDEN);
     expect(await (await late.as('root')).get('secret')).toEqual(['hidden']);
   });
 });
 
-/** A member that hears its leader, and does not catch up. */
+/** The catch-up state of a member that receives from its leader but never catches up. */
 const catchUp = {
   isDone: false,
   state: 'underWay',
@@ -100,7 +100,7 @@ test('a member that catches up serves registers as soon as its leader says that 
   const leader = 2;
   let deliver: (from: number, directory: number, frame: Uint8Array) => void = () => undefined;
   const sent: [number, string][] = [];
-  const guarded = new StartGuard({
+  const startGuard = new StartGuard({
     options: { self: { id: 1 } },
     machine: { auth: { enabled: false, revision: 1 } },
     status: () => ({ leader, role: 'follower', configuration: { members: [] } }),
@@ -112,19 +112,19 @@ test('a member that catches up serves registers as soon as its leader says that 
       return { send: (to: number, frame: Uint8Array) => void sent.push([to, text(frame)]) };
     },
   } as unknown as GuardedHost);
-  expect(guarded.wait('/health')).toBeNull();
+  expect(startGuard.wait('/health')).toBeNull();
   deliver(3, 1, utf8('off'));
-  const waits = guarded.wait('/polder/registers/read');
+  const waits = startGuard.wait('/polder/registers/read');
   expect(waits).toBeInstanceOf(Promise);
   await expect.poll(() => sent).toContainEqual([leader, '?']);
   deliver(leader, 1, utf8('off'));
   await waits;
-  await expect(afterTimeLimits(guarded.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await expect(afterTimeLimits(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
-test('the links of a member that hears its leader, but cannot send to it, can be repaired', async () => {
+test('link faults can be removed on a member that receives from its leader but cannot send to it', async () => {
   const configuration = { members: [{ id: 1, votes: true }] };
-  const guarded = new StartGuard({
+  const startGuard = new StartGuard({
     options: { self: { id: 1 } },
     machine: { auth: { enabled: true, revision: 1 } },
     status: () => ({ leader: 2, role: 'follower', configuration }),
@@ -133,8 +133,8 @@ test('the links of a member that hears its leader, but cannot send to it, can be
     catchUp,
     openChannel: () => ({ send: () => undefined }),
   } as unknown as GuardedHost);
-  await afterTimeLimits(guarded.wait('/polder/links'));
-  await expect(afterTimeLimits(guarded.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
+  await afterTimeLimits(startGuard.wait('/polder/links'));
+  await expect(afterTimeLimits(startGuard.wait('/etcdserverpb.KV/Range'))).rejects.toThrow('no leader');
 });
 
 describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that starts alone', (storage) => {
@@ -157,19 +157,19 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
     expect((await alone.http('/polder/status'))[0]).toBe(200);
   });
 
-  test('serves registers to the users that it remembers', async () => {
+  test('serves registers to its cached users', async () => {
     const [first, , third] = await startAll(storage);
     await guard(first);
     await writeRegister('a', 'v');
     await (await third.as('root')).get('secret');
     await stop('m1', 'm2', 'm3');
     const alone = await start('m3', storage);
-    const ask = async (user: string, key: string): Promise<number> =>
+    const readStatus = async (user: string, key: string): Promise<number> =>
       (await alone.http('/polder/registers/read', { key, level: 'weak' }, basic(user)))[0];
-    expect([await ask('ann:ann', 'a'), await ask('ann:ann', 'secret'), await ask('ann:no', 'a')]).toEqual([
+    expect([await readStatus('ann:ann', 'a'), await readStatus('ann:ann', 'secret'), await readStatus('ann:no', 'a')]).toEqual([
       200, 403, 401,
     ]);
-    // The permissions for its other keys may have changed since.
+    // The KV store stays unavailable, because its permissions may have changed since the restart.
     expect((await alone.http('/v3/kv/range', SECRET, basic('root:root')))[0]).toBe(503);
   });
 

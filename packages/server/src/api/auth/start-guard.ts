@@ -17,35 +17,35 @@ export type GuardedHost = Pick<
 >;
 
 /** A member that finds no leader for this long after its start serves registers on its own. */
-const ALONE_MS = 1_000;
+const SERVE_ALONE_AFTER_MS = 1_000;
 /** Maximum wait, after which clients are told to try another member. */
 const MAX_WAIT_MS = 2_000;
 /** Right after a start the wait is longer, because all members may have restarted and must first elect a leader. */
-const START_MS = 6_000;
+const STARTUP_WAIT_MS = 6_000;
 /** Status requests wait only briefly, because operators need them most when the member is stuck. */
-const STATUS_MS = 500;
-const ASK_EVERY_MS = 100;
+const STATUS_WAIT_MS = 500;
+const POLL_INTERVAL_MS = 100;
 /** How long the leader's response "authentication is off" is trusted, because it may be enabled later. */
-const OFF_MS = 500;
+const AUTH_OFF_TTL_MS = 500;
 const [QUERY, IS_OFF] = [utf8('?'), utf8('off')];
 
 /** These paths report the member's state, or consult a quorum themselves, as a login does. */
 const ALWAYS_OPEN =
   /^\/(health$|(livez|readyz)(\/\w+)?$|metrics$|version$|grpc\.(health|reflection)\.|etcdserverpb\.(Maintenance\/Status|Auth\/Authenticate)$|polder\/(registers\/)?status$|polder\.registers\.v1\.Registers\/Status$)/;
-/** The paths among them whose responses depend on the replicated state. */
+/** The always-open paths whose responses depend on the replicated state. */
 const STATUS = /^\/(etcdserverpb\.Maintenance\/Status|polder\/status)$/;
-/** Clients conclude from this text that nothing was executed, and try the next member. */
-const NOT_BEGUN = 'etcdserver: no leader';
+/** This message tells clients that nothing was executed, so they try the next member. */
+const NO_LEADER_MESSAGE = 'etcdserver: no leader';
 /** A member that is cut off serves registers to the users that it has cached. */
 const REGISTERS = /^\/polder(\/registers\/|\.registers\.)/;
-/** Removes the faults that cut a member off. */
+/** The route that removes injected link faults, which may be what cuts the member off. */
 const LINKS = '/polder/links';
 
 /** A new watch on a stale state would report old changes as new. */
 const WATCHES = /^\/(etcdserverpb\.Watch\/Watch|v3(alpha|beta)?\/watch)$/;
 
 /** Returns whether `path` is served to everybody at any time. */
-export function reportsState(path: string): boolean {
+export function isAlwaysOpen(path: string): boolean {
   return ALWAYS_OPEN.test(path);
 }
 
@@ -54,7 +54,7 @@ export class StartGuard {
   readonly #cache: AuthCache;
   readonly #startedMs = performance.now();
   readonly #peers: Network;
-  #offUntilMs = 0;
+  #authOffUntilMs = 0;
 
   constructor(host: GuardedHost) {
     this.#host = host;
@@ -70,7 +70,7 @@ export class StartGuard {
     host.notifications.on('applied', () => {
       if (!this.#cache.has(host.machine.auth)) this.onUsersChanged();
     });
-    void this.#askLeader();
+    void this.#pollLeader();
   }
 
   /** Whether a majority has confirmed this member's state since its start. */
@@ -101,8 +101,8 @@ export class StartGuard {
   /** The newest users that this member knows, from its state or from the cache. */
   get users(): Pick<KvMachine, 'auth' | 'refusal'> {
     const { machine } = this.#host;
-    const noted = this.isCurrent ? null : this.#cache.newerThan(machine.auth);
-    return noted === null || noted === 'unreadable' ? machine : noted;
+    const cached = this.isCurrent ? null : this.#cache.newerThan(machine.auth);
+    return cached === null || cached === 'unreadable' ? machine : cached;
   }
 
   /**
@@ -111,15 +111,15 @@ export class StartGuard {
    */
   wait(path: string): Promise<void> | null {
     if (this.isCurrent || this.#isOpenTo(path)) return null;
-    if (reportsState(path)) return STATUS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_MS) : null;
+    if (isAlwaysOpen(path)) return STATUS.test(path) ? this.#host.catchUp.waitAtStartup(STATUS_WAIT_MS) : null;
     return this.#wait(path);
   }
 
   async #wait(path: string): Promise<void> {
-    const untilMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + START_MS);
+    const untilMs = Math.max(performance.now() + MAX_WAIT_MS, this.#startedMs + STARTUP_WAIT_MS);
     while (!this.#isOpenTo(path)) {
       if (performance.now() > untilMs || this.#host.catchUp.isAlone)
-        throw new GrpcError(GrpcCode.unavailable, NOT_BEGUN);
+        throw new GrpcError(GrpcCode.unavailable, NO_LEADER_MESSAGE);
       await this.#host.catchUp.nextPoll();
     }
   }
@@ -127,14 +127,14 @@ export class StartGuard {
   #isOpenTo(path: string): boolean {
     const nowMs = performance.now();
     const needsState = path !== LINKS && !REGISTERS.test(path);
-    if (this.isCurrent || (!needsState && nowMs < this.#offUntilMs)) return true;
+    if (this.isCurrent || (!needsState && nowMs < this.#authOffUntilMs)) return true;
     const { isAlone, state } = this.#host.catchUp;
-    const mayServe = needsState ? state === 'alone' : isAlone || nowMs >= this.#startedMs + ALONE_MS;
-    return mayServe && this.#servesAlone(path);
+    const mayServe = needsState ? state === 'alone' : isAlone || nowMs >= this.#startedMs + SERVE_ALONE_AFTER_MS;
+    return mayServe && this.#canServeAlone(path);
   }
 
   /** A member that is cut off uses the latest users it has heard of, as it would without a restart. */
-  #servesAlone(path: string): boolean {
+  #canServeAlone(path: string): boolean {
     const { machine, options } = this.#host;
     const { leader, configuration } = this.#host.status();
     // A member that hears its leader but cannot send to it is cut off too, so its link faults must stay removable.
@@ -145,20 +145,22 @@ export class StartGuard {
     return !this.users.auth.enabled || path === LINKS || REGISTERS.test(path);
   }
 
-  /** Asks the leader whether authentication is off, because then nobody must wait until the log is replayed. */
-  async #askLeader(): Promise<void> {
+  /**
+   * Polls the leader for whether authentication is off. If it is, register requests need not wait for the log replay.
+   */
+  async #pollLeader(): Promise<void> {
     const { self } = this.#host.options;
     while (!this.isCurrent) {
-      const isGone = await this.#host
+      const isClosed = await this.#host
         .until(({ leader }) => leader !== 0)
         .then(
           () => false,
           () => true,
         );
-      if (isGone) return;
+      if (isClosed) return;
       const { leader } = this.#host.status();
       if (leader !== 0 && leader !== self.id) this.#peers.send(leader, QUERY);
-      await sleep(ASK_EVERY_MS, undefined, { ref: false });
+      await sleep(POLL_INTERVAL_MS, undefined, { ref: false });
     }
   }
 
@@ -168,7 +170,7 @@ export class StartGuard {
       const isOff = this.isCurrent && role === 'leader' && !this.#host.machine.auth.enabled;
       if (isOff) this.#peers.send(from, IS_OFF);
     } else if (equalBytes(frame, IS_OFF) && from === leader) {
-      this.#offUntilMs = performance.now() + OFF_MS;
+      this.#authOffUntilMs = performance.now() + AUTH_OFF_TTL_MS;
     }
   }
 }

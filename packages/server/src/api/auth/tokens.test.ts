@@ -1,24 +1,24 @@
 import type { KvResult } from '@polder/core/kv';
 import { expect, test } from 'vitest';
-import { hashOfToken, Tokens } from './tokens.ts';
+import { hashToken, Tokens } from './tokens.ts';
 
 const TTL = 20;
 const TTL_US = TTL * 1_000_000;
 const ANN = { user: 'ann', since: 3 };
 
-function letIn(token: string): KvResult {
-  const answer = { type: 'letIn', caller: ANN, token: hashOfToken(token) } as const;
+function loginResult(token: string): KvResult {
+  const answer = { type: 'letIn', caller: ANN, token: hashToken(token) } as const;
   return { type: 'ok', response: { type: 'auth', header: { revision: 1 }, answer } };
 }
 
 test('a token expires a fixed time after its last use', () => {
   const tokens = new Tokens(TTL);
-  tokens.onApplied(0, letIn('a'));
-  tokens.onApplied(0, letIn('b'));
+  tokens.onApplied(0, loginResult('a'));
+  tokens.onApplied(0, loginResult('b'));
   expect(tokens.callerOf(TTL_US - 1, 'a')).toEqual(ANN);
   expect(tokens.callerOf(TTL_US, 'b')).toBeNull();
   expect(tokens.callerOf(2 * TTL_US - 2, 'a')).toEqual(ANN);
-  tokens.onApplied(2 * TTL_US, letIn('c'));
+  tokens.onApplied(2 * TTL_US, loginResult('c'));
   expect(tokens.size).toBe(2);
   expect(tokens.callerOf(4 * TTL_US, 'a')).toBeNull();
 });

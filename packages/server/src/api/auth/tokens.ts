@@ -7,7 +7,7 @@ import { type Caller, type KvResult, Lessor } from '@polder/core/kv';
 
 /** Default idle timeout of a token, in seconds. */
 export const TOKEN_TTL = 300;
-/** Above this count, the least recently used token expires. */
+/** Above this count, the least recently used token is evicted. */
 const MAX_TOKENS = 100_000;
 
 interface Login {
@@ -16,12 +16,11 @@ interface Login {
 }
 
 export class Tokens {
-  /** Logins by the token's hash, in the order in which they expire. */
-  readonly #known = new Map<string, Login>();
+  /** Logins keyed by token hash, in expiry order. */
+  readonly #logins = new Map<string, Login>();
   readonly #ttlUs: number;
   /**
-   * Called after each entry about users. Returns false if the entry is from the replayed log, whose tokens may have
-   * expired.
+   * Called after each auth entry. Returns false if the entry is from the replayed log, whose tokens may have expired.
    */
   onUsersChanged: () => boolean = () => true;
 
@@ -30,46 +29,46 @@ export class Tokens {
   }
 
   get size(): number {
-    return this.#known.size;
+    return this.#logins.size;
   }
 
   onApplied(nowUs: number, result: KvResult): void {
     if (result.type === 'error' || result.response.type !== 'auth') return;
     const { answer } = result.response;
     if (!this.onUsersChanged() || answer.type !== 'letIn') return;
-    this.#renew(nowUs, nameOf(answer.token), answer.caller);
-    for (const [name, { untilUs }] of this.#known) {
-      if (untilUs > nowUs && this.#known.size <= MAX_TOKENS) break;
-      this.#known.delete(name);
+    this.#renew(nowUs, toMapKey(answer.token), answer.caller);
+    for (const [name, { untilUs }] of this.#logins) {
+      if (untilUs > nowUs && this.#logins.size <= MAX_TOKENS) break;
+      this.#logins.delete(name);
     }
   }
 
   /** Invalidates all tokens. */
   clear(): void {
-    this.#known.clear();
+    this.#logins.clear();
   }
 
   /** Returns null if the token is unknown or expired. */
   callerOf(nowUs: number, token: string): Caller | null {
-    const name = nameOf(hashOfToken(token));
-    const found = this.#known.get(name);
+    const name = toMapKey(hashToken(token));
+    const found = this.#logins.get(name);
     if (found === undefined || found.untilUs <= nowUs) return null;
     this.#renew(nowUs, name, found.caller);
     return found.caller;
   }
 
   #renew(nowUs: number, name: string, caller: Caller): void {
-    this.#known.delete(name);
-    this.#known.set(name, { caller, untilUs: nowUs + this.#ttlUs });
+    this.#logins.delete(name);
+    this.#logins.set(name, { caller, untilUs: nowUs + this.#ttlUs });
   }
 }
 
 /** Hashes a token for the log, so that nobody who reads the log can use it. */
-export function hashOfToken(token: string): Uint8Array {
+export function hashToken(token: string): Uint8Array {
   return createHash('sha256').update(token).digest();
 }
 
-function nameOf(hash: Uint8Array): string {
+function toMapKey(hash: Uint8Array): string {
   return Buffer.from(hash).toString('latin1');
 }
 

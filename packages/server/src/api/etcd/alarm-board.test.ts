@@ -41,21 +41,21 @@ async function stop(): Promise<void> {
   await Promise.all(members.map((member) => member.close()));
 }
 
-interface Answer {
+interface AlarmResponse {
   readonly alarms?: readonly { readonly memberID?: string; readonly alarm: string }[];
   readonly message?: string;
 }
 
-async function ask(
+async function requestAlarm(
   member: Member | undefined,
   action: 'GET' | 'ACTIVATE' | 'DEACTIVATE',
   memberID = '0',
-): Promise<Answer> {
+): Promise<AlarmResponse> {
   const body = JSON.stringify({ action, alarm: 'NOSPACE', memberID });
-  return (await (await fetch(`${member?.clientUrl}/v3/maintenance/alarm`, { method: 'POST', body })).json()) as Answer;
+  return (await (await fetch(`${member?.clientUrl}/v3/maintenance/alarm`, { method: 'POST', body })).json()) as AlarmResponse;
 }
 
-async function refusals(): Promise<(string | null)[]> {
+async function putErrorCodes(): Promise<(string | null)[]> {
   const codes = members.map((member) =>
     member.put('k', 'v').then(
       () => null,
@@ -66,35 +66,35 @@ async function refusals(): Promise<(string | null)[]> {
 }
 
 test('a client’s alarm stops writes at every member, survives restarts, and ends when it is disarmed', async () => {
-  expect(await ask(members[0], 'ACTIVATE')).toMatchObject({ alarms: [{ alarm: 'NOSPACE' }] });
-  await expect.poll(refusals).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  expect(await requestAlarm(members[0], 'ACTIVATE')).toMatchObject({ alarms: [{ alarm: 'NOSPACE' }] });
+  await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
   await stop();
   await start();
-  expect(await refusals()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
-  for (const member of members) expect((await ask(member, 'GET')).alarms).toHaveLength(1);
+  expect(await putErrorCodes()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  for (const member of members) expect((await requestAlarm(member, 'GET')).alarms).toHaveLength(1);
 
-  expect((await ask(members[2], 'DEACTIVATE', '7')).alarms ?? []).toEqual([]);
-  expect(await refusals()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
-  expect((await ask(members[2], 'DEACTIVATE')).alarms).toHaveLength(1);
-  await expect.poll(refusals).toEqual([null, null, null]);
+  expect((await requestAlarm(members[2], 'DEACTIVATE', '7')).alarms ?? []).toEqual([]);
+  expect(await putErrorCodes()).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  expect((await requestAlarm(members[2], 'DEACTIVATE')).alarms).toHaveLength(1);
+  await expect.poll(putErrorCodes).toEqual([null, null, null]);
 });
 
-test('a client’s alarm counts even if its member has missed earlier alarms', async () => {
-  await ask(members[0], 'ACTIVATE');
-  await expect.poll(refusals).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
-  await ask(members[0], 'DEACTIVATE');
-  await expect.poll(refusals).toEqual([null, null, null]);
+test('a client’s alarm takes effect even if its member has missed earlier alarms', async () => {
+  await requestAlarm(members[0], 'ACTIVATE');
+  await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  await requestAlarm(members[0], 'DEACTIVATE');
+  await expect.poll(putErrorCodes).toEqual([null, null, null]);
   await stop();
   await rm(join(directory, 'm3', 'alarms.json'));
   await start();
-  await ask(members[2], 'ACTIVATE');
-  await expect.poll(refusals).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
+  await requestAlarm(members[2], 'ACTIVATE');
+  await expect.poll(putErrorCodes).toEqual(['NoSpace', 'NoSpace', 'NoSpace']);
 });
 
-test('every member shows the alarms of all members without space, which cannot be disarmed', async () => {
+test('every member lists the NOSPACE alarms of all full members, which cannot be disarmed', async () => {
   await members[0]?.put('large', 'x'.repeat(60_000));
-  await expect.poll(async () => (await ask(members[1], 'GET')).alarms?.length).toBe(3);
-  const [first] = (await ask(members[1], 'GET')).alarms ?? [];
-  expect((await ask(members[1], 'DEACTIVATE', first?.memberID)).alarms ?? []).toEqual([]);
-  expect((await ask(members[1], 'GET')).alarms).toHaveLength(3);
+  await expect.poll(async () => (await requestAlarm(members[1], 'GET')).alarms?.length).toBe(3);
+  const [first] = (await requestAlarm(members[1], 'GET')).alarms ?? [];
+  expect((await requestAlarm(members[1], 'DEACTIVATE', first?.memberID)).alarms ?? []).toEqual([]);
+  expect((await requestAlarm(members[1], 'GET')).alarms).toHaveLength(3);
 });

@@ -16,17 +16,17 @@ import { FILE_MODE } from '../../storage/disk/file-system.ts';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 import { type CorruptionAlarms, HASHES_DIFFER } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
-import { mergeRaised, NONE_RAISED, parseRaised, type Raised, withAlarm, withoutAlarm } from './raised-alarms.ts';
+import { mergeAlarmSets, NO_ALARMS, parseAlarmSet, type AlarmSet, withAlarm, withoutAlarm } from './raised-alarms.ts';
 
 const FILE = 'alarms.json';
-const SEND_EVERY_MS = 1_000;
+const BROADCAST_INTERVAL_MS = 1_000;
 /** How long a peer's report that it lacks space stays valid. */
-const FORGET_MS = 5_000;
+const REPORT_TTL_MS = 5_000;
 
 interface AlarmReport {
-  readonly noSpace: Raised;
+  readonly noSpace: AlarmSet;
   /** The CORRUPT alarms, or null if the sender runs an older release. */
-  readonly corrupt: Raised | null;
+  readonly corrupt: AlarmSet | null;
   readonly lacksRoom: boolean;
   readonly isDamaged: boolean;
   /** Whether the sender still lists the receiver as damaged. */
@@ -49,24 +49,24 @@ export class AlarmBoard implements Alarms {
   readonly #host: AlarmHost;
   readonly #own: OwnConditions;
   readonly #network: Network;
-  /** When each other member last reported a lack of space. */
+  /** When each peer last reported a lack of space. */
   readonly #noSpaceReportedMs = new Map<number, number>();
   /** Peers that have reported corruption. These reports do not expire, because such a member may have stopped. */
   readonly #damaged = new Set<number>();
-  #noSpace: Raised;
-  #corrupt: Raised;
+  #noSpace: AlarmSet;
+  #corrupt: AlarmSet;
 
   constructor(host: AlarmHost, own: OwnConditions) {
     this.#host = host;
     this.#own = own;
-    const stored = this.#stored();
-    this.#noSpace = stored?.noSpace ?? NONE_RAISED;
-    this.#corrupt = stored?.corrupt ?? NONE_RAISED;
-    this.corruption = this.#newCorruption();
+    const stored = this.#load();
+    this.#noSpace = stored?.noSpace ?? NO_ALARMS;
+    this.#corrupt = stored?.corrupt ?? NO_ALARMS;
+    this.corruption = this.#createCorruptionAlarms();
     this.#network = host.openChannel(CHANNELS.alarms, (from, _, frame) => this.#onFrame(from, frame));
     const timer = setInterval(() => {
       if (this.isRaised || own.lacksRoom() || this.#listCorrupt().length > 0) this.#sendToAll();
-    }, SEND_EVERY_MS);
+    }, BROADCAST_INTERVAL_MS);
     timer.unref();
     host.onClose(async () => {
       clearInterval(timer);
@@ -80,9 +80,9 @@ export class AlarmBoard implements Alarms {
   }
 
   list(): readonly bigint[] {
-    const since = performance.now() - FORGET_MS;
-    const isWithout = (id: number): boolean => (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > since;
-    return this.#listOf(this.#noSpace, this.#own.lacksRoom(), isWithout);
+    const since = performance.now() - REPORT_TTL_MS;
+    const lacksSpace = (id: number): boolean => (this.#noSpaceReportedMs.get(id) ?? Number.NEGATIVE_INFINITY) > since;
+    return this.#listAlarmIds(this.#noSpace, this.#own.lacksRoom(), lacksSpace);
   }
 
   raise(id: bigint): void {
@@ -93,7 +93,7 @@ export class AlarmBoard implements Alarms {
     return this.#change(withoutAlarm(this.#noSpace, id), this.#corrupt);
   }
 
-  #newCorruption(): CorruptionAlarms {
+  #createCorruptionAlarms(): CorruptionAlarms {
     const stopsWrites = (): boolean => this.#corrupt.ids.length > 0;
     const { isDamaged } = this.#own;
     return {
@@ -111,23 +111,23 @@ export class AlarmBoard implements Alarms {
   }
 
   #listCorrupt(): readonly bigint[] {
-    return this.#listOf(this.#corrupt, this.#own.isDamaged(), (id) => this.#damaged.has(id));
+    return this.#listAlarmIds(this.#corrupt, this.#own.isDamaged(), (id) => this.#damaged.has(id));
   }
 
-  #listOf(raised: Raised, hasOwn: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
+  #listAlarmIds(raised: AlarmSet, hasOwn: boolean, hasAlarm: (peer: number) => boolean): readonly bigint[] {
     const { options, clusterMembers } = this.#host;
     const members = clusterMembers.members.filter(({ id }) => (id === options.self.id ? hasOwn : hasAlarm(id)));
     return [...new Set([...raised.ids.map(BigInt), ...members.map(({ id }) => memberId64(options.cluster, id))])];
   }
 
-  #change(noSpace: Raised, corrupt: Raised): boolean {
+  #change(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
     const isChanged = this.#adopt(noSpace, corrupt);
     if (isChanged) this.#sendToAll();
     return isChanged;
   }
 
   /** Returns whether anything has changed. */
-  #adopt(noSpace: Raised, corrupt: Raised): boolean {
+  #adopt(noSpace: AlarmSet, corrupt: AlarmSet): boolean {
     if (noSpace === this.#noSpace && corrupt === this.#corrupt) return false;
     const { logger, dataDirectory } = this.#host.options;
     this.#noSpace = noSpace;
@@ -144,7 +144,7 @@ export class AlarmBoard implements Alarms {
     return true;
   }
 
-  #stored(): AlarmReport | null {
+  #load(): AlarmReport | null {
     const { dataDirectory } = this.#host.options;
     try {
       return dataDirectory === undefined ? null : parseAlarmReport(readFileSync(join(dataDirectory, FILE), 'utf8'));
@@ -158,25 +158,25 @@ export class AlarmBoard implements Alarms {
     for (const { id } of this.#host.reachable()) this.#sendTo(id);
   }
 
-  /** NOSPACE is at the top level, where older releases read it. */
+  /** Sends this member's alarm report. NOSPACE is at the top level, where older releases read it. */
   #sendTo(to: number): void {
     const own = { lacksRoom: this.#own.lacksRoom(), isDamaged: this.#own.isDamaged() };
-    const news = { ...this.#noSpace, corrupt: this.#corrupt, ...own, listsYou: this.#damaged.has(to) };
-    this.#network.send(to, utf8(JSON.stringify(news)));
+    const report = { ...this.#noSpace, corrupt: this.#corrupt, ...own, listsYou: this.#damaged.has(to) };
+    this.#network.send(to, utf8(JSON.stringify(report)));
   }
 
   #onFrame(from: number, frame: Uint8Array): void {
-    const news = parseAlarmReport(decodeStrictUtf8(frame) ?? '');
-    if (news === null || this.#host.clusterMembers.byId(from) === undefined) return;
-    if (news.lacksRoom) this.#noSpaceReportedMs.set(from, performance.now());
+    const report = parseAlarmReport(decodeStrictUtf8(frame) ?? '');
+    if (report === null || this.#host.clusterMembers.byId(from) === undefined) return;
+    if (report.lacksRoom) this.#noSpaceReportedMs.set(from, performance.now());
     else this.#noSpaceReportedMs.delete(from);
-    if (news.isDamaged) this.#damaged.add(from);
+    if (report.isDamaged) this.#damaged.add(from);
     else this.#damaged.delete(from);
     // One Byzantine member must not be able to declare the cluster corrupt.
-    const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : news.corrupt) ?? this.#corrupt;
-    this.#adopt(mergeRaised(this.#noSpace, news.noSpace), mergeRaised(this.#corrupt, corrupt));
-    const isBehind = news.noSpace.version < this.#noSpace.version || corrupt.version < this.#corrupt.version;
-    if (isBehind || (news.listsYou && !this.#own.isDamaged())) this.#sendTo(from);
+    const corrupt = (protocolOf(this.#host.options.consensus).signs ? null : report.corrupt) ?? this.#corrupt;
+    this.#adopt(mergeAlarmSets(this.#noSpace, report.noSpace), mergeAlarmSets(this.#corrupt, corrupt));
+    const isBehind = report.noSpace.version < this.#noSpace.version || corrupt.version < this.#corrupt.version;
+    if (isBehind || (report.listsYou && !this.#own.isDamaged())) this.#sendTo(from);
   }
 }
 
@@ -184,13 +184,13 @@ export class AlarmBoard implements Alarms {
 export function parseAlarmReport(json: string): AlarmReport | null {
   try {
     const fields = Object(JSON.parse(json)) as Partial<Record<keyof AlarmReport, unknown>>;
-    const noSpace = parseRaised(fields);
+    const noSpace = parseAlarmSet(fields);
     const flags = {
       lacksRoom: fields.lacksRoom === true,
       isDamaged: fields.isDamaged === true,
       listsYou: fields.listsYou === true,
     };
-    return noSpace === null ? null : { noSpace, corrupt: parseRaised(fields.corrupt), ...flags };
+    return noSpace === null ? null : { noSpace, corrupt: parseAlarmSet(fields.corrupt), ...flags };
   } catch {
     return null;
   }

@@ -11,12 +11,12 @@ import { FOR_ROOT, FOR_USERS } from '@polder/core/kv';
 import type { Alarms, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission } from './errors.ts';
-import { headerOf, unary } from './method.ts';
+import { responseHeader, unary } from './method.ts';
 
 export function alarmMethod(store: Store): [string, GrpcMethod] {
   return unary('/etcdserverpb.Maintenance/Alarm', AlarmRequest, AlarmResponse, async (request, signal) => {
     const alarms = await handle(store, request, signal);
-    return { header: headerOf(store, store.status().revision), alarms };
+    return { header: responseHeader(store, store.status().revision), alarms };
   });
 }
 
@@ -32,7 +32,7 @@ async function handle(store: Store, { action, memberID, alarm }: AlarmRequest, s
   if (action === AlarmAction.GET)
     return listAlarms(store).filter((each) => alarm === AlarmType.NONE || alarm === each.alarm);
   if (action !== AlarmAction.ACTIVATE && action !== AlarmAction.DEACTIVATE) return [];
-  const board = boardsOf(store).get(alarm);
+  const board = boardsByType(store).get(alarm);
   if (board === undefined && action === AlarmAction.ACTIVATE) {
     throw new GrpcError(GrpcCode.unimplemented, 'only the alarms NOSPACE and CORRUPT can be raised');
   }
@@ -43,7 +43,7 @@ async function handle(store: Store, { action, memberID, alarm }: AlarmRequest, s
   return [{ memberID, alarm }];
 }
 
-function boardsOf({ alarms }: Store): Map<AlarmType, Omit<Alarms, 'corruption'>> {
+function boardsByType({ alarms }: Store): Map<AlarmType, Omit<Alarms, 'corruption'>> {
   return new Map<AlarmType, Omit<Alarms, 'corruption'>>([
     [AlarmType.NOSPACE, alarms],
     [AlarmType.CORRUPT, alarms.corruption],
@@ -51,11 +51,11 @@ function boardsOf({ alarms }: Store): Map<AlarmType, Omit<Alarms, 'corruption'>>
 }
 
 function listAlarms(store: Store): Alarm[] {
-  return [...boardsOf(store)].flatMap(([alarm, board]) => board.list().map((memberID) => ({ memberID, alarm })));
+  return [...boardsByType(store)].flatMap(([alarm, board]) => board.list().map((memberID) => ({ memberID, alarm })));
 }
 
-/** Returns the errors in a member's status, in etcd's words. */
-export function errorsOf(store: Store): string[] {
+/** Returns the errors for a member's status, worded as in etcd. */
+export function listStatusErrors(store: Store): string[] {
   const { leader, catchUp } = store.status();
   const errors = leader === 0 ? ['etcdserver: no leader'] : [];
   if (catchUp !== 'done') errors.push('this member has just started, and its data may be as old as its last stop');

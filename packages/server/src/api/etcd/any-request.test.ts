@@ -27,8 +27,8 @@ import { etcdMethods } from './service.ts';
 
 const REQUESTS = Number(process.env['POLDER_REQUESTS'] ?? 1_000);
 /** Number of requests between two checkpoints. */
-const CHECKPOINT = 250;
-const NEVER = new AbortController().signal;
+const CHECKPOINT_INTERVAL = 250;
+const NEVER_ABORTED = new AbortController().signal;
 
 let directory = '';
 
@@ -36,57 +36,57 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-/** Compares a member in memory with one in LMDB. Both must have the same state. */
+/** Applies each request to an in-memory member and to an LMDB member. Both must end in the same state. */
 class TwoMembers extends MemoryStore {
-  readonly #storage = new LmdbStorage({ directory, owner: 'me', deliver: (_, result) => this.#delivered(result) });
-  readonly #other = new DurableKvStateMachine({ storage: this.#storage });
-  #delivered: (result: DiskResult) => void = () => undefined;
+  readonly #storage = new LmdbStorage({ directory, owner: 'me', deliver: (_, result) => this.#onDelivered(result) });
+  readonly #durable = new DurableKvStateMachine({ storage: this.#storage });
+  #onDelivered: (result: DiskResult) => void = () => undefined;
   applied = 0;
 
   override async propose(request: KvRequest, options: ProposeOptions): Promise<StoreResponse> {
-    const answer = await super.propose(request, options);
-    const { index, term, result } = answer;
+    const response = await super.propose(request, options);
+    const { index, term, result } = response;
     const origin = { member: 1, boot: 1, sequence: index, acknowledgedThrough: index - 1 };
-    expectSame(result, this.#other.apply({ term, index, origin, command: encodeKvRequest(request) }));
+    expectSame(result, this.#durable.apply({ term, index, origin, command: encodeKvRequest(request) }));
     this.applied = index;
-    return answer;
+    return response;
   }
 
   override async read(...given: Parameters<MemoryStore['read']>): Promise<StoreResponse> {
-    const answer = await super.read(...given);
-    expectSame(answer.result, this.#other.query(given[0]));
-    return answer;
+    const response = await super.read(...given);
+    expectSame(response.result, this.#durable.query(given[0]));
+    return response;
   }
 
   open(): Promise<void> {
-    return this.#do((machine) => machine.open(1, 'store-0-0'));
+    return this.#runDiskOperation((machine) => machine.open(1, 'store-0-0'));
   }
 
   async checkpoint(): Promise<void> {
-    if (this.#other.durable.index < this.applied) await this.#do((machine) => machine.checkpoint(1, 7));
+    if (this.#durable.durable.index < this.applied) await this.#runDiskOperation((machine) => machine.checkpoint(1, 7));
   }
 
   async close(): Promise<void> {
-    const states = [this.snapshotBytes(), savedBy(this.#other)] as const;
+    const states = [this.snapshotBytes(), serialize(this.#durable)] as const;
     await this.#storage.close();
     expect(equalBytes(...states)).toBe(true);
   }
 
   snapshotBytes(): Uint8Array {
-    return savedBy(this.machine);
+    return serialize(this.machine);
   }
 
-  async #do(begin: (machine: DurableKvStateMachine) => void): Promise<void> {
+  async #runDiskOperation(begin: (machine: DurableKvStateMachine) => void): Promise<void> {
     const outcome = new Promise<DiskResult>((resolve) => {
-      this.#delivered = resolve;
+      this.#onDelivered = resolve;
     });
-    begin(this.#other);
+    begin(this.#durable);
     expect(await outcome).toEqual({ type: 'done' });
-    this.#other.settle('done');
+    this.#durable.settle('done');
   }
 }
 
-function savedBy(machine: { save(writer: ByteWriter): void }): Uint8Array {
+function serialize(machine: { save(writer: ByteWriter): void }): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
@@ -102,7 +102,7 @@ const LEASES: LeaseOperations = {
   remainingSeconds: async () => 0,
 };
 
-// ── what the wire can carry ───────────────────────────────────────────────────────────────────────────────────
+// ── generators for any request that can be encoded ────────────────────────────────────────────────────────────
 
 const bytes = (...given: number[]): Uint8Array => Uint8Array.from(given);
 /** Mostly valid requests, because one invalid operation makes a whole transaction fail. */
@@ -211,14 +211,14 @@ const anyCall = fc.oneof(
   },
 );
 
-async function answered(methods: ReadonlyMap<string, GrpcMethod>, { path, message }: Call): Promise<boolean> {
+async function tryCall(methods: ReadonlyMap<string, GrpcMethod>, { path, message }: Call): Promise<boolean> {
   const method = methods.get(path);
   if (method?.type !== 'unary') throw new Error(`${path} is not served`);
   try {
-    await method.handle(message, NEVER, null);
+    await method.handle(message, NEVER_ABORTED, null);
     return true;
   } catch (error) {
-    // Refusals are expected. Any other error is a bug, which could stop a member.
+    // Rejections are expected. Any other error is a bug, which could stop a member.
     if (error instanceof GrpcError) return false;
     throw error;
   }
@@ -228,14 +228,14 @@ it('no client request stops a member, and all members reach the same state (K17)
   const members = new TwoMembers();
   await members.open();
   const methods = new Map(etcdMethods(members, null, LEASES));
-  let [asked, done] = [0, 0];
-  // The state continues from case to case, so shrinking a case would change its meaning.
-  const once = { numRuns: REQUESTS, endOnFailure: true };
+  let [sent, succeeded] = [0, 0];
+  // The state carries over from case to case, so shrinking a case would change its meaning.
+  const runOptions = { numRuns: REQUESTS, endOnFailure: true };
   const property = fc.asyncProperty(anyCall, async (call) => {
-    if (++asked % CHECKPOINT === 0) await members.checkpoint();
-    if (await answered(methods, call)) done++;
+    if (++sent % CHECKPOINT_INTERVAL === 0) await members.checkpoint();
+    if (await tryCall(methods, call)) succeeded++;
   });
-  await fc.assert(property, once);
+  await fc.assert(property, runOptions);
   await members.close();
-  expect(done).toBeGreaterThan(REQUESTS / 10);
+  expect(succeeded).toBeGreaterThan(REQUESTS / 10);
 });

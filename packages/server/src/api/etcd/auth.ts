@@ -9,7 +9,7 @@ import type { Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, etcdError } from './errors.ts';
 import { executeRequest } from './execute-request.ts';
-import { headerOf, unary } from './method.ts';
+import { responseHeader, unary } from './method.ts';
 
 /** Handles passwords. `Access` implements it and documents the errors. */
 export interface LoginService {
@@ -18,21 +18,21 @@ export interface LoginService {
   logIn(name: string, password: string, signal: AbortSignal): Promise<string>;
 }
 
-interface Headed {
+interface HasHeader {
   header: rpc.ResponseHeader | undefined;
 }
 
 export function authMethods(store: Store, access: LoginService): [string, GrpcMethod][] {
   return [
-    change(store, 'AuthEnable', rpc.AuthEnableRequest, rpc.AuthEnableResponse, () => ({ do: 'enable' })),
-    change(store, 'AuthDisable', rpc.AuthDisableRequest, rpc.AuthDisableResponse, () => ({ do: 'disable' })),
-    unary(pathOf('AuthStatus'), rpc.AuthStatusRequest, rpc.AuthStatusResponse, async (_, signal) => {
+    commandMethod(store, 'AuthEnable', rpc.AuthEnableRequest, rpc.AuthEnableResponse, () => ({ do: 'enable' })),
+    commandMethod(store, 'AuthDisable', rpc.AuthDisableRequest, rpc.AuthDisableResponse, () => ({ do: 'disable' })),
+    unary(rpcPath('AuthStatus'), rpc.AuthStatusRequest, rpc.AuthStatusResponse, async (_, signal) => {
       const { header, enabled, revision } = await executeAuthCommand(store, { do: 'status' }, 'status', signal);
       return { header, enabled, authRevision: BigInt(revision) };
     }),
-    unary(pathOf('Authenticate'), rpc.AuthenticateRequest, rpc.AuthenticateResponse, async (request, signal) => {
+    unary(rpcPath('Authenticate'), rpc.AuthenticateRequest, rpc.AuthenticateResponse, async (request, signal) => {
       const token = await access.logIn(request.name, request.password, signal);
-      return { header: headerOf(store, store.status().revision), token };
+      return { header: responseHeader(store, store.status().revision), token };
     }),
     ...userMethods(store, access),
     ...roleMethods(store),
@@ -41,13 +41,13 @@ export function authMethods(store: Store, access: LoginService): [string, GrpcMe
 
 function userMethods(store: Store, access: LoginService): [string, GrpcMethod][] {
   return [
-    change(store, 'UserAdd', rpc.AuthUserAddRequest, rpc.AuthUserAddResponse, (request, signal) => {
+    commandMethod(store, 'UserAdd', rpc.AuthUserAddRequest, rpc.AuthUserAddResponse, (request, signal) => {
       const command = { do: 'addUser', user: request.name, password: null } as const;
       return request.options?.noPassword === true
         ? command
         : withHashedPassword(store, access, command, request.password, signal);
     }),
-    change(
+    commandMethod(
       store,
       'UserChangePassword',
       rpc.AuthUserChangePasswordRequest,
@@ -55,27 +55,27 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
       ({ name: user, password }, signal) =>
         withHashedPassword(store, access, { do: 'changePassword', user, password: null }, password, signal),
     ),
-    change(store, 'UserDelete', rpc.AuthUserDeleteRequest, rpc.AuthUserDeleteResponse, ({ name: user }) => ({
+    commandMethod(store, 'UserDelete', rpc.AuthUserDeleteRequest, rpc.AuthUserDeleteResponse, ({ name: user }) => ({
       do: 'deleteUser',
       user,
     })),
-    change(store, 'UserGrantRole', rpc.AuthUserGrantRoleRequest, rpc.AuthUserGrantRoleResponse, ({ user, role }) => ({
+    commandMethod(store, 'UserGrantRole', rpc.AuthUserGrantRoleRequest, rpc.AuthUserGrantRoleResponse, ({ user, role }) => ({
       do: 'grantRole',
       user,
       role,
     })),
-    change(
+    commandMethod(
       store,
       'UserRevokeRole',
       rpc.AuthUserRevokeRoleRequest,
       rpc.AuthUserRevokeRoleResponse,
       ({ name: user, role }) => ({ do: 'revokeRole', user, role }),
     ),
-    unary(pathOf('UserGet'), rpc.AuthUserGetRequest, rpc.AuthUserGetResponse, async ({ name: user }, signal) => {
+    unary(rpcPath('UserGet'), rpc.AuthUserGetRequest, rpc.AuthUserGetResponse, async ({ name: user }, signal) => {
       const { header, names } = await executeAuthCommand(store, { do: 'getUser', user }, 'names', signal);
       return { header, roles: [...names] };
     }),
-    unary(pathOf('UserList'), rpc.AuthUserListRequest, rpc.AuthUserListResponse, async (_, signal) => {
+    unary(rpcPath('UserList'), rpc.AuthUserListRequest, rpc.AuthUserListResponse, async (_, signal) => {
       const { header, names } = await executeAuthCommand(store, { do: 'listUsers' }, 'names', signal);
       return { header, users: [...names] };
     }),
@@ -84,53 +84,53 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
 
 function roleMethods(store: Store): [string, GrpcMethod][] {
   return [
-    change(store, 'RoleAdd', rpc.AuthRoleAddRequest, rpc.AuthRoleAddResponse, ({ name: role }) => ({
+    commandMethod(store, 'RoleAdd', rpc.AuthRoleAddRequest, rpc.AuthRoleAddResponse, ({ name: role }) => ({
       do: 'addRole',
       role,
     })),
-    change(store, 'RoleDelete', rpc.AuthRoleDeleteRequest, rpc.AuthRoleDeleteResponse, ({ role }) => ({
+    commandMethod(store, 'RoleDelete', rpc.AuthRoleDeleteRequest, rpc.AuthRoleDeleteResponse, ({ role }) => ({
       do: 'deleteRole',
       role,
     })),
-    change(
+    commandMethod(
       store,
       'RoleGrantPermission',
       rpc.AuthRoleGrantPermissionRequest,
       rpc.AuthRoleGrantPermissionResponse,
       ({ name: role, perm }, signal) => grantCommand(store, role, permissionFromWire(perm), signal),
     ),
-    change(
+    commandMethod(
       store,
       'RoleRevokePermission',
       rpc.AuthRoleRevokePermissionRequest,
       rpc.AuthRoleRevokePermissionResponse,
       ({ role, key, rangeEnd }) => ({ do: 'revokePermission', role, key, rangeEnd }),
     ),
-    unary(pathOf('RoleGet'), rpc.AuthRoleGetRequest, rpc.AuthRoleGetResponse, async ({ role }, signal) => {
+    unary(rpcPath('RoleGet'), rpc.AuthRoleGetRequest, rpc.AuthRoleGetResponse, async ({ role }, signal) => {
       const { header, permissions } = await executeAuthCommand(store, { do: 'getRole', role }, 'permissions', signal);
       return { header, perm: permissions.map(permissionToWire) };
     }),
-    unary(pathOf('RoleList'), rpc.AuthRoleListRequest, rpc.AuthRoleListResponse, async (_, signal) => {
+    unary(rpcPath('RoleList'), rpc.AuthRoleListRequest, rpc.AuthRoleListResponse, async (_, signal) => {
       const { header, names } = await executeAuthCommand(store, { do: 'listRoles' }, 'names', signal);
       return { header, roles: [...names] };
     }),
   ];
 }
 
-function pathOf(name: string): string {
+function rpcPath(name: string): string {
   return `/etcdserverpb.Auth/${name}`;
 }
 
 /** Creates a method whose response is only a header. */
-function change<Request>(
+function commandMethod<Request>(
   store: Store,
   name: string,
   requests: rpc.MessageFns<Request>,
-  responses: rpc.MessageFns<Headed>,
-  commandOf: (request: Request, signal: AbortSignal) => AuthCommand | Promise<AuthCommand>,
+  responses: rpc.MessageFns<HasHeader>,
+  toCommand: (request: Request, signal: AbortSignal) => AuthCommand | Promise<AuthCommand>,
 ): [string, GrpcMethod] {
-  return unary(pathOf(name), requests, responses, async (request, signal) => {
-    const { header } = await executeAuthCommand(store, await commandOf(request, signal), 'done', signal);
+  return unary(rpcPath(name), requests, responses, async (request, signal) => {
+    const { header } = await executeAuthCommand(store, await toCommand(request, signal), 'done', signal);
     return { header };
   });
 }
@@ -140,10 +140,10 @@ async function executeAuthCommand<Type extends AuthAnswer['type']>(
   command: AuthCommand,
   type: Type,
   signal: AbortSignal,
-): Promise<Extract<AuthAnswer, { type: Type }> & Headed> {
+): Promise<Extract<AuthAnswer, { type: Type }> & HasHeader> {
   const { header, answer } = await executeRequest(store, { type: 'auth', command }, 'auth', signal);
   if (answer.type !== type) throw new TypeError(`the store answered ${type} with ${answer.type}`);
-  return { ...(answer as Extract<AuthAnswer, { type: Type }>), header: headerOf(store, header.revision) };
+  return { ...(answer as Extract<AuthAnswer, { type: Type }>), header: responseHeader(store, header.revision) };
 }
 
 /** Hashes the password only after checking that the caller may set it, because hashing is expensive. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
-import { type AutoCompactionOptions, type Schedule, scheduleOf } from './auto-compaction.ts';
+import { type AutoCompactionOptions, type Schedule, createSchedule } from './auto-compaction.ts';
 
 const MINUTE_MS = 60_000;
 
 /**
- * Returns what a schedule compacts and when, in minutes. The store is written once a minute, and its revision is the
+ * Returns a [minute, revision] pair for each compaction. The store is written once a minute, so its revision is the
  * minute plus 1.
  */
 function run(schedule: Schedule | null, minutes: number, leadsFrom = 0): [number, number][] {
@@ -20,42 +20,42 @@ function run(schedule: Schedule | null, minutes: number, leadsFrom = 0): [number
   return done;
 }
 
-const made = (options: AutoCompactionOptions) => scheduleOf(options, 0, 1);
+const create = (options: AutoCompactionOptions) => createSchedule(options, 0, 1);
 
 describe('automatic compaction', () => {
-  it('keeps a period: it compacts a short one after each period, and a long one every hour', () => {
-    expect(run(made({ autoCompactionRetention: '30m' }), 100)).toEqual([
+  it('in periodic mode, compacts once per period, or hourly if the period is longer', () => {
+    expect(run(create({ autoCompactionRetention: '30m' }), 100)).toEqual([
       [30, 1],
       [60, 28],
       [90, 58],
     ]);
-    const long = run(made({ autoCompactionRetention: '3' }), 400);
+    const long = run(create({ autoCompactionRetention: '3' }), 400);
     expect(long.map(([minute]) => minute)).toEqual([180, 240, 300, 360]);
     for (const [minute, revision] of long) expect(minute - revision).toBeGreaterThanOrEqual(179);
   });
 
-  it('keeps a number of revisions, and checks every five minutes', () => {
+  it('in revision mode, retains that many revisions and checks every five minutes', () => {
     const options = { autoCompactionMode: 'revision', autoCompactionRetention: '12' } as const;
-    expect(run(made(options), 22)).toEqual([
+    expect(run(create(options), 22)).toEqual([
       [15, 4],
       [20, 9],
     ]);
   });
 
   it('continues under a new leader, because every member knows the recent revisions', () => {
-    expect(run(made({ autoCompactionRetention: '30m' }), 50, 45)[0]).toEqual([45, 13]);
+    expect(run(create({ autoCompactionRetention: '30m' }), 50, 45)[0]).toEqual([45, 13]);
   });
 
   it('accepts etcd’s values, and names invalid ones', () => {
-    expect(made({})).toBeNull();
-    for (const retention of ['0', 0, '0h']) expect(made({ autoCompactionRetention: retention })).toBeNull();
-    expect(made({ autoCompactionRetention: '1h30m' })?.everyMs).toBe(6 * MINUTE_MS);
-    expect(made({ autoCompactionRetention: 1 })?.everyMs).toBe(6 * MINUTE_MS);
-    expect(made({ autoCompactionRetention: '1.5s' })?.everyMs).toBe(150);
+    expect(create({})).toBeNull();
+    for (const retention of ['0', 0, '0h']) expect(create({ autoCompactionRetention: retention })).toBeNull();
+    expect(create({ autoCompactionRetention: '1h30m' })?.everyMs).toBe(6 * MINUTE_MS);
+    expect(create({ autoCompactionRetention: 1 })?.everyMs).toBe(6 * MINUTE_MS);
+    expect(create({ autoCompactionRetention: '1.5s' })?.everyMs).toBe(150);
     for (const retention of ['', 'h', '-1', '5x', '1h 30m', '1e3']) {
-      expect(() => made({ autoCompactionRetention: retention }), retention).toThrow(/^autoCompactionRetention is /);
+      expect(() => create({ autoCompactionRetention: retention }), retention).toThrow(/^autoCompactionRetention is /);
     }
-    expect(() => made({ autoCompactionMode: 'revision', autoCompactionRetention: '30m' })).toThrow(
+    expect(() => create({ autoCompactionMode: 'revision', autoCompactionRetention: '30m' })).toThrow(
       /number of revisions/,
     );
   });

@@ -35,20 +35,20 @@ export interface Schedule {
 export type CompactionHost = Pick<Host<never, never, never, never>, 'options' | 'onClose'>;
 
 /** Returns null if automatic compaction is off. Throws `InvalidOptions`. */
-export function scheduleOf(options: AutoCompactionOptions, nowMs: number, revision: number): Schedule | null {
+export function createSchedule(options: AutoCompactionOptions, nowMs: number, revision: number): Schedule | null {
   const { autoCompactionMode: mode = 'periodic', autoCompactionRetention: retention = 0 } = options;
   const text = String(retention);
   const isNumber = /^\d{1,15}$/.test(text);
   if (mode === 'revision') {
     if (!isNumber)
-      throw invalid(
+      throw invalidOptionsError(
         `autoCompactionRetention is "${text}": with autoCompactionMode "revision" it must be a number of revisions, such as 1000`,
       );
     return Number(text) === 0 ? null : new RevisionSchedule(Number(text));
   }
   const periodMs = isNumber ? Number(text) * HOUR_MS : Math.round(parseDuration(text));
   if (Number.isNaN(periodMs)) {
-    throw invalid(
+    throw invalidOptionsError(
       `autoCompactionRetention is "${text}": it must be a duration such as 30m or 1h30m, or a number of hours`,
     );
   }
@@ -58,7 +58,7 @@ export function scheduleOf(options: AutoCompactionOptions, nowMs: number, revisi
 class RevisionSchedule implements Schedule {
   readonly everyMs = REVISION_CHECK_MS;
   readonly #retention: number;
-  #last = 0;
+  #lastCompacted = 0;
 
   constructor(retention: number) {
     this.#retention = retention;
@@ -66,11 +66,11 @@ class RevisionSchedule implements Schedule {
 
   next(_nowMs: number, revision: number): number | null {
     const oldest = revision - this.#retention;
-    return oldest > 0 && oldest !== this.#last ? oldest : null;
+    return oldest > 0 && oldest !== this.#lastCompacted ? oldest : null;
   }
 
   onCompacted(_nowMs: number, revision: number): void {
-    this.#last = revision;
+    this.#lastCompacted = revision;
   }
 }
 
@@ -80,14 +80,14 @@ class PeriodicSchedule implements Schedule {
   /** Revisions of the store at the last checks, oldest first. */
   readonly #revisions: number[];
   #waitMs: number;
-  #last = 0;
-  #lastMs: number;
+  #lastCompacted = 0;
+  #lastCompactedMs: number;
 
   constructor(periodMs: number, nowMs: number, revision: number) {
     this.everyMs = Math.max(1, Math.floor(Math.min(periodMs, HOUR_MS) / CHECKS_PER_PERIOD));
     this.#periodMs = periodMs;
     this.#waitMs = periodMs;
-    this.#lastMs = nowMs;
+    this.#lastCompactedMs = nowMs;
     this.#revisions = [revision];
   }
 
@@ -95,19 +95,19 @@ class PeriodicSchedule implements Schedule {
     const [oldest = 0] = this.#revisions;
     this.#revisions.push(revision);
     if (this.#revisions.length > Math.floor(this.#periodMs / this.everyMs) + 1) this.#revisions.shift();
-    return nowMs - this.#lastMs >= this.#waitMs && oldest !== this.#last ? oldest : null;
+    return nowMs - this.#lastCompactedMs >= this.#waitMs && oldest !== this.#lastCompacted ? oldest : null;
   }
 
   onCompacted(nowMs: number, revision: number): void {
     this.#waitMs = Math.min(this.#periodMs, HOUR_MS);
-    this.#lastMs = nowMs;
-    this.#last = revision;
+    this.#lastCompactedMs = nowMs;
+    this.#lastCompacted = revision;
   }
 }
 
 /** Throws `InvalidOptions`. */
 export function checkAutoCompaction(options: AutoCompactionOptions): void {
-  scheduleOf(options, 0, 0);
+  createSchedule(options, 0, 0);
 }
 
 /**
@@ -115,8 +115,8 @@ export function checkAutoCompaction(options: AutoCompactionOptions): void {
  * Only the leader compacts.
  */
 export function startAutoCompaction(host: CompactionHost, store: Store, options: AutoCompactionOptions): void {
-  const schedule = scheduleOf(options, performance.now(), store.status().revision);
-  warnOfHistory(host, store, schedule !== null);
+  const schedule = createSchedule(options, performance.now(), store.status().revision);
+  startHistoryWarning(host, store, schedule !== null);
   if (schedule === null) return;
   const closed = new AbortController();
   const timer = setInterval(() => {
@@ -133,7 +133,7 @@ export function startAutoCompaction(host: CompactionHost, store: Store, options:
   });
 }
 
-function warnOfHistory(host: CompactionHost, store: Store, hasRetention: boolean): void {
+function startHistoryWarning(host: CompactionHost, store: Store, hasRetention: boolean): void {
   const { logger } = host.options;
   const closed = new AbortController();
   const warn = (fields: object, message: string): void => logger.warn(fields, message);
@@ -167,6 +167,6 @@ async function compact(
   }
 }
 
-function invalid(why: string): PolderError {
+function invalidOptionsError(why: string): PolderError {
   return new PolderError('InvalidOptions', why);
 }

@@ -9,7 +9,7 @@ import { backupStartBytes } from './response-bytes.ts';
 
 /** The store cannot reuse its pages while a backup is read, so a client that stalls for this long is disconnected. */
 const STALL_MS = 60_000;
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 export class BackupStream implements DuplexHandler {
   readonly #store: Store;
@@ -17,7 +17,7 @@ export class BackupStream implements DuplexHandler {
   #backup: Backup | null = null;
   #bytesLeft = 0;
   /** Resumes a backup that is waiting for its client. */
-  #drained: () => void = () => undefined;
+  #onDrained: () => void = () => undefined;
 
   constructor(store: Store, client: DuplexClient) {
     this.#store = store;
@@ -29,7 +29,7 @@ export class BackupStream implements DuplexHandler {
     try {
       this.#backup = new Backup(this.#store.snapshot());
     } catch (error) {
-      throw storeError(error, NEVER);
+      throw storeError(error, NEVER_ABORTED);
     }
     this.#bytesLeft = this.#store.status().sizeBytes;
     void this.#send(this.#backup);
@@ -40,43 +40,43 @@ export class BackupStream implements DuplexHandler {
   }
 
   onDrain(): void {
-    this.#drained();
+    this.#onDrained();
   }
 
   onClose(): void {
     this.#backup?.close();
     this.#backup = null;
-    this.#drained();
+    this.#onDrained();
   }
 
   async #send(backup: Backup): Promise<void> {
     try {
-      let taken: Promise<void> | null = null;
+      let drained: Promise<void> | null = null;
       while (!backup.isWhole) {
         // Read the next chunk while the client receives the previous one.
         const blob = await backup.read();
-        await taken;
+        await drained;
         if (this.#backup === null) return;
         this.#bytesLeft = backup.isWhole ? 0 : Math.max(1, this.#bytesLeft - blob.length);
-        taken = this.#client.send(backupStartBytes(this.#bytesLeft, blob.length), blob) ? null : this.#drain();
+        drained = this.#client.send(backupStartBytes(this.#bytesLeft, blob.length), blob) ? null : this.#drain();
       }
-      await taken;
+      await drained;
       this.#client.end();
     } catch (error) {
-      this.#client.fail(storeError(error, NEVER));
+      this.#client.fail(storeError(error, NEVER_ABORTED));
     }
   }
 
   /** Resolves when the stream drains or closes. Fails the stream if the client stalls. */
   async #drain(): Promise<void> {
-    const stall = setTimeout(() => this.#client.fail(stalled()), STALL_MS);
+    const stall = setTimeout(() => this.#client.fail(stallError()), STALL_MS);
     await new Promise<void>((resolve) => {
-      this.#drained = resolve;
+      this.#onDrained = resolve;
     });
     clearTimeout(stall);
   }
 }
 
-function stalled(): GrpcError {
+function stallError(): GrpcError {
   return new GrpcError(GrpcCode.deadlineExceeded, `the client read nothing of the backup for ${STALL_MS / 1_000} s`);
 }

@@ -26,7 +26,7 @@ import type { MembershipRequest, NumberedChange } from '../../host/membership/re
 import type { MembershipOperations, Store } from '../../store/store.ts';
 import type { GrpcMethod } from '../grpc/server.ts';
 import { checkPermission, storeError } from './errors.ts';
-import { forRoot, headerOf, unary } from './method.ts';
+import { forRoot, responseHeader, unary } from './method.ts';
 
 /** Tools that promote a learner retry on this message, and give up on any other. */
 const LEARNER_BEHIND = 'etcdserver: can only promote a learner member which is in sync with leader';
@@ -38,17 +38,17 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
   );
   if (membership === null) return [list];
   // etcd omits the revision in responses of this service.
-  const answer = () => ({ header: headerOf(store, 0), members: store.members().map(memberToWire) });
+  const membersResponse = () => ({ header: responseHeader(store, 0), members: store.members().map(memberToWire) });
   const perform = (request: MembershipRequest, signal: AbortSignal): Promise<number> =>
     performChange(membership, request, signal);
   const change = async (type: NumberedChange['type'], id: bigint, signal: AbortSignal) => {
-    await perform({ type: 'change', changes: [{ type, member: numberOf(store, id) }], waits: false }, signal);
-    return answer();
+    await perform({ type: 'change', changes: [{ type, member: findMemberNumber(store, id) }], waits: false }, signal);
+    return membersResponse();
   };
   const changes = [
     unary('/etcdserverpb.Cluster/MemberAdd', MemberAddRequest, MemberAddResponse, async (request, signal) => {
       const member = await memberAdd(store, perform, request, signal);
-      return { ...answer(), member: member === undefined ? undefined : memberToWire(member) };
+      return { ...membersResponse(), member: member === undefined ? undefined : memberToWire(member) };
     }),
     unary('/etcdserverpb.Cluster/MemberRemove', MemberRemoveRequest, MemberRemoveResponse, ({ ID }, signal) =>
       change('remove', ID, signal),
@@ -60,10 +60,10 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       return change('promote', ID, signal);
     }),
     unary('/etcdserverpb.Cluster/MemberUpdate', MemberUpdateRequest, MemberUpdateResponse, async (request, signal) => {
-      const member = numberOf(store, request.ID);
+      const member = findMemberNumber(store, request.ID);
       checkPeerUrlsFree(store, request.peerURLs, member);
-      await perform({ type: 'readdress', member, ...addressOf(store, request.peerURLs) }, signal);
-      return answer();
+      await perform({ type: 'readdress', member, ...parsePeerUrl(store, request.peerURLs) }, signal);
+      return membersResponse();
     }),
     unary('/etcdserverpb.Maintenance/MoveLeader', MoveLeaderRequest, MoveLeaderResponse, async (request, signal) => {
       // etcd's clients find the leader themselves.
@@ -71,7 +71,7 @@ export function clusterMethods(store: Store, membership: MembershipOperations | 
       const target = store.members().find(({ id }) => id === request.targetID);
       if (target === undefined) throw precondition('etcdserver: bad leader transferee');
       await perform({ type: 'transfer', to: target.number }, signal);
-      return { header: headerOf(store, store.status().revision) };
+      return { header: responseHeader(store, store.status().revision) };
     }),
   ];
   return [list, ...changes.map((method) => forRoot(store, method))];
@@ -81,7 +81,7 @@ async function memberList(store: Store, request: MemberListRequest, signal: Abor
   if (request.linearizable) await store.confirm({ signal });
   // Unauthenticated clients do not learn the members' addresses (etcd’s advisory GHSA-q8m4-xhhv-38mg).
   checkPermission(store, FOR_USERS);
-  return { header: headerOf(store, 0), members: store.members().map(memberToWire) };
+  return { header: responseHeader(store, 0), members: store.members().map(memberToWire) };
 }
 
 /**
@@ -96,15 +96,15 @@ async function memberAdd(
 ): Promise<StoreMember | undefined> {
   checkPeerUrlsFree(store, peerURLs, 0);
   const keepsPlaceFor = isLearner ? 'learner' : 'voter';
-  const number = await perform({ type: 'add', ...addressOf(store, peerURLs), keepsPlaceFor }, signal);
-  const added = (): StoreMember | undefined => store.members().find((member) => member.number === number);
+  const number = await perform({ type: 'add', ...parsePeerUrl(store, peerURLs), keepsPlaceFor }, signal);
+  const findAdded = (): StoreMember | undefined => store.members().find((member) => member.number === number);
   // A follower learns of the new member a moment after the leader.
-  while (added() === undefined && !signal.aborted) await new Promise((wake) => setTimeout(wake, 5));
+  while (findAdded() === undefined && !signal.aborted) await new Promise((wake) => setTimeout(wake, 5));
   // A member that has not started yet has no name.
-  if (!isLearner && added()?.name !== '') {
+  if (!isLearner && findAdded()?.name !== '') {
     await perform({ type: 'change', changes: [{ type: 'promote', member: number }], waits: true }, signal);
   }
-  return added();
+  return findAdded();
 }
 
 async function performChange(
@@ -156,8 +156,8 @@ function membershipError(error: unknown, request: MembershipRequest, signal: Abo
   }
 }
 
-function checkPeerUrlsFree(store: Store, urls: readonly string[], by: number): void {
-  const others = store.members().filter(({ number }) => number !== by);
+function checkPeerUrlsFree(store: Store, urls: readonly string[], exceptMember: number): void {
+  const others = store.members().filter(({ number }) => number !== exceptMember);
   if (others.some(({ peerUrls }) => peerUrls.some((url) => urls.includes(url)))) {
     throw precondition('etcdserver: Peer URLs already exists');
   }
@@ -167,7 +167,7 @@ function checkPeerUrlsFree(store: Store, urls: readonly string[], by: number): v
  * Parses a peer URL: as in etcd, only a scheme, a host and a port. Either all peers use TLS or none, so a URL with the
  * other scheme is rejected.
  */
-function addressOf(store: Store, urls: readonly string[]): { host: string; port: number } {
+function parsePeerUrl(store: Store, urls: readonly string[]): { host: string; port: number } {
   const [url = ''] = urls;
   // `URL` leaves out a port that is the default of its scheme.
   const [, scheme = '', port] = /^(https?):\/\/[^/?#@]+:(\d+)$/.exec(url) ?? [];
@@ -178,7 +178,7 @@ function addressOf(store: Store, urls: readonly string[]): { host: string; port:
   return { host: new URL(url).hostname.replace(/^\[|\]$/g, ''), port: Number(port) };
 }
 
-function numberOf(store: Store, id: bigint): number {
+function findMemberNumber(store: Store, id: bigint): number {
   const member = store.members().find((each) => each.id === id);
   if (member === undefined) throw new GrpcError(GrpcCode.notFound, 'etcdserver: member not found');
   return member.number;

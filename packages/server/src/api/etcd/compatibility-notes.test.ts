@@ -1,4 +1,4 @@
-/** The notes from which docs/ETCD.md is generated cover the API that members serve. */
+/** Checks that the notes from which docs/ETCD.md is generated cover the API that members serve. */
 import { fromBinary } from '@bufbuild/protobuf';
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { expect, test } from 'vitest';
@@ -32,7 +32,7 @@ test.each([
   expect(listed.filter((name, index) => listed.indexOf(name) !== index)).toEqual([]);
 });
 
-test('what the notes call absent is absent, and everything else that they name of the API exists', () => {
+test('RPCs noted as absent are not served, and all other noted RPCs and fields exist', () => {
   const absent = namesIn(RPCS.filter(([, verdict]) => verdict === 'absent'));
   expect(absent.filter((name) => served.includes(name))).toEqual([]);
   const present = namesIn(RPCS.filter(([, verdict]) => verdict !== 'absent'));

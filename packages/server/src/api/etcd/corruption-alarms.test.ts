@@ -39,7 +39,7 @@ async function stop(id: number): Promise<void> {
   running.delete(id);
 }
 
-test('a member that stops with a damaged store leaves an alarm that stops nobody, until it is repaired (I7)', async () => {
+test('a stopped member with a damaged store has an alarm that blocks no writes, until its repair (I7)', async () => {
   const { corruption } = start(1);
   expect(start(3, { isDamaged: true }).corruption.reason).toContain('damaged');
   await stop(3);
@@ -60,7 +60,7 @@ test('the alarm of a damaged member ends when the member is replaced (I7)', asyn
   expect(corruption.list()).toEqual([]);
 });
 
-test('a raised alarm reaches a member that was away, and an older program does not disarm it (I6)', async () => {
+test('a raised alarm reaches a member that was down, and an older release does not disarm it (I6)', async () => {
   const { corruption } = start(1);
   corruption.raise(0n);
   running.get(1)?.onFrame(3, 0, utf8(JSON.stringify({ version: Date.now() + 1_000, ids: [] })));
@@ -69,7 +69,7 @@ test('a raised alarm reaches a member that was away, and an older program does n
   expect([late.isRaised, late.corruption.disarm(0n), corruption.stopsWrites]).toEqual([false, true, false]);
 });
 
-test('with PBFT, no member can stop the others by calling the cluster corrupt (I6)', () => {
+test('with PBFT, no member can stop the others by declaring the cluster corrupt (I6)', () => {
   const honest = start(1, { consensus: 'pbft' });
   start(2, { consensus: 'pbft' }).corruption.raise(0n);
   expect(honest.corruption.stopsWrites).toBe(false);

@@ -23,12 +23,12 @@ export class EncodedResponse implements LongResponse {
   #pieces: Uint8Array[];
 
   private constructor(pieces: Uint8Array[], hasWholeFields: boolean) {
-    this.length = lengthOf(pieces);
+    this.length = totalLength(pieces);
     this.hasWholeFields = hasWholeFields;
     this.#pieces = pieces;
   }
 
-  static async #of(encoding: Encoding, hasWholeFields: boolean, signal: AbortSignal): Promise<EncodedResponse> {
+  static async #encodeInSteps(encoding: Encoding, hasWholeFields: boolean, signal: AbortSignal): Promise<EncodedResponse> {
     const pieces = await runInSteps(
       () => {
         const { done, value } = encoding.next();
@@ -39,14 +39,14 @@ export class EncodedResponse implements LongResponse {
     return new EncodedResponse(pieces, hasWholeFields);
   }
 
-  /** Encodes a message that ends with a list. `encode` returns the bytes of some of its items. */
+  /** Encodes a message that ends with a list. `encode` encodes one slice of the list. */
   static ofList<Item>(
     start: Uint8Array,
     items: readonly Item[],
     encode: (items: readonly Item[]) => Uint8Array,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
-    return EncodedResponse.#of(listParts(start, items, encode), true, signal);
+    return EncodedResponse.#encodeInSteps(listParts(start, items, encode), true, signal);
   }
 
   static ofDeletion(
@@ -54,11 +54,11 @@ export class EncodedResponse implements LongResponse {
     header: HeaderFields,
     signal: AbortSignal,
   ): Promise<EncodedResponse> {
-    return EncodedResponse.#of(deletionParts(response, header), true, signal);
+    return EncodedResponse.#encodeInSteps(deletionParts(response, header), true, signal);
   }
 
   static ofTxn(response: TxnResponse, header: HeaderFields, signal: AbortSignal): Promise<EncodedResponse> {
-    return EncodedResponse.#of(txnParts(response, header), false, signal);
+    return EncodedResponse.#encodeInSteps(txnParts(response, header), false, signal);
   }
 
   get heldBytes(): number {
@@ -81,10 +81,10 @@ export function isLong(items: readonly unknown[]): boolean {
 
 /** Whether a transaction's response has so many pairs that it should be encoded in steps. */
 export function hasManyPairs(response: ResponseOp): boolean {
-  return pairsIn(response) > STEP_ITEMS;
+  return countPairs(response) > STEP_ITEMS;
 }
 
-function pairsIn(response: ResponseOp): number {
+function countPairs(response: ResponseOp): number {
   switch (response.type) {
     case 'put':
       return 1;
@@ -93,11 +93,11 @@ function pairsIn(response: ResponseOp): number {
     case 'deleteRange':
       return 1 + response.prevKvs.length;
     case 'txn':
-      return response.responses.reduce((sum, each) => sum + pairsIn(each), 1);
+      return response.responses.reduce((sum, each) => sum + countPairs(each), 1);
   }
 }
 
-function lengthOf(pieces: readonly Uint8Array[]): number {
+function totalLength(pieces: readonly Uint8Array[]): number {
   return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
@@ -119,8 +119,8 @@ function* txnParts({ succeeded, responses }: TxnResponse, header: HeaderFields):
   for (const response of responses) {
     // The field `responses` contains a message whose only field is the response.
     const { field, content } = yield* operationParts(response);
-    const inner = [prefixBytes(field, lengthOf(content)), ...content];
-    parts.push(prefixBytes(3, lengthOf(inner)));
+    const inner = [prefixBytes(field, totalLength(content)), ...content];
+    parts.push(prefixBytes(3, totalLength(inner)));
     for (const part of inner) parts.push(part);
   }
   return parts;

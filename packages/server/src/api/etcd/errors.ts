@@ -15,7 +15,7 @@ export function etcdError(code: KvErrorCode): GrpcError {
   return new GrpcError(grpc, text);
 }
 
-/** Returns etcd's error for an error of the store. Any other error is returned as it is. `signal` is the client's. */
+/** Translates a store error into etcd's error, and returns any other error unchanged. `signal` is the client's. */
 export function storeError(error: unknown, signal: AbortSignal): unknown {
   if (error instanceof KvError) return etcdError(error.reason);
   if (!(error instanceof PolderError)) return error;

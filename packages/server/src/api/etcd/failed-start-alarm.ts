@@ -6,7 +6,7 @@ import { CHANNELS } from '../../base/channels.ts';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import { optionsToRejoin } from '../../host/membership/self-replacement.ts';
 import { type AlarmHost, parseAlarmReport } from './alarm-board.ts';
-import { NONE_RAISED } from './raised-alarms.ts';
+import { NO_ALARMS } from './raised-alarms.ts';
 
 const DAMAGE = [...LOG_DAMAGE, ...STATE_DAMAGE];
 const RETRANSMIT_MS = 100;
@@ -21,13 +21,13 @@ export async function raiseFailedStartAlarm(host: AlarmHost, error: Error): Prom
   if (!(error instanceof PolderError) || !DAMAGE.includes(error.code) || optionsToRejoin(options, error) !== null)
     return;
   const peers = options.members.filter(({ id }) => id !== options.self.id);
-  // Under PBFT, the greeting of a member without a log would let a new member found a second cluster.
+  // Under PBFT, the handshake of a member without a log would let a new member bootstrap a second cluster.
   if (peers.length === 0 || protocolOf(options.consensus).signs) return;
   const confirmed = new Set<number>();
   const network = host.openChannel(CHANNELS.alarms, (from, _, frame) => {
     if (parseAlarmReport(decodeStrictUtf8(frame) ?? '')?.listsYou === true) confirmed.add(from);
   });
-  const news = utf8(JSON.stringify({ ...NONE_RAISED, isDamaged: true }));
+  const news = utf8(JSON.stringify({ ...NO_ALARMS, isDamaged: true }));
   const startMs = performance.now();
   while (!peers.every(({ id }) => confirmed.has(id))) {
     const awaited = host.reachable().filter(({ id }) => !confirmed.has(id));

@@ -4,7 +4,7 @@ import type { Store } from '../../store/store.ts';
 
 /** Fractions of the quota at which the member measures its history, once each. */
 const THRESHOLDS = [0.5, 0.7, 0.9];
-/** A threshold counts again once usage is this far below it, so that regular compactions cause no repeated scans. */
+/** A threshold is re-armed once usage is this far below it, so that regular compactions cause no repeated scans. */
 const HYSTERESIS = 0.1;
 /** Limits of one step of the scan. */
 const STEP_KEYS = 1_000;
@@ -34,11 +34,11 @@ export class HistoryWarning {
   async check(): Promise<void> {
     if (this.#isScanning) return;
     const { sizeBytes, quotaBytes, revision } = this.#store.status();
-    const levelAt = (share: number): number => THRESHOLDS.filter((threshold) => share >= threshold).length;
-    const share = sizeBytes / quotaBytes;
-    this.#level = Math.min(this.#level, levelAt(share + HYSTERESIS));
-    if (levelAt(share) <= this.#level) return;
-    this.#level = levelAt(share);
+    const levelAt = (fraction: number): number => THRESHOLDS.filter((threshold) => fraction >= threshold).length;
+    const fraction = sizeBytes / quotaBytes;
+    this.#level = Math.min(this.#level, levelAt(fraction + HYSTERESIS));
+    if (levelAt(fraction) <= this.#level) return;
+    this.#level = levelAt(fraction);
     this.#isScanning = true;
     const currentBytes = await this.#measureCurrentKeys(sizeBytes / 2).finally(() => {
       this.#isScanning = false;
@@ -50,12 +50,15 @@ export class HistoryWarning {
       : 'set --auto-compaction-retention, for example to 1h';
     this.#options.warn(
       { sizeBytes, historyBytes, quotaBytes },
-      `the data takes ${percent(share)} of the quota, and ${percent(historyBytes / sizeBytes)} of it is history; ` +
+      `the data takes ${percent(fraction)} of the quota, and ${percent(historyBytes / sizeBytes)} of it is history; ` +
         `writes fail once the quota is full: run "polder compact ${revision}" now, and ${retention}`,
     );
   }
 
-  /** Sums the current keys and values, and stops early at `maxBytes`. The store counts only all versions together. */
+  /**
+   * Sums the sizes of current keys and values, stopping early at `maxBytes`. The store itself tracks only the total of
+   * all versions.
+   */
   async #measureCurrentKeys(maxBytes: number): Promise<number> {
     const { current, past } = this.#store.versions();
     let from: Uint8Array | null = new Uint8Array(0);
@@ -86,6 +89,6 @@ export class HistoryWarning {
   }
 }
 
-function percent(share: number): string {
-  return `${Math.floor(100 * share)} %`;
+function percent(fraction: number): string {
+  return `${Math.floor(100 * fraction)} %`;
 }

@@ -17,24 +17,24 @@ import type { DuplexClient, DuplexHandler, GrpcMethod } from '../grpc/server.ts'
 import { storeError } from './errors.ts';
 import { executeRequest } from './execute-request.ts';
 import { clamp } from './from-wire.ts';
-import { decode, headerOf, unary } from './method.ts';
+import { decode, responseHeader, unary } from './method.ts';
 
 /**
  * Maximum requests in flight per stream. A client may renew many leases together on one stream, so further requests get
  * backpressure. Rejecting one would end the stream, and with it all of the client's leases.
  */
-const KEEP_ALIVES_MAX = 10_000;
+const MAX_KEEP_ALIVES = 10_000;
 
 export function leaseMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
   return [
     unary('/etcdserverpb.Lease/LeaseGrant', LeaseGrantRequest, LeaseGrantResponse, async ({ ID, TTL }, signal) => {
       const request = leases.grantRequest(ID, clamp(TTL));
       const { header, lease } = await executeRequest(store, request, 'leaseGrant', signal);
-      return { header: headerOf(store, header.revision), ID: lease.id, TTL: BigInt(lease.ttlSeconds), error: '' };
+      return { header: responseHeader(store, header.revision), ID: lease.id, TTL: BigInt(lease.ttlSeconds), error: '' };
     }),
     unary('/etcdserverpb.Lease/LeaseRevoke', LeaseRevokeRequest, LeaseRevokeResponse, async ({ ID: id }, signal) => {
       const { header } = await executeRequest(store, { type: 'leaseRevoke', id }, 'leaseRevoke', signal);
-      return { header: headerOf(store, header.revision) };
+      return { header: responseHeader(store, header.revision) };
     }),
     unary(
       '/etcdserverpb.Lease/LeaseTimeToLive',
@@ -49,7 +49,7 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
       LeaseLeasesResponse,
       async (_, signal) => {
         const found = await executeRequest(store, { type: 'leaseList' }, 'leaseList', signal);
-        return { header: headerOf(store, found.header.revision), leases: found.leases.map(({ id: ID }) => ({ ID })) };
+        return { header: responseHeader(store, found.header.revision), leases: found.leases.map(({ id: ID }) => ({ ID })) };
       },
       'leases',
     ),
@@ -76,7 +76,7 @@ async function timeToLive(
     );
     const TTL = BigInt(await leases.remainingSeconds(id, { signal }));
     return {
-      header: headerOf(store, header.revision),
+      header: responseHeader(store, header.revision),
       ID: id,
       TTL,
       grantedTTL: BigInt(lease.ttlSeconds),
@@ -84,7 +84,7 @@ async function timeToLive(
     };
   } catch (error) {
     if (!(error instanceof GrpcError) || error.code !== GrpcCode.notFound) throw error;
-    return { header: headerOf(store, store.status().revision), ID: id, TTL: -1n, grantedTTL: 0n, keys: [] };
+    return { header: responseHeader(store, store.status().revision), ID: id, TTL: -1n, grantedTTL: 0n, keys: [] };
   }
 }
 
@@ -94,8 +94,8 @@ class KeepAliveStream implements DuplexHandler {
   readonly #leases: LeaseOperations;
   readonly #client: DuplexClient;
   readonly #closed = new AbortController();
-  #waiting = 0;
-  #isLast = false;
+  #inFlight = 0;
+  #isHalfClosed = false;
 
   constructor(store: Store, leases: LeaseOperations, client: DuplexClient) {
     this.#store = store;
@@ -105,15 +105,15 @@ class KeepAliveStream implements DuplexHandler {
 
   onMessage(message: Uint8Array): void {
     const { ID } = decode(LeaseKeepAliveRequest, message);
-    this.#waiting++;
-    if (this.#waiting >= KEEP_ALIVES_MAX) this.#client.receive?.(false);
+    this.#inFlight++;
+    if (this.#inFlight >= MAX_KEEP_ALIVES) this.#client.receive?.(false);
     void this.#renew(ID);
   }
 
   /** Some clients send one request and close their side immediately. */
   onEnd(): void {
-    this.#isLast = true;
-    if (this.#waiting === 0) this.#client.end();
+    this.#isHalfClosed = true;
+    if (this.#inFlight === 0) this.#client.end();
   }
 
   onClose(): void {
@@ -124,14 +124,14 @@ class KeepAliveStream implements DuplexHandler {
     const { signal } = this.#closed;
     try {
       const TTL = BigInt(await this.#leases.keepAlive(ID, { signal }));
-      const header = headerOf(this.#store, this.#store.status().revision);
+      const header = responseHeader(this.#store, this.#store.status().revision);
       this.#client.send(LeaseKeepAliveResponse.encode({ header, ID, TTL }).finish());
     } catch (error) {
       if (!signal.aborted) this.#client.fail(storeError(error, signal));
     } finally {
-      this.#waiting--;
-      if (this.#waiting === KEEP_ALIVES_MAX - 1) this.#client.receive?.(true);
-      if (this.#isLast && this.#waiting === 0) this.#client.end();
+      this.#inFlight--;
+      if (this.#inFlight === MAX_KEEP_ALIVES - 1) this.#client.receive?.(true);
+      if (this.#isHalfClosed && this.#inFlight === 0) this.#client.end();
     }
   }
 }

@@ -12,23 +12,23 @@ const leases: LeaseOperations = {
   keepAlive: async () => 0,
   remainingSeconds: async () => 0,
 };
-const impatient = new AbortController();
+const cancellation = new AbortController();
 
 /** Executes a proposal even if its client has gone, like a real member. */
 class SlowStore extends MemoryStore {
   override async propose(request: KvRequest, { signal }: ProposeOptions = {}): Promise<StoreResponse> {
-    const answer = await super.propose(request);
-    if (request.type !== 'leaseGrant') impatient.abort();
+    const response = await super.propose(request);
+    if (request.type !== 'leaseGrant') cancellation.abort();
     signal?.throwIfAborted();
-    return answer;
+    return response;
   }
 }
 
-it('a client that gives up while it joins the queue does not stay in it', async () => {
+it('a client that cancels while it joins the queue does not stay in it', async () => {
   const store = new SlowStore();
   await store.propose({ type: 'leaseGrant', id: LEASE, ttlSeconds: 60 });
-  const turn = new LockQueue(store, leases).acquire(utf8('door'), LEASE, utf8(''), impatient.signal);
-  await expect(turn).rejects.toThrow();
+  const acquisition = new LockQueue(store, leases).acquire(utf8('door'), LEASE, utf8(''), cancellation.signal);
+  await expect(acquisition).rejects.toThrow();
   const { result } = await store.read({ type: 'range', key: utf8('door/7') }, { serializable: true });
   expect(result).toMatchObject({ response: { count: 0 } });
 });

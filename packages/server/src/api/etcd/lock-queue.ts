@@ -33,7 +33,7 @@ interface QueuedWaiter extends Waiter {
   readonly requestRevision: number;
 }
 
-/** TTL of the lease for clients that bring none. */
+/** TTL of the lease that is granted to clients without one. */
 const TTL_SECONDS = 60;
 const LEAVE_TIMEOUT_MS = 5_000;
 /** A signal for steps that must not be cancelled. */
@@ -59,7 +59,7 @@ export class LockQueue {
       const { kvs } = await executeRequest(this.#store, { type: 'range', key: waiter.key }, 'range', signal);
       return kvs[0]?.createRevision === waiter.createRevision ? waiter : null;
     } catch (error) {
-      await this.#giveUp(waiter).catch(() => undefined);
+      await this.#abandon(waiter).catch(() => undefined);
       throw error;
     }
   }
@@ -71,11 +71,11 @@ export class LockQueue {
     signal: AbortSignal,
   ): Promise<boolean> {
     const put: RequestOp = { type: 'put', key, value, lease };
-    return (await this.#if(createdAt(key, createRevision), put, signal)).succeeded;
+    return (await this.#executeIf(createdAt(key, createRevision), put, signal)).succeeded;
   }
 
   async leave({ key, createRevision }: Pick<Waiter, 'key' | 'createRevision'>, signal: AbortSignal): Promise<void> {
-    await this.#if(createdAt(key, createRevision), { type: 'deleteRange', key }, signal);
+    await this.#executeIf(createdAt(key, createRevision), { type: 'deleteRange', key }, signal);
   }
 
   /** Returns the first waiter's key, or null if the queue is empty, and the revision at which this was read. */
@@ -83,14 +83,14 @@ export class LockQueue {
     name: Uint8Array,
     signal: AbortSignal,
   ): Promise<{ readonly kv: KeyValue | null; readonly revision: number }> {
-    const request: RangeRequest = { ...rangeOf(name), sortTarget: 'create', sortOrder: 'ascend', limit: 1 };
+    const request: RangeRequest = { ...queueRange(name), sortTarget: 'create', sortOrder: 'ascend', limit: 1 };
     const { kvs, header } = await executeRequest(this.#store, request, 'range', signal);
     return { kv: kvs[0] ?? null, revision: header.revision };
   }
 
-  /** Resolves once the queue has changed after that revision. */
+  /** Resolves once the queue has changed after `revision`. */
   async waitForChange(name: Uint8Array, revision: number, signal: AbortSignal): Promise<void> {
-    const { key, rangeEnd } = rangeOf(name);
+    const { key, rangeEnd } = queueRange(name);
     await this.#waitForEvent({ from: key, to: rangeEnd }, revision, signal);
   }
 
@@ -100,7 +100,7 @@ export class LockQueue {
    */
   async #join(name: Uint8Array, given: LeaseId, value: Uint8Array): Promise<QueuedWaiter> {
     const lease = given === NO_LEASE ? await this.#grant() : given;
-    const key = concatBytes(rangeOf(name).key, utf8(BigInt.asUintN(64, lease).toString(16)));
+    const key = concatBytes(queueRange(name).key, utf8(BigInt.asUintN(64, lease).toString(16)));
     const put: PutRequest = { type: 'put', key, value, lease, prevKv: true };
     const { header, prevKv } = await executeRequest(this.#store, put, 'put', NEVER_ABORTED);
     return {
@@ -113,9 +113,9 @@ export class LockQueue {
   }
 
   /** Deletes the waiter's key, unless the same lease has requested the lock again since. */
-  async #giveUp({ key, requestRevision: askedAt }: QueuedWaiter): Promise<void> {
-    const isLast: Compare = { key, target: 'mod', result: 'equal', modRevision: askedAt };
-    await this.#if(isLast, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
+  async #abandon({ key, requestRevision: modRevision }: QueuedWaiter): Promise<void> {
+    const isLatestRequest: Compare = { key, target: 'mod', result: 'equal', modRevision };
+    await this.#executeIf(isLatestRequest, { type: 'deleteRange', key }, AbortSignal.timeout(LEAVE_TIMEOUT_MS));
   }
 
   async #grant(): Promise<LeaseId> {
@@ -132,7 +132,7 @@ export class LockQueue {
       maxCreateRevision: createRevision - 1,
     } as const;
     for (;;) {
-      const { kvs, header } = await executeRequest(this.#store, { ...rangeOf(name), ...before }, 'range', signal);
+      const { kvs, header } = await executeRequest(this.#store, { ...queueRange(name), ...before }, 'range', signal);
       const [last] = kvs;
       if (last === undefined) return;
       const keys = { from: last.key, to: upperBound(last.key, undefined) };
@@ -158,7 +158,7 @@ export class LockQueue {
     }
   }
 
-  #if(compare: Compare, then: RequestOp, signal: AbortSignal): Promise<TxnResponse> {
+  #executeIf(compare: Compare, then: RequestOp, signal: AbortSignal): Promise<TxnResponse> {
     return executeRequest(
       this.#store,
       { type: 'txn', compare: [compare], success: [then], failure: [] },
@@ -172,7 +172,7 @@ function createdAt(key: Uint8Array, createRevision: number): Compare {
   return { key, target: 'create', result: 'equal', createRevision };
 }
 
-function rangeOf(name: Uint8Array): { type: 'range'; key: Uint8Array; rangeEnd: Uint8Array } {
+function queueRange(name: Uint8Array): { type: 'range'; key: Uint8Array; rangeEnd: Uint8Array } {
   // The range of all keys that begin with the name and a slash.
   return { type: 'range', key: concatBytes(name, utf8('/')), rangeEnd: concatBytes(name, utf8('0')) };
 }

@@ -25,7 +25,7 @@ const [A, B, C] = [0xan, 0xbn, 0xcn];
 
 let member: Member;
 let client: GrpcClient;
-let observer: Observing | undefined;
+let observer: ElectionClient | undefined;
 
 beforeAll(async () => {
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
@@ -49,7 +49,7 @@ function unlock(key: Uint8Array): Promise<Uint8Array> {
   return client.call('/v3lockpb.Lock/Unlock', UnlockRequest.encode({ key }).finish(), { timeoutMs });
 }
 
-async function queued(name: string, count: number): Promise<void> {
+async function waitForQueueLength(name: string, count: number): Promise<void> {
   while ((await member.range({ prefix: `${name}/` }, { countOnly: true })).count !== count);
 }
 
@@ -58,15 +58,15 @@ describe('etcd’s Lock service', () => {
     const order: string[] = [];
     const first = await lock('door', A);
     expect(text(first)).toBe('door/a');
-    const waiting = async (lease: bigint, who: string): Promise<Uint8Array> => {
+    const lockAndRecord = async (lease: bigint, who: string): Promise<Uint8Array> => {
       const key = await lock('door', lease);
       order.push(who);
       return key;
     };
-    const second = waiting(B, 'b');
-    await queued('door', 2);
-    const third = waiting(C, 'c');
-    await queued('door', 3);
+    const second = lockAndRecord(B, 'b');
+    await waitForQueueLength('door', 2);
+    const third = lockAndRecord(C, 'c');
+    await waitForQueueLength('door', 3);
     expect(order).toEqual([]);
     await unlock(first);
     await unlock(await second);
@@ -74,27 +74,27 @@ describe('etcd’s Lock service', () => {
     expect(order).toEqual(['b', 'c']);
   });
 
-  it('removes clients that give up, and releases the lock when its lease ends', async () => {
+  it('removes clients that cancel, and releases the lock when its lease ends', async () => {
     const lease = await member.grantLease({ ttlSeconds: 100 });
     await lock('gate', lease.id);
     const controller = new AbortController();
     const impatient = lock('gate', B, controller.signal);
-    await queued('gate', 2);
+    await waitForQueueLength('gate', 2);
     const patient = lock('gate', C);
-    await queued('gate', 3);
+    await waitForQueueLength('gate', 3);
     controller.abort();
     await expect(impatient).rejects.toMatchObject({ code: 1 });
-    await queued('gate', 2);
+    await waitForQueueLength('gate', 2);
     await lease.close();
     expect(text(await patient)).toBe('gate/c');
     await unlock(await patient);
   });
 
-  it('keeps the place of a client whose second request arrives before its first one gives up', async () => {
+  it('keeps a client’s position if its retry arrives before its first request is cancelled', async () => {
     const first = await lock('hatch', A);
     const controller = new AbortController();
     const attempt = lock('hatch', B, controller.signal);
-    await queued('hatch', 2);
+    await waitForQueueLength('hatch', 2);
     const again = lock('hatch', B);
     while ((await member.get('hatch/b'))?.version !== 2);
     const { appliedIndex } = member.status();
@@ -119,15 +119,15 @@ describe('etcd’s Lock service', () => {
 
 async function campaign(lease: bigint, value: string): Promise<LeaderKey> {
   const request = CampaignRequest.encode({ name: utf8('mayor'), lease, value: utf8(value) }).finish();
-  const answer = CampaignResponse.decode(await client.call('/v3electionpb.Election/Campaign', request, { timeoutMs }));
-  if (answer.leader === undefined) throw new Error('who has won gets a key');
-  return answer.leader;
+  const response = CampaignResponse.decode(await client.call('/v3electionpb.Election/Campaign', request, { timeoutMs }));
+  if (response.leader === undefined) throw new Error('who has won gets a key');
+  return response.leader;
 }
 
 async function leader(): Promise<string> {
   const request = LeaderRequest.encode({ name: utf8('mayor') }).finish();
-  const answer = LeaderResponse.decode(await client.call('/v3electionpb.Election/Leader', request, { timeoutMs }));
-  return text(answer.kv?.value ?? utf8('nobody'));
+  const response = LeaderResponse.decode(await client.call('/v3electionpb.Election/Leader', request, { timeoutMs }));
+  return text(response.kv?.value ?? utf8('nobody'));
 }
 
 function proclaim(by: LeaderKey | undefined, value: string): Promise<Uint8Array> {
@@ -135,17 +135,17 @@ function proclaim(by: LeaderKey | undefined, value: string): Promise<Uint8Array>
   return client.call('/v3electionpb.Election/Proclaim', request, { timeoutMs });
 }
 
-/** Uses a client that other people have written. */
-function observed(): ClientReadableStream<{ kv: { value: Buffer } }> {
+/** Observes the election with a third-party gRPC client. */
+function observeElection(): ClientReadableStream<{ kv: { value: Buffer } }> {
   const options = { includeDirs: [PROTOS], keepCase: true };
   const { v3electionpb } = loadPackageDefinition(loadSync('v3electionpb/v3election.proto', options)) as never as {
-    v3electionpb: { Election: new (address: string, credentials: unknown) => Observing };
+    v3electionpb: { Election: new (address: string, credentials: unknown) => ElectionClient };
   };
   observer = new v3electionpb.Election(new URL(member.clientUrl ?? '').host, credentials.createInsecure());
   return observer.observe({ name: utf8('mayor') });
 }
 
-interface Observing {
+interface ElectionClient {
   observe(request: object): ClientReadableStream<{ kv: { value: Buffer } }>;
   close(): void;
 }
@@ -153,24 +153,24 @@ interface Observing {
 describe('etcd’s Election service', () => {
   it('has one leader at a time, which can change its value and resign', async () => {
     await expect(leader()).rejects.toMatchObject({ code: 2, message: 'election: no leader' });
-    const news = on(observed(), 'data');
-    const said = async (): Promise<string> => {
-      const [answer] = (await news.next()).value as [{ kv: { value: Buffer } }];
-      return String(answer.kv.value);
+    const updates = on(observeElection(), 'data');
+    const nextValue = async (): Promise<string> => {
+      const [response] = (await updates.next()).value as [{ kv: { value: Buffer } }];
+      return String(response.kv.value);
     };
     const first = await campaign(A, 'a');
-    expect(await said()).toBe('a');
+    expect(await nextValue()).toBe('a');
     const next = campaign(B, 'b');
-    await queued('mayor', 2);
+    await waitForQueueLength('mayor', 2);
     expect(await leader()).toBe('a');
     await proclaim(first, 'a, still');
     expect(await leader()).toBe('a, still');
-    expect(await said()).toBe('a, still');
+    expect(await nextValue()).toBe('a, still');
     const resignation = ResignRequest.encode({ leader: first }).finish();
     await client.call('/v3electionpb.Election/Resign', resignation, { timeoutMs });
     const second = await next;
     expect(await leader()).toBe('b');
-    expect(await said()).toBe('b');
+    expect(await nextValue()).toBe('b');
     await expect(proclaim(first, 'a')).rejects.toMatchObject({ code: 2, message: 'election: not leader' });
     await expect(proclaim(undefined, '')).rejects.toMatchObject({ message: '"leader" field must be provided' });
     expect(await campaign(B, 'b, again')).toEqual(second);

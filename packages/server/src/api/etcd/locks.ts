@@ -21,17 +21,17 @@ import { type ResponseStream, serverStream } from '../grpc/server-stream.ts';
 import { executeRequest } from './execute-request.ts';
 import { clamp } from './from-wire.ts';
 import { LockQueue, type Waiter } from './lock-queue.ts';
-import { decode, headerOf, unary } from './method.ts';
+import { decode, responseHeader, unary } from './method.ts';
 import { keyValue } from './to-wire.ts';
 
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 export function lockMethods(store: Store, leases: LeaseOperations): [string, GrpcMethod][] {
   const queue = new LockQueue(store, leases);
-  const header = (): ResponseHeader => headerOf(store, store.status().revision);
+  const header = (): ResponseHeader => responseHeader(store, store.status().revision);
   return [
     unary('/v3lockpb.Lock/Lock', LockRequest, LockResponse, async ({ name, lease }, signal) => {
-      const waiter = await queue.acquire(name, lease, NOTHING, signal).catch(rethrowWithoutCode);
+      const waiter = await queue.acquire(name, lease, EMPTY, signal).catch(rethrowWithoutCode);
       if (waiter === null) throw lockError('mutex: session is expired');
       return { header: header(), key: waiter.key };
     }),
@@ -46,7 +46,7 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
       return { header: header(), leader: { name, key, rev: BigInt(createRevision), lease } };
     }),
     unary('/v3electionpb.Election/Proclaim', ProclaimRequest, ProclaimResponse, async ({ leader, value }, signal) => {
-      if (!(await queue.setValue(waiterOf(leader), value, signal))) throw lockError('election: not leader');
+      if (!(await queue.setValue(toWaiter(leader), value, signal))) throw lockError('election: not leader');
       return { header: header() };
     }),
     unary('/v3electionpb.Election/Leader', LeaderRequest, LeaderResponse, async ({ name }, signal) => {
@@ -56,7 +56,7 @@ export function lockMethods(store: Store, leases: LeaseOperations): [string, Grp
     }),
     ['/v3electionpb.Election/Observe', serverStream((...call) => observe(queue, header, ...call))],
     unary('/v3electionpb.Election/Resign', ResignRequest, ResignResponse, async ({ leader }, signal) => {
-      await queue.leave(waiterOf(leader), signal);
+      await queue.leave(toWaiter(leader), signal);
       return { header: header() };
     }),
   ];
@@ -81,7 +81,7 @@ async function observe(
   }
 }
 
-function waiterOf(leader: LeaderKey | undefined): Omit<Waiter, 'name'> {
+function toWaiter(leader: LeaderKey | undefined): Omit<Waiter, 'name'> {
   if (leader === undefined) throw lockError('"leader" field must be provided');
   return { key: leader.key, createRevision: clamp(leader.rev), lease: leader.lease ?? NO_LEASE };
 }

@@ -1,4 +1,4 @@
-/** Responses with more than a thousand items have an encoder of their own. The generated decoders are the oracle. */
+/** Responses with more than a thousand items use a separate encoder. The generated decoders are the oracle. */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
 import { text, utf8 } from '@polder/core';
@@ -48,7 +48,7 @@ test('a lease lists all of its keys after its other fields', async () => {
   expect([ID, grantedTTL, keys.map((key) => text(key))]).toEqual([LEASE, 3_600n, KEYS]);
 });
 
-test('a transaction has the previous value of a put beside a long range, also as JSON', async () => {
+test('a transaction returns both a put’s previous value and a long range, also as JSON', async () => {
   const [key, value, from, to] = ['k0000', 'new', 'k', 'l'].map((each) => btoa(each));
   const success = [{ request_put: { key, value, prev_kv: true } }, { request_range: { key: from, range_end: to } }];
   const response = await fetch(`${member.clientUrl}/v3/kv/txn`, { method: 'POST', body: JSON.stringify({ success }) });

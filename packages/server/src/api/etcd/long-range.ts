@@ -12,24 +12,24 @@ import { etcdError, storeError } from './errors.ts';
 import { type HeaderFields, headerBytes, pairsBytes, pairsSize, rangeEndBytes } from './response-bytes.ts';
 
 /** Maximum size of the encoded pairs that this process buffers for all clients together. */
-const MAX_KEPT_BYTES = 64 * 1024 * 1024;
+const MAX_BUFFERED_BYTES = 64 * 1024 * 1024;
 /** gRPC has 32 bits for a message's length. */
 const MAX_LENGTH = 2 ** 32 - 1;
 
-/** Number of the field in etcd's response. */
-const PAIRS = 2;
+/** Field number of `RangeResponse.kvs`. */
+const KVS_FIELD = 2;
 /** Time limit for the second pass, during which the store cannot reuse its pages. */
 const MAX_SENDING_MS = 10 * 60_000;
 const NO_PAIRS: readonly KeyValue[] = [];
 
-let keptBytes = 0;
+let bufferedBytes = 0;
 
 export class LongRangeResponse implements LongResponse {
   /** The range, or null once it is closed. */
   #range: LongRange | null;
   readonly #signal: AbortSignal;
-  readonly #maxKeptBytes: number;
-  readonly #kept: Uint8Array[] = [];
+  readonly #maxBufferedBytes: number;
+  readonly #buffered: Uint8Array[] = [];
   /** The pairs of the second pass, or null if everything is buffered. */
   #secondPass: PairStream | null = null;
   #end: Uint8Array | null = null;
@@ -38,10 +38,10 @@ export class LongRangeResponse implements LongResponse {
   length = 0;
   readonly hasWholeFields = true;
 
-  private constructor(range: LongRange, signal: AbortSignal, maxKeptBytes: number) {
+  private constructor(range: LongRange, signal: AbortSignal, maxBufferedBytes: number) {
     this.#range = range;
     this.#signal = signal;
-    this.#maxKeptBytes = maxKeptBytes;
+    this.#maxBufferedBytes = maxBufferedBytes;
   }
 
   /** Resolves when the length is known. Closes the range if that fails. */
@@ -49,66 +49,66 @@ export class LongRangeResponse implements LongResponse {
     range: LongRange,
     header: HeaderFields,
     signal: AbortSignal,
-    maxKeptBytes = MAX_KEPT_BYTES,
+    maxBufferedBytes = MAX_BUFFERED_BYTES,
   ): Promise<LongRangeResponse> {
-    const answer = new LongRangeResponse(range, signal, maxKeptBytes);
-    const measure = () => runInSteps(() => answer.#measure(range), { signal });
+    const response = new LongRangeResponse(range, signal, maxBufferedBytes);
+    const measure = () => runInSteps(() => response.#measure(range), { signal });
     try {
-      answer.#keep(headerBytes(header));
+      response.#buffer(headerBytes(header));
       const { problem, ...outcome } = await (range.isSorted ? runExclusively(measure) : measure());
-      if (problem !== null || answer.length > MAX_LENGTH) throw etcdError(problem ?? 'requestTooLarge');
-      answer.#end = rangeEndBytes(outcome);
-      answer.length += answer.#end.length;
-      answer.#measuredMs = performance.now();
-      if (answer.#secondPass === null) answer.#closeRange();
-      return answer;
+      if (problem !== null || response.length > MAX_LENGTH) throw etcdError(problem ?? 'requestTooLarge');
+      response.#end = rangeEndBytes(outcome);
+      response.length += response.#end.length;
+      response.#measuredMs = performance.now();
+      if (response.#secondPass === null) response.#closeRange();
+      return response;
     } catch (error) {
-      answer.close();
+      response.close();
       throw error;
     }
   }
 
-  /** Reads some more pairs, to know their size. Returns null until the range ends. */
+  /** Reads the next batch of pairs to measure its size. Returns null until the range ends. */
   #measure(range: LongRange): LongRange['outcome'] | null {
-    if (this.#secondPass === null && keptBytes >= this.#maxKeptBytes) this.#secondPass = range.again();
+    if (this.#secondPass === null && bufferedBytes >= this.#maxBufferedBytes) this.#secondPass = range.again();
     const pairs = range.next();
-    if (this.#secondPass === null) this.#keep(pairsBytes(PAIRS, pairs));
+    if (this.#secondPass === null) this.#buffer(pairsBytes(KVS_FIELD, pairs));
     else this.length += pairsSize(pairs);
     return range.isDone ? range.outcome : null;
   }
 
-  #keep(bytes: Uint8Array): void {
+  #buffer(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#kept.push(bytes);
+    this.#buffered.push(bytes);
     this.length += bytes.length;
-    keptBytes += bytes.length;
+    bufferedBytes += bytes.length;
   }
 
   get heldBytes(): number {
-    return lengthOf(this.#kept);
+    return totalLength(this.#buffered);
   }
 
   async next(): Promise<Uint8Array | null> {
-    const kept = this.#kept.shift();
-    if (kept !== undefined) {
-      keptBytes -= kept.length;
-      return kept;
+    const piece = this.#buffered.shift();
+    if (piece !== undefined) {
+      bufferedBytes -= piece.length;
+      return piece;
     }
     const pairs = await this.#readSecondPass();
-    if (pairs.length > 0) return pairsBytes(PAIRS, pairs);
+    if (pairs.length > 0) return pairsBytes(KVS_FIELD, pairs);
     const end = this.#end;
     this.#end = null;
     return end;
   }
 
-  /** Resolves with no pairs at the end. */
+  /** Reads the next batch of the second pass. Resolves with an empty list at the end. */
   async #readSecondPass(): Promise<readonly KeyValue[]> {
-    const again = this.#secondPass;
-    if (again === null || again.isDone) return NO_PAIRS;
+    const secondPass = this.#secondPass;
+    if (secondPass === null || secondPass.isDone) return NO_PAIRS;
     checkSendingTime(this.#measuredMs);
     return runInSteps(() => {
-      const pairs = this.#isClosed ? NO_PAIRS : again.next();
-      return pairs.length > 0 || this.#isClosed || again.isDone ? pairs : null;
+      const pairs = this.#isClosed ? NO_PAIRS : secondPass.next();
+      return pairs.length > 0 || this.#isClosed || secondPass.isDone ? pairs : null;
     }).catch((error: unknown) => {
       throw storeError(error, this.#signal);
     });
@@ -117,8 +117,8 @@ export class LongRangeResponse implements LongResponse {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    keptBytes -= lengthOf(this.#kept);
-    this.#kept.length = 0;
+    bufferedBytes -= totalLength(this.#buffered);
+    this.#buffered.length = 0;
     this.#closeRange();
   }
 
@@ -129,7 +129,7 @@ export class LongRangeResponse implements LongResponse {
   }
 }
 
-function lengthOf(pieces: readonly Uint8Array[]): number {
+function totalLength(pieces: readonly Uint8Array[]): number {
   return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 

@@ -12,18 +12,18 @@ import { type ClientListener, startClientListener } from '../http/listener.ts';
 import { LongRangeResponse } from './long-range.ts';
 import { rangeResponseBytes } from './response-bytes.ts';
 
-/** More than a member reads, or encodes, in one go. */
+/** More keys than a member reads or encodes in one step. */
 const KEYS = 5_000;
 const ALL = { key: utf8('\0'), rangeEnd: utf8('\0') };
 const READ: RangeRequest = { type: 'range', ...ALL };
 const HEADER = { clusterId: 1n, memberId: 2n, revision: KEYS / 100 + 1, term: 3 };
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 
 let store: MemoryStore;
 let listener: ClientListener;
 let client: GrpcClient;
-/** Views of the store that have not been closed. */
-let open: number;
+/** Number of open views of the store. */
+let openViews: number;
 let onOpen: () => void;
 
 beforeEach(async () => {
@@ -37,15 +37,15 @@ beforeEach(async () => {
       failure: [],
     });
   }
-  open = 0;
+  openViews = 0;
   onOpen = () => undefined;
   const { versions } = store.machine;
   const view = versions.view.bind(versions);
   vi.spyOn(versions, 'view').mockImplementation(() => {
     const opened = view();
-    open++;
+    openViews++;
     onOpen();
-    vi.spyOn(opened.current, 'close').mockImplementation(() => void open--);
+    vi.spyOn(opened.current, 'close').mockImplementation(() => void openViews--);
     return opened;
   });
   const onBug = (error: unknown): never => {
@@ -60,19 +60,19 @@ afterEach(async () => {
   await listener.close();
 });
 
-function call<Request extends object>(method: string, codec: rpc.MessageFns<Request>, fields: object, signal = NEVER) {
+function call<Request extends object>(method: string, codec: rpc.MessageFns<Request>, fields: object, signal = NEVER_ABORTED) {
   const message = codec.encode({ ...codec.decode(new Uint8Array(0)), ...fields }).finish();
   return client.call(`/etcdserverpb.KV/${method}`, message, { timeoutMs: 30_000, signal });
 }
 
-async function pieces(answer: LongResponse): Promise<Uint8Array> {
+async function readAll(answer: LongResponse): Promise<Uint8Array> {
   const all: Uint8Array[] = [];
   for (let piece = await answer.next(); piece !== null; piece = await answer.next()) all.push(piece);
   answer.close();
   return new Uint8Array(Buffer.concat(all));
 }
 
-function begin(request: RangeRequest) {
+function openLongRange(request: RangeRequest) {
   const range = store.machine.read(request);
   if (range.type !== 'long') throw new Error('the range is long');
   return range;
@@ -84,19 +84,19 @@ describe('a long range', () => {
     ['nothing is kept, so it is read again', 0, {}],
     ['a part of it is kept', 40_000, { keysOnly: true }],
     ['it is sorted', 0, { sortTarget: 'value', sortOrder: 'descend' }],
-  ] as const)('has the same bytes as a short one would, if %s', async (_, maxKeptBytes, more) => {
+  ] as const)('has the same bytes as a short one would, if %s', async (_, maxBufferedBytes, more) => {
     const request = { ...READ, ...more };
-    const answer = await LongRangeResponse.of(begin(request), HEADER, NEVER, maxKeptBytes);
+    const answer = await LongRangeResponse.of(openLongRange(request), HEADER, NEVER_ABORTED, maxBufferedBytes);
     await store.propose({ type: 'deleteRange', ...ALL });
-    const bytes = await pieces(answer);
+    const bytes = await readAll(answer);
     expect(bytes).toHaveLength(answer.length);
-    expect(open).toBe(0);
+    expect(openViews).toBe(0);
     const whole = store.machine.query({ ...request, revision: HEADER.revision });
     if (whole.type !== 'ok' || whole.response.type !== 'range') throw new Error('a range is answered');
     expect(Buffer.compare(bytes, rangeResponseBytes(whole.response, HEADER))).toBe(0);
   });
 
-  test('lets other requests be answered first', async () => {
+  test('does not block other requests', async () => {
     const order: string[] = [];
     const read = call('Range', rpc.RangeRequest, ALL).then(() => order.push('range'));
     const put = call('Put', rpc.PutRequest, { key: utf8('other') }).then(() => order.push('put'));
@@ -104,19 +104,19 @@ describe('a long range', () => {
     expect(order).toEqual(['put', 'range']);
   });
 
-  test('is closed when the client goes away, whether it was being read or sent', async () => {
+  test('is closed when the client disconnects, whether it was being read or sent', async () => {
     const aborted = new AbortController();
-    const answer = LongRangeResponse.of(begin(READ), HEADER, aborted.signal);
+    const answer = LongRangeResponse.of(openLongRange(READ), HEADER, aborted.signal);
     aborted.abort();
     await expect(answer).rejects.toThrow();
-    expect(open).toBe(0);
+    expect(openViews).toBe(0);
     const leaving = new AbortController();
     onOpen = () => leaving.abort();
     await expect(call('Range', rpc.RangeRequest, ALL, leaving.signal)).rejects.toThrow();
-    await expect.poll(() => open).toBe(0);
+    await expect.poll(() => openViews).toBe(0);
   });
 
-  test('stops being sent when its client goes away without reading it', async () => {
+  test('stops being sent when its client disconnects without reading it', async () => {
     const close = vi.spyOn(LongRangeResponse.prototype, 'close');
     const session = connect(`http://127.0.0.1:${listener.port}`);
     const headers = { ':method': 'POST', ':path': '/etcdserverpb.KV/Range', 'content-type': 'application/grpc' };
@@ -124,7 +124,7 @@ describe('a long range', () => {
     const message = rpc.RangeRequest.encode({ ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL }).finish();
     stream.end(frameMessage(message));
     await once(stream, 'response');
-    // The answer is larger than what HTTP/2 lets a server send unread.
+    // The response is larger than the HTTP/2 flow-control window.
     expect(close).not.toHaveBeenCalled();
     session.destroy();
     await expect.poll(() => close.mock.calls.length).toBe(1);
@@ -151,12 +151,12 @@ describe('a long range', () => {
   });
 });
 
-test('a large answer to a transaction or a deletion is complete', async () => {
-  const asked = { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL } } as const;
+test('a large response to a transaction or a deletion is complete', async () => {
+  const rangeOp = { $case: 'requestRange', value: { ...rpc.RangeRequest.decode(new Uint8Array(0)), ...ALL } } as const;
   const deleting = { ...rpc.DeleteRangeRequest.decode(new Uint8Array(0)), ...ALL, prevKv: true };
-  const inner = { ...rpc.TxnRequest.decode(new Uint8Array(0)), success: [{ request: asked }] };
+  const inner = { ...rpc.TxnRequest.decode(new Uint8Array(0)), success: [{ request: rangeOp }] };
   const success = [
-    { request: asked },
+    { request: rangeOp },
     { request: { $case: 'requestTxn', value: inner } as const },
     { request: { $case: 'requestDeleteRange', value: deleting } as const },
   ];

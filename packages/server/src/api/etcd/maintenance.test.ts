@@ -25,9 +25,9 @@ async function storeAfter(...requests: readonly KvRequest[]): Promise<MemoryStor
 async function call(store: MemoryStore, name: string, message = new Uint8Array(0)): Promise<Uint8Array> {
   const method = new Map(maintenanceMethods(store)).get(`/etcdserverpb.Maintenance/${name}`);
   if (method?.type !== 'unary') throw new Error(`${name} is no unary method`);
-  const answer = await method.handle(message, new AbortController().signal, null);
-  if (!(answer instanceof Uint8Array)) throw new Error(`${name} is answered in one piece`);
-  return answer;
+  const response = await method.handle(message, new AbortController().signal, null);
+  if (!(response instanceof Uint8Array)) throw new Error(`${name} is answered in one piece`);
+  return response;
 }
 
 async function hashKv(store: MemoryStore, revision = 0n): Promise<HashKVResponse> {
@@ -52,7 +52,7 @@ describe('hashes', () => {
     expect(one.snapshotsOpen).toBe(0);
   });
 
-  it('are equal at the revision to which members were compacted, and rejected before it and for the future', async () => {
+  it('are equal at the compacted revision, and rejected for earlier and future revisions', async () => {
     const compact: KvRequest = { type: 'compact', revision: 3 };
     const store = await storeAfter(put('a', '1'), put('a', '2'), compact);
     const ahead = await storeAfter(put('a', '1'), put('a', '2'), put('a', '3'), compact, put('b', '1'));
@@ -70,52 +70,52 @@ describe('hashes', () => {
     const methods = new Map(maintenanceMethods(store));
     const method = methods.get('/etcdserverpb.Maintenance/Hash');
     if (method?.type !== 'unary') throw new Error('it is unary');
-    const gone = new AbortController();
-    const [first, second] = [gone.signal, new AbortController().signal].map((signal) =>
+    const controller = new AbortController();
+    const [first, second] = [controller.signal, new AbortController().signal].map((signal) =>
       Promise.resolve(method.handle(new Uint8Array(0), signal, null)),
     );
-    const refused = expect(first).rejects.toMatchObject({ code: 1 });
+    const rejected = expect(first).rejects.toMatchObject({ code: 1 });
     await new Promise((resolve) => setImmediate(resolve));
     expect(store.snapshotsOpen).toBe(1);
-    gone.abort();
-    await refused;
+    controller.abort();
+    await rejected;
     await second;
     expect(store.snapshotsOpen).toBe(0);
   });
 });
 
 it('a downgrade is rejected as by etcd 3.5', async () => {
-  const refusal = (action: 0 | 1 | 2, version: string) =>
+  const downgrade = (action: 0 | 1 | 2, version: string) =>
     call(new MemoryStore(), 'Downgrade', DowngradeRequest.encode({ action, version }).finish());
   const invalid = { code: 3, message: 'etcdserver: invalid downgrade target version' };
-  await expect(refusal(0, '3.3')).rejects.toMatchObject(invalid);
-  await expect(refusal(1, '3.3.0')).rejects.toMatchObject(invalid);
+  await expect(downgrade(0, '3.3')).rejects.toMatchObject(invalid);
+  await expect(downgrade(1, '3.3.0')).rejects.toMatchObject(invalid);
   const malformed = { code: 3, message: 'etcdserver: wrong downgrade target version format' };
-  await expect(refusal(1, 'older')).rejects.toMatchObject(malformed);
-  await expect(refusal(2, '')).rejects.toMatchObject({ code: 9, message: 'etcdserver: no inflight downgrade job' });
+  await expect(downgrade(1, 'older')).rejects.toMatchObject(malformed);
+  await expect(downgrade(2, '')).rejects.toMatchObject({ code: 9, message: 'etcdserver: no inflight downgrade job' });
 });
 
 describe('a backup over gRPC', () => {
   let store: MemoryStore;
-  let heard: SnapshotResponse[];
+  let received: SnapshotResponse[];
   let ends: unknown[];
   let isSlow: boolean;
   let stream: DuplexHandler;
 
   beforeEach(async () => {
     store = await storeAfter(put('a', LARGE));
-    [heard, ends, isSlow] = [[], [], false];
+    [received, ends, isSlow] = [[], [], false];
     const method = new Map(maintenanceMethods(store)).get('/etcdserverpb.Maintenance/Snapshot');
     if (method?.type !== 'duplex') throw new Error('a backup is a stream');
-    const over = (why: unknown): void => {
+    const finish = (why: unknown): void => {
       ends.push(why);
       stream.onClose?.();
     };
     const client: DuplexClient = {
       metadata: {},
-      send: (...parts) => heard.push(SnapshotResponse.decode(Buffer.concat(parts as Uint8Array[]))) > 0 && !isSlow,
-      fail: over,
-      end: () => over('well'),
+      send: (...parts) => received.push(SnapshotResponse.decode(Buffer.concat(parts as Uint8Array[]))) > 0 && !isSlow,
+      fail: finish,
+      end: () => finish('well'),
     };
     stream = method.open(client);
   });
@@ -124,42 +124,42 @@ describe('a backup over gRPC', () => {
     vi.useRealTimers();
   });
 
-  it('reports nothing remaining only with its last piece', async () => {
+  it('reports zero remaining bytes only in its last chunk', async () => {
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => ends).toEqual(['well']);
-    const remaining = heard.map(({ remainingBytes }) => remainingBytes > 0n);
+    const remaining = received.map(({ remainingBytes }) => remainingBytes > 0n);
     expect(remaining).toEqual([...remaining.slice(1).map(() => true), false]);
-    expect(heard.length).toBeGreaterThan(4);
-    expect(heard.reduce((sum, { blob }) => sum + blob.length, 0) % 512).toBe(32);
+    expect(received.length).toBeGreaterThan(4);
+    expect(received.reduce((sum, { blob }) => sum + blob.length, 0) % 512).toBe(32);
     expect(store.snapshotsOpen).toBe(0);
   });
 
   it('contains the state at the time of the request, however slow the client is', async () => {
     stream.onMessage(new Uint8Array(0));
     await expect.poll(() => ends.length).toBe(1);
-    const bytes = (answers: readonly SnapshotResponse[]) => Buffer.concat(answers.map(({ blob }) => blob));
-    const whole = bytes(heard.splice(0));
+    const bytes = (responses: readonly SnapshotResponse[]) => Buffer.concat(responses.map(({ blob }) => blob));
+    const whole = bytes(received.splice(0));
     isSlow = true;
     stream.onMessage(new Uint8Array(0));
-    for (let turn = 0; ends.length < 2; turn++) {
-      await store.propose(put('a', `${turn}`));
-      await store.propose({ type: 'compact', revision: turn + 2 });
+    for (let round = 0; ends.length < 2; round++) {
+      await store.propose(put('a', `${round}`));
+      await store.propose({ type: 'compact', revision: round + 2 });
       stream.onDrain?.();
       await yieldToEventLoop();
     }
-    expect(bytes(heard).equals(whole)).toBe(true);
+    expect(bytes(received).equals(whole)).toBe(true);
   });
 
-  it('releases the store if its client takes nothing for a minute', async () => {
+  it('releases the store if its client reads nothing for a minute', async () => {
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
     isSlow = true;
     stream.onMessage(new Uint8Array(0));
-    await expect.poll(() => heard.length).toBe(1);
+    await expect.poll(() => received.length).toBe(1);
     vi.advanceTimersByTime(59_000);
     stream.onDrain?.();
-    await expect.poll(() => heard.length).toBe(2);
+    await expect.poll(() => received.length).toBe(2);
     vi.advanceTimersByTime(59_000);
-    expect([store.snapshotsOpen, heard.length]).toEqual([1, 2]);
+    expect([store.snapshotsOpen, received.length]).toEqual([1, 2]);
     vi.advanceTimersByTime(1_000);
     expect(ends).toMatchObject([{ code: 4 }]);
     expect(store.snapshotsOpen).toBe(0);

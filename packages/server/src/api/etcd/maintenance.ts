@@ -18,23 +18,23 @@ import type { GrpcMethod } from '../grpc/server.ts';
 import { BackupStream } from './backup-stream.ts';
 import { etcdError } from './errors.ts';
 import { clamp } from './from-wire.ts';
-import { headerOf, unary } from './method.ts';
+import { responseHeader, unary } from './method.ts';
 
 /** Reading this much takes about a millisecond if the keys are small. */
-const PIECE_BYTES = 32 * 1024;
+const STEP_BYTES = 32 * 1024;
 
 export function maintenanceMethods(store: Store): [string, GrpcMethod][] {
-  const readings = new SerialReads();
+  const serialReads = new SerialReads();
   return [
     unary('/etcdserverpb.Maintenance/Defragment', DefragmentRequest, DefragmentResponse, async (_, signal) => {
       await store.defragment(signal);
       return { header: undefined };
     }),
     unary('/etcdserverpb.Maintenance/Hash', HashRequest, HashResponse, (_, signal) =>
-      readings.run(() => hash(store, signal), signal),
+      serialReads.run(() => hash(store, signal), signal),
     ),
     unary('/etcdserverpb.Maintenance/HashKV', HashKVRequest, HashKVResponse, (request, signal) =>
-      readings.run(() => hashKv(store, request, signal), signal),
+      serialReads.run(() => hashKv(store, request, signal), signal),
     ),
     unary('/etcdserverpb.Maintenance/Downgrade', DowngradeRequest, DowngradeResponse, async (request) => {
       throw downgradeError(request);
@@ -62,8 +62,8 @@ async function hash(store: Store, signal: AbortSignal): Promise<HashResponse> {
   const { revision } = store.status();
   const snapshot = store.snapshot();
   try {
-    while (snapshot.read(PIECE_BYTES).length > 0) await yieldUnlessCancelled(signal);
-    return { header: headerOf(store, revision), hash: snapshot.checksum };
+    while (snapshot.read(STEP_BYTES).length > 0) await yieldUnlessCancelled(signal);
+    return { header: responseHeader(store, revision), hash: snapshot.checksum };
   } finally {
     snapshot.close();
   }
@@ -77,11 +77,11 @@ async function hashKv(store: Store, request: HashKVRequest, signal: AbortSignal)
     if (upTo > revision) throw etcdError('futureRevision');
     // After a compaction, operators compare the members at the compacted revision, as etcd allows since 3.5.
     if (request.revision > 0n && upTo < compacted) throw etcdError('compacted');
-    const hashed = new VersionsHash(versions, upTo);
-    while (hashed.read(PIECE_BYTES)) await yieldUnlessCancelled(signal);
+    const hasher = new VersionsHash(versions, upTo);
+    while (hasher.read(STEP_BYTES)) await yieldUnlessCancelled(signal);
     return {
-      header: headerOf(store, revision),
-      hash: hashed.value,
+      header: responseHeader(store, revision),
+      hash: hasher.value,
       compactRevision: BigInt(compacted),
       hashRevision: BigInt(upTo),
     };

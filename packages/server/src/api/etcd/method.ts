@@ -26,10 +26,10 @@ export function unary<Request, Response>(
     type: 'unary',
     handle: async (message, signal, timeoutMs) => {
       try {
-        const answer = await handle(decode(requests, message), signal, timeoutMs);
+        const response = await handle(decode(requests, message), signal, timeoutMs);
         return list === undefined
-          ? responses.encode(answer).finish()
-          : await listBytes(responses, answer, list, signal);
+          ? responses.encode(response).finish()
+          : await listBytes(responses, response, list, signal);
       } catch (error) {
         throw storeError(error, signal);
       }
@@ -41,15 +41,15 @@ export function unary<Request, Response>(
 /** Encodes a response that ends with a list, in steps if the list is long. */
 function listBytes<Response>(
   responses: MessageFns<Response>,
-  answer: Response,
+  response: Response,
   list: keyof Response,
   signal: AbortSignal,
 ): Uint8Array | Promise<LongResponse> {
-  const items = answer[list] as readonly unknown[];
-  if (!isLong(items)) return responses.encode(answer).finish();
-  const nothing = responses.decode(new Uint8Array(0));
-  const start = responses.encode({ ...answer, [list]: [] }).finish();
-  const encode = (some: readonly unknown[]) => responses.encode({ ...nothing, [list]: some }).finish();
+  const items = response[list] as readonly unknown[];
+  if (!isLong(items)) return responses.encode(response).finish();
+  const empty = responses.decode(new Uint8Array(0));
+  const start = responses.encode({ ...response, [list]: [] }).finish();
+  const encode = (slice: readonly unknown[]) => responses.encode({ ...empty, [list]: slice }).finish();
   return EncodedResponse.ofList(start, items, encode, signal);
 }
 
@@ -57,9 +57,9 @@ function listBytes<Response>(
 export function forRoot(store: Store, [path, method]: [string, GrpcMethod]): [string, GrpcMethod] {
   const check = (): void => checkPermission(store, FOR_ROOT);
   if (method.type === 'unary') {
-    const handle: typeof method.handle = (...asked) => {
+    const handle: typeof method.handle = (...args) => {
       check();
-      return method.handle(...asked);
+      return method.handle(...args);
     };
     return [path, { type: 'unary', handle }];
   }
@@ -72,7 +72,7 @@ export function forRoot(store: Store, [path, method]: [string, GrpcMethod]): [st
 
 export function decode<Message>(messages: MessageFns<Message>, bytes: Uint8Array): Message {
   try {
-    return messages.decode(new BinaryReader(bytes, textOf));
+    return messages.decode(new BinaryReader(bytes, decodeString));
   } catch (cause) {
     // grpc-go, and therefore etcd, responds with INTERNAL here.
     const why = cause instanceof Error ? cause.message : 'malformed';
@@ -81,7 +81,7 @@ export function decode<Message>(messages: MessageFns<Message>, bytes: Uint8Array
 }
 
 /** Rejects invalid UTF-8, as grpc-go does. With replacement characters, different names or passwords could collide. */
-function textOf(bytes: Uint8Array): string {
+function decodeString(bytes: Uint8Array): string {
   const text = decodeStrictUtf8(bytes);
   if (text === null) throw new Error('string field contains invalid UTF-8');
   return text;
@@ -89,15 +89,15 @@ function textOf(bytes: Uint8Array): string {
 
 export function headerFields(store: Store, revision: number): HeaderFields {
   const { clusterId, member, term } = store.origin();
-  return { clusterId, memberId: idOf(store, member), revision, term };
+  return { clusterId, memberId: findMemberId(store, member), revision, term };
 }
 
-export function headerOf(store: Store, revision: number): ResponseHeader {
+export function responseHeader(store: Store, revision: number): ResponseHeader {
   const { clusterId, memberId, term } = headerFields(store, revision);
   return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(term) };
 }
 
 /** Returns 0 if there is no such member. */
-export function idOf(store: Store, number: number): bigint {
+export function findMemberId(store: Store, number: number): bigint {
   return store.members().find((member) => member.number === number)?.id ?? 0n;
 }

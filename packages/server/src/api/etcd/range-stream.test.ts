@@ -41,19 +41,19 @@ afterAll(async () => {
   await listener.close();
 });
 
-function chunkOf(message: Uint8Array): rpc.RangeResponse {
+function decodeChunk(message: Uint8Array): rpc.RangeResponse {
   const { rangeResponse } = rpc.RangeStreamResponse.decode(message);
   assert(rangeResponse !== undefined, 'each chunk has a response');
   return rangeResponse;
 }
 
-async function streamed(request: Uint8Array): Promise<rpc.RangeResponse[]> {
+async function readStream(request: Uint8Array): Promise<rpc.RangeResponse[]> {
   const chunks: rpc.RangeResponse[] = [];
-  for await (const message of client.stream('/etcdserverpb.KV/RangeStream', request)) chunks.push(chunkOf(message));
+  for await (const message of client.stream('/etcdserverpb.KV/RangeStream', request)) chunks.push(decodeChunk(message));
   return chunks;
 }
 
-/** Checks that only the last chunk has more than pairs. */
+/** Merges the chunks, and checks that all but the last contain only pairs. */
 function merge(chunks: readonly rpc.RangeResponse[]): rpc.RangeResponse {
   const last = chunks.at(-1);
   assert(last !== undefined, 'a stream has a last chunk');
@@ -73,7 +73,7 @@ function openSlow(from: MemoryStore, stallMs?: number) {
     handler.onClose?.();
   };
   const send = (start: Uint8Array, rest = new Uint8Array(0) as Uint8Array): boolean => {
-    seen.chunks.push(chunkOf(Buffer.concat([start, rest])));
+    seen.chunks.push(decodeChunk(Buffer.concat([start, rest])));
     return false;
   };
   const handler = method.open({ metadata: {}, send, fail: finish, end: () => finish('ok') });
@@ -95,21 +95,21 @@ test('the merged chunks equal the response of Range, and so do the errors', asyn
     countOnly: fc.constantFrom(false, false, false, true),
   });
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
-  const agrees = async (fields: Partial<rpc.RangeRequest>): Promise<void> => {
+  const expectSameAsRange = async (fields: Partial<rpc.RangeRequest>): Promise<void> => {
     const request = encode(fields);
     const expected = await client.call('/etcdserverpb.KV/Range', request, { timeoutMs: 60_000 }).then(hex, String);
-    const merged = await streamed(request).then((all) => hex(rpc.RangeResponse.encode(merge(all)).finish()), String);
+    const merged = await readStream(request).then((all) => hex(rpc.RangeResponse.encode(merge(all)).finish()), String);
     expect(merged).toBe(expected);
   };
-  await agrees(ALL);
-  await agrees({ ...ALL, limit: 3_200n, revision: BigInt(KEYS) });
-  await fc.assert(fc.asyncProperty(requests, agrees), { numRuns: 200 });
+  await expectSameAsRange(ALL);
+  await expectSameAsRange({ ...ALL, limit: 3_200n, revision: BigInt(KEYS) });
+  await fc.assert(fc.asyncProperty(requests, expectSameAsRange), { numRuns: 200 });
 });
 
 test('a chunk of large values stays below the message limit of gRPC clients', async () => {
   const value = new Uint8Array(1_500_000);
   for (let at = 0; at < 5; at++) await store.propose({ type: 'put', key: utf8(`large${at}`), value });
-  const chunks = await streamed(encode({ key: utf8('large'), rangeEnd: utf8('largf') }));
+  const chunks = await readStream(encode({ key: utf8('large'), rangeEnd: utf8('largf') }));
   expect(chunks.map(({ kvs }) => kvs.length).filter((pairs) => pairs > 0)).toEqual([1, 1, 1, 1, 1]);
   expect(merge(chunks).count).toBe(5n);
 });
@@ -120,7 +120,7 @@ test.each([
   { minModRevision: 1n },
   { maxCreateRevision: 1n },
 ])('%o is UNIMPLEMENTED, so that clients fall back to Range', async (fields) => {
-  await expect(streamed(encode({ ...ALL, ...fields }))).rejects.toMatchObject({ code: GrpcCode.unimplemented });
+  await expect(readStream(encode({ ...ALL, ...fields }))).rejects.toMatchObject({ code: GrpcCode.unimplemented });
 });
 
 test('waits for a slow client, and keeps its revision through deletions and a compaction', async () => {
@@ -147,7 +147,7 @@ test('releases the store when the client leaves or stops reading', async () => {
   expect(stalled.seen.end).toMatchObject({ code: GrpcCode.deadlineExceeded });
 });
 
-test('metrics have the type that the proto files give each stream', async () => {
+test('metrics label each stream with its type from the proto files', async () => {
   const metrics = await (await fetch(`http://127.0.0.1:${listener.port}/metrics`)).text();
   const typeOf = (method: string) => new RegExp(`grpc_type="(\\w+)".*grpc_method="${method}"`).exec(metrics)?.[1];
   expect(['RangeStream', 'Snapshot', 'Watch'].map(typeOf)).toEqual(['server_stream', 'server_stream', 'bidi_stream']);

@@ -20,7 +20,7 @@ import { pairsBytes, prefixBytes, rangeResponseBytes } from './response-bytes.ts
 /** Maximum size of the keys and values in a chunk, unless it has a single pair. Clients accept 4 MiB by default. */
 const CHUNK_BYTES = 1024 * 1024;
 /** Field numbers of `RangeStreamResponse.range_response` and `RangeResponse.kvs`. */
-const [RANGE_RESPONSE, PAIRS] = [1, 2];
+const [RANGE_RESPONSE_FIELD, KVS_FIELD] = [1, 2];
 
 export function rangeStreamMethod(store: Store, stallMs = STALL_MS): [string, GrpcMethod] {
   const method = serverStream(async (message, responses) => {
@@ -46,7 +46,7 @@ async function streamRange(store: Store, request: RangeRequest, responses: Respo
   await send(rangeResponseBytes({ ...rest, kvs }, headerFields(store, rest.header.revision)), responses);
 }
 
-/** Rejects what etcd rejects, with its messages. A sorted range would have to be in memory as a whole. */
+/** Rejects the same requests as etcd, with the same messages. A sorted range would have to fit in memory. */
 function checkStreamable(request: RangeRequest): void {
   if (request.key.length === 0) throw etcdError('emptyKey');
   if (request.sortTarget !== 'key' || request.sortOrder === 'descend') {
@@ -93,9 +93,9 @@ function splitIntoChunks(pairs: readonly KeyValue[]): KeyValue[][] {
 }
 
 async function sendChunks(chunks: readonly KeyValue[][], responses: ResponseStream): Promise<void> {
-  for (const pairs of chunks) await send(pairsBytes(PAIRS, pairs), responses);
+  for (const pairs of chunks) await send(pairsBytes(KVS_FIELD, pairs), responses);
 }
 
 function send(rangeResponse: Uint8Array, responses: ResponseStream): Promise<void> {
-  return responses.send(prefixBytes(RANGE_RESPONSE, rangeResponse.length), rangeResponse);
+  return responses.send(prefixBytes(RANGE_RESPONSE_FIELD, rangeResponse.length), rangeResponse);
 }

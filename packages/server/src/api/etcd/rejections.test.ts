@@ -7,8 +7,8 @@ import { startMember } from '../../embed/member/member.ts';
 import { Client, guard } from '../../testing/client.ts';
 import { operationFacts } from '../../testing/operation-facts.ts';
 
-/** The answers of etcd 3.4.23. */
-const ETCD_FACTS = `
+/** The responses of etcd 3.4.23. */
+const ETCD_RESPONSES = `
 a lease without a time: done
 a lease with a negative time: done
 a lease with the longest time: done
@@ -68,61 +68,61 @@ remove the learner again: 5 etcdserver: member not found
 promote a removed member: 5 etcdserver: member not found
 `;
 
-/** What Polder answers instead. */
+/** Responses in which Polder differs. */
 const DIFFERENCES: readonly (readonly [etcd: string, polder: string])[] = [
-  // As etcd since 3.5.
+  // Matches etcd 3.5 and later.
   ['hash at 4: 11 etcdserver: mvcc: required revision has been compacted', 'hash at 4: at 6, compacted 4'],
   // etcd's own list of errors has the code 9 for this text.
   [': 2 etcdserver: re-configuration failed', ': 9 etcdserver: re-configuration failed'],
 ];
 
-const linesOf = (facts: readonly string[]): string => `\n${facts.join('\n')}\n`;
+const joinLines = (facts: readonly string[]): string => `\n${facts.join('\n')}\n`;
 
-test('requests about leases, members and maintenance get the same answers as in etcd', async () => {
+test('lease, member and maintenance requests get the same responses as in etcd', async () => {
   const addresses = { peerHost: '127.0.0.1', peerPort: await freePort(), clientHost: '127.0.0.1', clientPort: 0 };
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, ...addresses }] });
   try {
     const { hostname, port } = new URL(member.clientUrl ?? '');
-    const expected = DIFFERENCES.reduce((facts, [etcd, polder]) => facts.replaceAll(etcd, polder), ETCD_FACTS);
-    expect(linesOf(await operationFacts(hostname, Number(port)))).toBe(expected);
+    const expected = DIFFERENCES.reduce((facts, [etcd, polder]) => facts.replaceAll(etcd, polder), ETCD_RESPONSES);
+    expect(joinLines(await operationFacts(hostname, Number(port)))).toBe(expected);
   } finally {
     await member.close();
   }
 });
 
-test.skipIf(!(await hasEtcd()))('etcd itself gives the answers that Polder is compared with', async () => {
+test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
   const facts = await askEtcd((address) => {
     const { hostname, port } = new URL(`http://${address}`);
     return operationFacts(hostname, Number(port));
   });
-  expect(linesOf(facts)).toBe(ETCD_FACTS);
+  expect(joinLines(facts)).toBe(ETCD_RESPONSES);
 });
 
-test('with authentication on, the status and the alarms are for users, and probes for everybody', async () => {
+test('with authentication on, status and alarms need a login, but health probes do not', async () => {
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
-  const nobody = await Client.of(member);
+  const anonymous = await Client.of(member);
   try {
-    await guard(nobody);
-    const ann = await nobody.as('ann');
+    await guard(anonymous);
+    const ann = await anonymous.as('ann');
     for (const [path, requests] of [
       ['Maintenance/Status', StatusRequest],
       ['Maintenance/Alarm', AlarmRequest],
     ] as const) {
-      const refusal = { code: 3, message: 'etcdserver: user name is empty' };
-      await expect(nobody.call<object>(path, requests), path).rejects.toMatchObject(refusal);
+      const rejection = { code: 3, message: 'etcdserver: user name is empty' };
+      await expect(anonymous.call<object>(path, requests), path).rejects.toMatchObject(rejection);
       expect((await ann.call<object>(path, requests)).length, path).toBeGreaterThan(0);
     }
-    const answers = ['/health', '/livez', '/readyz', '/metrics', '/version', '/polder/status'].map((path) =>
-      nobody.http(path),
+    const responses = ['/health', '/livez', '/readyz', '/metrics', '/version', '/polder/status'].map((path) =>
+      anonymous.http(path),
     );
-    expect((await Promise.all(answers)).map(([status]) => status)).toEqual(answers.map(() => 200));
+    expect((await Promise.all(responses)).map(([status]) => status)).toEqual(responses.map(() => 200));
     const { hostname, port } = new URL(member.clientUrl ?? '');
     const prober = await GrpcClient.connect(hostname, Number(port), 30_000);
     const serving = await prober.call('/grpc.health.v1.Health/Check', new Uint8Array(0), { timeoutMs: 30_000 });
     expect([...serving]).toEqual([8, 1]);
     await prober.close();
   } finally {
-    await nobody.close();
+    await anonymous.close();
     await member.close();
   }
 });

@@ -3,8 +3,8 @@ import type { DuplexClient, GrpcMethod } from '../grpc/server.ts';
 import { RequireLeaderGuard } from './require-leader.ts';
 import { WATCH_PATH } from './watch-service.ts';
 
-const EVERY_MS = 250;
-const NEEDED = { hasleader: 'true' };
+const POLL_INTERVAL_MS = 250;
+const REQUIRE_LEADER = { hasleader: 'true' };
 const NO_LEADER = { code: 14, message: 'etcdserver: no leader' };
 
 /** There is no leader in any test. */
@@ -16,7 +16,7 @@ let status: {
   isDiskFull: boolean;
   peersReachable: string[];
 };
-let leaders: RequireLeaderGuard;
+let leaderGuard: RequireLeaderGuard;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
@@ -28,20 +28,20 @@ beforeEach(() => {
     isDiskFull: false,
     peersReachable: [],
   };
-  leaders = new RequireLeaderGuard(() => status, EVERY_MS);
+  leaderGuard = new RequireLeaderGuard(() => status, POLL_INTERVAL_MS);
   return () => vi.useRealTimers();
 });
 
-test('a call that requires a leader is served during an election, but not if the member is cut off or found no leader yet', () => {
+test('a call that requires a leader is served during an election, but not when cut off or before the first leader', () => {
   const served = Uint8Array.of(1);
-  const [, method] = leaders.guard(['/a', { type: 'unary', handle: () => served }]);
+  const [, method] = leaderGuard.guard(['/a', { type: 'unary', handle: () => served }]);
   if (method.type !== 'unary') throw new Error('it was unary');
   const { signal } = new AbortController();
-  expect(method.handle(served, signal, null, NEEDED)).toBe(served);
+  expect(method.handle(served, signal, null, REQUIRE_LEADER)).toBe(served);
   status.isCutOff = true;
-  expect(() => method.handle(served, signal, null, NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+  expect(() => method.handle(served, signal, null, REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
   status = { ...status, leaderChanges: 0, isCutOff: false };
-  expect(() => method.handle(served, signal, null, NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+  expect(() => method.handle(served, signal, null, REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
   expect(method.handle(served, signal, null, {})).toBe(served);
   expect(method.handle(served, signal, null)).toBe(served);
 });
@@ -53,18 +53,18 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
     const closed: string[] = [];
     const open = (name: string, metadata: DuplexClient['metadata']) => {
       const handler = { onMessage: () => {}, onClose: () => closed.push(name) };
-      const [, method] = leaders.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [string, GrpcMethod]);
+      const [, method] = leaderGuard.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [string, GrpcMethod]);
       if (method.type !== 'duplex') throw new Error('it was duplex');
       return method.open({ metadata, send: () => true, fail: (error) => failures.push(error), end: () => {} });
     };
-    const stream = open('needs one', NEEDED);
+    const stream = open('needs one', REQUIRE_LEADER);
     open('waits', {});
-    vi.advanceTimersByTime(EVERY_MS);
+    vi.advanceTimersByTime(POLL_INTERVAL_MS);
     expect(failures).toEqual([]);
     status[fault] = true;
-    vi.advanceTimersByTime(EVERY_MS);
+    vi.advanceTimersByTime(POLL_INTERVAL_MS);
     expect(failures).toMatchObject([NO_LEADER]);
-    expect(() => open('comes later', NEEDED)).toThrow(expect.objectContaining(NO_LEADER));
+    expect(() => open('comes later', REQUIRE_LEADER)).toThrow(expect.objectContaining(NO_LEADER));
     stream.onClose?.();
     expect(closed).toEqual(['needs one']);
     expect(vi.getTimerCount()).toBe(0);
@@ -73,12 +73,12 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
 
 test('a watch that requires no leader ends only when the disk stalls and a peer is reachable', () => {
   const failures: unknown[] = [];
-  const [, method] = leaders.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
+  const [, method] = leaderGuard.guard([WATCH_PATH, { type: 'duplex', open: () => ({ onMessage: () => {} }) }]);
   if (method.type !== 'duplex') throw new Error('it was duplex');
   method.open({ metadata: {}, send: () => true, fail: (error) => failures.push(error), end: () => {} });
   const observe = (change: Partial<typeof status>): unknown[] => {
     status = { ...status, ...change };
-    vi.advanceTimersByTime(EVERY_MS);
+    vi.advanceTimersByTime(POLL_INTERVAL_MS);
     return failures;
   };
   expect(observe({ isCutOff: true, peersReachable: ['b'] })).toEqual([]);

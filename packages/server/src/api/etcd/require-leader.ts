@@ -6,9 +6,9 @@ import type { DuplexClient, GrpcMethod } from '../grpc/server.ts';
 import { WATCH_PATH } from './watch-service.ts';
 
 /** Time between checks for a leader. */
-const EVERY_MS = 250;
+const POLL_INTERVAL_MS = 250;
 
-type Seen = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull' | 'peersReachable'>;
+type LeaderStatus = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | 'isDiskFull' | 'peersReachable'>;
 
 /**
  * Serves clients that prefer an error to waiting for a leader. They send the metadata `hasleader: true`, which etcd
@@ -21,20 +21,20 @@ type Seen = Pick<StoreStatus, 'isCutOff' | 'leaderChanges' | 'isDiskStalled' | '
  * never learn that it holds the lock, and block all waiters behind it.
  */
 export class RequireLeaderGuard {
-  readonly #status: () => Seen;
-  readonly #everyMs: number;
+  readonly #status: () => LeaderStatus;
+  readonly #intervalMs: number;
   /** The open streams, and whether each requires a leader. */
   readonly #clients = new Map<DuplexClient, boolean>();
   #timer: NodeJS.Timeout | null = null;
 
-  constructor(status: () => Seen, everyMs = EVERY_MS) {
+  constructor(status: () => LeaderStatus, intervalMs = POLL_INTERVAL_MS) {
     this.#status = status;
-    this.#everyMs = everyMs;
+    this.#intervalMs = intervalMs;
   }
 
   /**
-   * Wraps a method so that it rejects such clients while this member is cut off, and ends their streams when that
-   * happens or its disk stalls.
+   * Wraps a method so that it rejects clients that require a leader while this member is cut off. Their streams end
+   * when the member is cut off or its disk stalls.
    */
   guard([path, method]: readonly [string, GrpcMethod]): [string, GrpcMethod] {
     if (method.type === 'unary') {
@@ -69,13 +69,19 @@ export class RequireLeaderGuard {
     return true;
   }
 
-  /** A member that has seen no leader since its start may be isolated. Any other has one, or is electing the next. */
+  /**
+   * A member that has seen no leader since its start may be isolated. Any other member that is not cut off has a leader
+   * or is electing one.
+   */
   get #isInCluster(): boolean {
     const { isCutOff, leaderChanges } = this.#status();
     return !isCutOff && leaderChanges > 0;
   }
 
-  /** A member whose disk hangs applies nothing, so its watches would stay silent. One that waits for space serves what it has. */
+  /**
+   * A member whose disk hangs applies nothing, so its watches would stay silent. A member with a full disk still serves
+   * its current state.
+   */
   get #isStalled(): boolean {
     const { isDiskStalled, isDiskFull } = this.#status();
     return isDiskStalled && !isDiskFull;
@@ -83,7 +89,7 @@ export class RequireLeaderGuard {
 
   #add(client: DuplexClient, requiresLeader: boolean): void {
     this.#clients.set(client, requiresLeader);
-    this.#timer ??= setInterval(() => this.#poll(), this.#everyMs);
+    this.#timer ??= setInterval(() => this.#poll(), this.#intervalMs);
   }
 
   #remove(client: DuplexClient): void {

@@ -31,7 +31,7 @@ function wireHeader({ clusterId, memberId, revision, term }: HeaderFields) {
   return { clusterId, memberId, revision: BigInt(revision), raftTerm: BigInt(term) };
 }
 
-it('the answer to a put has the same bytes as from the generated code', () => {
+it('a put response has the same bytes as the generated encoder produces', () => {
   fc.assert(
     fc.property(header, fc.option(keyValue), (fields, prevKv) => {
       const response = { type: 'put', header: { revision: fields.revision }, prevKv } as const;
@@ -41,7 +41,7 @@ it('the answer to a put has the same bytes as from the generated code', () => {
   );
 });
 
-it('the answer to a range has the same bytes as from the generated code', () => {
+it('a range response has the same bytes as the generated encoder produces', () => {
   fc.assert(
     fc.property(header, fc.array(keyValue, { maxLength: 5 }), fc.boolean(), number, (fields, kvs, more, count) => {
       const response = { type: 'range', header: { revision: fields.revision }, kvs, more, count } as const;
@@ -65,7 +65,7 @@ const event: fc.Arbitrary<WatchEvent> = fc.oneof(
   fc.record({ type: fc.constant('delete' as const), ...change }),
 );
 
-it('events have the same bytes as from the generated code', () => {
+it('events have the same bytes as the generated encoder produces', () => {
   fc.assert(
     fc.property(header, id, fc.boolean(), fc.array(event, { maxLength: 5 }), (fields, watchId, fragment, events) => {
       const response: WatchResponse = {
@@ -86,7 +86,7 @@ it('events have the same bytes as from the generated code', () => {
   );
 });
 
-it('a part of a backup is read by the generated code', () => {
+it('the generated code decodes a backup chunk', () => {
   fc.assert(
     fc.property(number, fc.uint8Array({ minLength: 1, maxLength: 300 }), (remaining, blob) => {
       const bytes = Uint8Array.from([...backupStartBytes(remaining, blob.length), ...blob]);

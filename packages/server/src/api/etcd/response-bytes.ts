@@ -14,10 +14,10 @@ export interface HeaderFields {
   readonly term: number;
 }
 
-const BYTES = 2;
-const NOTHING = new Uint8Array(0);
-/** The pair in the event of a deletion, without its key and revision. */
-const DELETED = { createRevision: 0, version: 0, value: NOTHING, lease: NO_LEASE };
+const LENGTH_DELIMITED = 2;
+const EMPTY = new Uint8Array(0);
+/** The key-value pair of a delete event, without its key and revision. */
+const DELETED = { createRevision: 0, version: 0, value: EMPTY, lease: NO_LEASE };
 /** Reused buffer. */
 const out = new ByteWriter(4 * 1024);
 
@@ -60,7 +60,7 @@ export function watchStartBytes(header: HeaderFields, watchId: bigint, isFragmen
   return out.finish();
 }
 
-/** Returns what precedes the bytes of a `SnapshotResponse`. */
+/** Returns the fields of a `SnapshotResponse` that precede its blob. */
 export function backupStartBytes(remainingBytes: number, blobBytes: number): Uint8Array {
   out.clear();
   writeNumber(2, remainingBytes);
@@ -95,7 +95,7 @@ export function rangeEndBytes(response: Pick<RangeResponse, 'more' | 'count'>): 
   return out.finish();
 }
 
-/** Returns what precedes a field with this many bytes. */
+/** Returns the tag and length prefix of a length-delimited field. */
 export function prefixBytes(field: number, length: number): Uint8Array {
   out.clear();
   writeTag(field, length);
@@ -114,7 +114,7 @@ function writeRangeEnd({ more, count }: Pick<RangeResponse, 'more' | 'count'>): 
 }
 
 function writeHeader({ clusterId, memberId, revision, term }: HeaderFields): void {
-  const ids = idsOf(clusterId, memberId);
+  const ids = encodeIds(clusterId, memberId);
   writeTag(1, ids.length + numberSize(revision) + numberSize(term));
   out.raw(ids);
   writeNumber(3, revision);
@@ -124,7 +124,7 @@ function writeHeader({ clusterId, memberId, revision, term }: HeaderFields): voi
 function writeKeyValue(field: number, each: KeyValue): void {
   const { key, createRevision, modRevision, version, value, lease } = each;
   // Most keys have no lease.
-  const leaseField = lease === NO_LEASE ? NOTHING : bigField(6, BigInt.asUintN(64, lease));
+  const leaseField = lease === NO_LEASE ? EMPTY : bigField(6, BigInt.asUintN(64, lease));
   writeTag(field, keyValueSize(each) + leaseField.length);
   writeBytes(1, key);
   writeNumber(2, createRevision);
@@ -136,7 +136,7 @@ function writeKeyValue(field: number, each: KeyValue): void {
 
 /** Returns the length of a field that contains the pair. */
 function fieldSize(each: KeyValue): number {
-  const { length } = each.lease === NO_LEASE ? NOTHING : bigField(6, BigInt.asUintN(64, each.lease));
+  const { length } = each.lease === NO_LEASE ? EMPTY : bigField(6, BigInt.asUintN(64, each.lease));
   const content = keyValueSize(each) + length;
   return 1 + varintSize(content) + content;
 }
@@ -147,28 +147,28 @@ function keyValueSize({ key, createRevision, modRevision, version, value }: KeyV
   return bytesSize(key) + numbers + bytesSize(value);
 }
 
-/** The ids rarely change, so their latest encoding is kept. */
-let known = { clusterId: 0n, memberId: 0n, bytes: new Uint8Array(0) };
+/** The ids rarely change, so their latest encoding is cached. */
+let cachedIds = { clusterId: 0n, memberId: 0n, bytes: new Uint8Array(0) };
 
-function idsOf(clusterId: bigint, memberId: bigint): Uint8Array {
-  if (known.clusterId === clusterId && known.memberId === memberId) return known.bytes;
+function encodeIds(clusterId: bigint, memberId: bigint): Uint8Array {
+  if (cachedIds.clusterId === clusterId && cachedIds.memberId === memberId) return cachedIds.bytes;
   const bytes = new Uint8Array([...bigField(1, clusterId), ...bigField(2, memberId)]);
-  known = { clusterId, memberId, bytes };
+  cachedIds = { clusterId, memberId, bytes };
   return bytes;
 }
 
 function bigField(field: number, value: bigint): Uint8Array {
-  if (value === 0n) return NOTHING;
+  if (value === 0n) return EMPTY;
   const bytes = [field << 3];
   let rest = value;
   for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
   return new Uint8Array([...bytes, Number(rest)]);
 }
 
-// ── fields; what has its default value is left out ──────────────────────────────────────────────────────────────
+// ── fields; default values are omitted ────────────────────────────────────────────────────────────────────────
 
 function writeTag(field: number, length: number): void {
-  out.u8((field << 3) | BYTES);
+  out.u8((field << 3) | LENGTH_DELIMITED);
   out.varint(length);
 }
 

@@ -28,7 +28,7 @@ import { responseOf } from '../../store/kv-errors.ts';
 import type { LeaseOperations, MembershipOperations, Store, StoreReading } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod, UnaryHandler } from '../grpc/server.ts';
-import { alarmMethod, errorsOf } from './alarms.ts';
+import { alarmMethod, listStatusErrors } from './alarms.ts';
 import { clusterMethods } from './cluster.ts';
 import { EncodedResponse, hasManyPairs } from './encoded-response.ts';
 import { checkPermission, ETCD_VERSION, etcdError, storeError } from './errors.ts';
@@ -37,7 +37,7 @@ import { leaseMethods } from './leases.ts';
 import { lockMethods } from './locks.ts';
 import { LongRangeResponse } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
-import { decode, forRoot, headerFields, headerOf, idOf, unary } from './method.ts';
+import { decode, forRoot, headerFields, responseHeader, findMemberId, unary } from './method.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 import { putResponseBytes, rangeResponseBytes } from './response-bytes.ts';
 import { deleteRangeToWire, txnToWire } from './to-wire.ts';
@@ -60,26 +60,26 @@ export function etcdMethods(
   membership: MembershipOperations | null,
   leases: LeaseOperations | null,
 ): [string, GrpcMethod][] {
-  const header = (revision: number): ResponseHeader => headerOf(store, revision);
+  const header = (revision: number): ResponseHeader => responseHeader(store, revision);
   return [
-    kv(store, 'Range', RangeRequest, rangeFromWire, 'range', (r) =>
+    kvMethod(store, 'Range', RangeRequest, rangeFromWire, 'range', (r) =>
       rangeResponseBytes(r, headerFields(store, r.header.revision)),
     ),
     rangeStreamMethod(store),
-    kv(store, 'Put', PutRequest, putFromWire, 'put', (r) =>
+    kvMethod(store, 'Put', PutRequest, putFromWire, 'put', (r) =>
       putResponseBytes(r, headerFields(store, r.header.revision)),
     ),
-    kv(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (r, signal) =>
+    kvMethod(store, 'DeleteRange', DeleteRangeRequest, deleteRangeFromWire, 'deleteRange', (r, signal) =>
       hasManyPairs(r)
         ? EncodedResponse.ofDeletion(r, headerFields(store, r.header.revision), signal)
         : DeleteRangeResponse.encode(deleteRangeToWire(r, header(r.header.revision))).finish(),
     ),
-    kv(store, 'Txn', TxnRequest, txnFromWire, 'txn', (r, signal) =>
+    kvMethod(store, 'Txn', TxnRequest, txnFromWire, 'txn', (r, signal) =>
       hasManyPairs(r)
         ? EncodedResponse.ofTxn(r, headerFields(store, r.header.revision), signal)
         : TxnResponse.encode(txnToWire(r, header(r.header.revision))).finish(),
     ),
-    kv(store, 'Compact', CompactionRequest, compactFromWire, 'compact', (r) =>
+    kvMethod(store, 'Compact', CompactionRequest, compactFromWire, 'compact', (r) =>
       CompactionResponse.encode({ header: header(r.header.revision) }).finish(),
     ),
     ...(leases === null ? [] : [...leaseMethods(store, leases), ...lockMethods(store, leases)]),
@@ -99,7 +99,7 @@ export function etcdMethods(
 type ResponseBytes = Uint8Array | Promise<LongResponse>;
 
 /** Creates a KV method. Each one decodes and validates a request, passes it to the store, and encodes the response. */
-function kv<Wire, Type extends KvResponse['type']>(
+function kvMethod<Wire, Type extends KvResponse['type']>(
   store: Store,
   name: string,
   requests: MessageFns<Wire>,
@@ -107,7 +107,7 @@ function kv<Wire, Type extends KvResponse['type']>(
   type: Type,
   encode: (response: Extract<KvResponse, { type: Type }>, signal: AbortSignal) => ResponseBytes,
 ): [string, GrpcMethod] {
-  const answer = ({ result }: StoreReading, signal: AbortSignal): ResponseBytes =>
+  const respond = ({ result }: StoreReading, signal: AbortSignal): ResponseBytes =>
     result.type === 'long'
       ? LongRangeResponse.of(result, headerFields(store, result.revision), signal)
       : encode(responseOf(result, type), signal);
@@ -123,9 +123,9 @@ function kv<Wire, Type extends KvResponse['type']>(
         ? store.begin(request, { serializable: isSerializable(request), signal })
         : store.propose(request, { signal });
       if (found instanceof Promise)
-        return found.then((each): ReturnType<UnaryHandler> => answer(each, signal)).catch(fail);
-      const answered = answer(found, signal);
-      return answered instanceof Promise ? answered.catch(fail) : answered;
+        return found.then((each): ReturnType<UnaryHandler> => respond(each, signal)).catch(fail);
+      const bytes = respond(found, signal);
+      return bytes instanceof Promise ? bytes.catch(fail) : bytes;
     } catch (error) {
       return fail(error);
     }
@@ -139,21 +139,21 @@ function compactFromWire(wire: CompactionRequest): KvRequest {
 
 function status(store: Store): StatusResponse {
   checkPermission(store, FOR_USERS);
-  const now = store.status();
+  const current = store.status();
   return {
-    header: headerOf(store, now.revision),
+    header: responseHeader(store, current.revision),
     version: ETCD_VERSION,
-    dbSize: BigInt(now.sizeBytes),
-    leader: idOf(store, now.leader),
-    raftIndex: BigInt(now.lastIndex),
-    raftTerm: BigInt(now.term),
-    raftAppliedIndex: BigInt(now.appliedIndex),
-    errors: errorsOf(store),
-    dbSizeInUse: BigInt(now.sizeBytes),
-    isLearner: store.members().find(({ number }) => number === now.member)?.isLearner ?? true,
+    dbSize: BigInt(current.sizeBytes),
+    leader: findMemberId(store, current.leader),
+    raftIndex: BigInt(current.lastIndex),
+    raftTerm: BigInt(current.term),
+    raftAppliedIndex: BigInt(current.appliedIndex),
+    errors: listStatusErrors(store),
+    dbSizeInUse: BigInt(current.sizeBytes),
+    isLearner: store.members().find(({ number }) => number === current.member)?.isLearner ?? true,
     storageVersion: ETCD_VERSION.replace(/\d+$/, '0'),
-    dbSizeQuota: BigInt(now.quotaBytes),
-    // The cluster agrees on its rules by itself (docs/OPERATIONS.md, "Rolling upgrade").
+    dbSizeQuota: BigInt(current.quotaBytes),
+    // The cluster negotiates its state-machine version automatically (docs/OPERATIONS.md, "Rolling upgrade").
     downgradeInfo: { enabled: false, targetVersion: '' },
   };
 }

@@ -31,11 +31,11 @@ export function deleteRangeToWire(response: DeleteRangeResponse, header: Respons
 }
 
 export function txnToWire(response: TxnResponse, header: ResponseHeader): WireTxn {
-  return { header, succeeded: response.succeeded, responses: response.responses.map(operation) };
+  return { header, succeeded: response.succeeded, responses: response.responses.map(operationToWire) };
 }
 
 /** Converts a response inside a transaction. As in etcd, its header has only the revision. */
-function operation(response: ResponseOp): WireOp {
+function operationToWire(response: ResponseOp): WireOp {
   const header = { clusterId: 0n, memberId: 0n, revision: BigInt(response.header.revision), raftTerm: 0n };
   switch (response.type) {
     case 'range':

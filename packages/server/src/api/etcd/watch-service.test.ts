@@ -8,20 +8,20 @@ import { WatchService } from './watch-service.ts';
 const PROGRESS_MS = 600_000;
 
 let store: MemoryStore;
-let heard: WatchResponse[];
+let received: WatchResponse[];
 let isSlow: boolean;
 
 beforeEach(() => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   store = new MemoryStore();
-  [heard, isSlow] = [[], false];
+  [received, isSlow] = [[], false];
   return () => vi.useRealTimers();
 });
 
 function open(progressMs?: number): DuplexHandler {
   const [[, method] = []] = new WatchService(progressMs).methods(store);
   if (method?.type !== 'duplex') throw new Error('a watch goes both ways');
-  const send = (message: Uint8Array): boolean => heard.push(WatchResponse.decode(message)) > 0 && !isSlow;
+  const send = (message: Uint8Array): boolean => received.push(WatchResponse.decode(message)) > 0 && !isSlow;
   return method.open({ metadata: {}, send, fail: () => {}, end: () => {} });
 }
 
@@ -39,10 +39,10 @@ function create(stream: DuplexHandler, progressNotify: boolean, startRevision = 
   stream.onMessage(WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish());
 }
 
-/** `turns`: enough for all reads, because each turn of the event loop has at least one. */
-async function put(key: string, turns = 3): Promise<void> {
+/** `ticks` must cover all scheduled reads. Each event-loop tick runs at least one. */
+async function put(key: string, ticks = 3): Promise<void> {
   await store.propose({ type: 'put', key: utf8(key), value: utf8('') });
-  for (let turn = 0; turn < turns; turn++) await new Promise((resolve) => setImmediate(resolve));
+  for (let tick = 0; tick < ticks; tick++) await new Promise((resolve) => setImmediate(resolve));
 }
 
 test('a client that asks for progress gets a report every ten minutes without events', async () => {
@@ -50,15 +50,15 @@ test('a client that asks for progress gets a report every ten minutes without ev
   create(stream, true);
   create(stream, false);
   await put('other');
-  heard.length = 0;
+  received.length = 0;
   vi.advanceTimersByTime(PROGRESS_MS);
-  expect(heard).toMatchObject([{ watchId: 0n, events: [], header: { revision: 2n } }]);
+  expect(received).toMatchObject([{ watchId: 0n, events: [], header: { revision: 2n } }]);
   await put('key');
-  heard.length = 0;
+  received.length = 0;
   vi.advanceTimersByTime(PROGRESS_MS);
-  expect(heard).toEqual([]);
+  expect(received).toEqual([]);
   vi.advanceTimersByTime(PROGRESS_MS);
-  expect(heard).toMatchObject([{ watchId: 0n, header: { revision: 3n } }]);
+  expect(received).toMatchObject([{ watchId: 0n, header: { revision: 3n } }]);
   stream.onClose?.();
   expect(vi.getTimerCount()).toBe(0);
 });
@@ -66,31 +66,31 @@ test('a client that asks for progress gets a report every ten minutes without ev
 test('a member may report progress more often', async () => {
   create(open(1_000), true);
   await put('other');
-  heard.length = 0;
+  received.length = 0;
   vi.advanceTimersByTime(3_000);
-  expect(heard.length).toBe(3);
+  expect(received.length).toBe(3);
 });
 
-test('the progress of many watches is reported in pieces, and not to a client that reads nothing', async () => {
+test('the progress of many watches is reported in batches, and not to a client that reads nothing', async () => {
   const stream = open();
   for (let i = 0; i < 600; i++) create(stream, true);
   await put('other', 700);
-  heard.length = 0;
+  received.length = 0;
   vi.advanceTimersByTime(PROGRESS_MS);
-  expect(heard.length).toBe(250);
+  expect(received.length).toBe(250);
   await put('other');
-  expect(new Set(heard.map(({ watchId }) => watchId)).size).toBe(600);
+  expect(new Set(received.map(({ watchId }) => watchId)).size).toBe(600);
   isSlow = true;
   await put('key');
   await put('key');
-  heard.length = 0;
+  received.length = 0;
   vi.advanceTimersByTime(2 * PROGRESS_MS);
-  expect(heard).toEqual([]);
+  expect(received).toEqual([]);
   stream.onClose?.();
 });
 
-test('a stream tells its progress once all its watches have got their events, also while keys change all the time', async () => {
-  // As on a busy member, each turn of the event loop has only one read of each kind.
+test('a stream reports progress once all its watches are up to date, even under constant writes', async () => {
+  // As on a busy member, each event-loop tick runs only one read of each kind.
   const reads = new Set<() => void>();
   vi.spyOn(store.watches, 'scheduleRead').mockImplementation((read) => {
     if (reads.has(read)) return;
@@ -102,22 +102,22 @@ test('a stream tells its progress once all its watches have got their events, al
   });
   const stream = open();
   for (let i = 0; i < 300; i++) await put('key', 0);
-  // One watch has to catch up, and the others get each change at once.
+  // One watch has to catch up, and the others get each change immediately.
   for (const startRevision of [2n, 0n, 0n, 0n]) create(stream, false, startRevision);
-  const ask = { $case: 'progressRequest', value: {} } as const;
+  const progressRequest = { $case: 'progressRequest', value: {} } as const;
   for (let round = 0; round < 20; round++) {
-    stream.onMessage(WatchRequest.encode({ requestUnion: ask }).finish());
+    stream.onMessage(WatchRequest.encode({ requestUnion: progressRequest }).finish());
     await put('key', 1);
   }
-  const told = new Map<bigint, bigint>();
-  let answers = 0;
-  for (const { watchId, created, header } of heard) {
+  const notifiedRevisions = new Map<bigint, bigint>();
+  let progressResponses = 0;
+  for (const { watchId, created, header } of received) {
     const revision = header?.revision ?? 0n;
     if (watchId === -1n) {
-      answers++;
-      expect([...told.values()]).toEqual([revision, revision, revision, revision]);
-    } else if (!created) told.set(watchId, revision);
+      progressResponses++;
+      expect([...notifiedRevisions.values()]).toEqual([revision, revision, revision, revision]);
+    } else if (!created) notifiedRevisions.set(watchId, revision);
   }
-  expect(answers).toBeGreaterThan(5);
+  expect(progressResponses).toBeGreaterThan(5);
   stream.onClose?.();
 });

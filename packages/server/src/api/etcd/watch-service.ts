@@ -7,7 +7,7 @@ import { WatchStream } from './watch-stream.ts';
 
 export const WATCH_PATH = '/etcdserverpb.Watch/Watch';
 
-/** As in etcd. */
+/** Default interval of progress notifications, as in etcd. */
 export const PROGRESS_MS = 10 * 60_000;
 
 export class WatchService {

@@ -24,7 +24,7 @@ import type { Store } from '../../store/store.ts';
 import { UniqueQueue } from '../../store/unique-queue.ts';
 import type { DuplexClient } from '../grpc/server.ts';
 import { clamp } from './from-wire.ts';
-import { decode, headerFields, headerOf } from './method.ts';
+import { decode, headerFields, responseHeader } from './method.ts';
 import { eventsBytes, watchStartBytes } from './response-bytes.ts';
 
 /**
@@ -83,7 +83,7 @@ export class WatchStream {
 
   onMessage(message: Uint8Array): void {
     const { requestUnion: request } = decode(WatchRequest, message);
-    // The empty store's revision must not reach a client, which would resume from there.
+    // During a repair the store is empty. Its revision must not reach a client, which would resume from there.
     if (this.#store.status().isRepairing)
       return this.#client.fail(new GrpcError(GrpcCode.unavailable, 'etcdserver: no leader'));
     switch (request?.$case) {
@@ -120,7 +120,7 @@ export class WatchStream {
     this.#owesProgress = false;
     for (const entry of this.#watches.values()) {
       entry.watch.close();
-      this.#forget(entry);
+      this.#remove(entry);
     }
   }
 
@@ -130,7 +130,7 @@ export class WatchStream {
       const entry = this.#open(request);
       this.#watches.set(entry.id, entry);
       this.#respond({ watchId: entry.id, created: true }, revision);
-      this.#onNews(entry);
+      this.#onReadable(entry);
     } catch (error) {
       // Clients give up a canceled watch, but resume the watches of a failed stream at another member.
       if (isCorruptStore(error) || !(error instanceof PolderError)) throw error;
@@ -146,7 +146,7 @@ export class WatchStream {
     const from = key.length === 0 ? FIRST_KEY : key;
     const asked: OwnRequest = { type: 'range', key: from, rangeEnd };
     const refusal = this.#store.refusal(asked);
-    if (refusal !== null) throw new PolderError('Refused', reasonOf(refusal));
+    if (refusal !== null) throw new PolderError('Refused', formatCancelReason(refusal));
     const to = upperBound(from, rangeEnd);
     if (to !== null && compareBytes(from, to) >= 0) throw new PolderError('EmptyRange', 'mvcc: watcher range is empty');
     const options: WatchOptions = {
@@ -156,8 +156,8 @@ export class WatchStream {
       without: request.filters.map((filter) => (filter === Filter.NOPUT ? 'put' : 'delete')),
     };
     const entry: StreamWatch = {
-      id: watchId === 0n ? this.#freeId() : watchId,
-      watch: this.#store.watches.open(options, () => this.#onNews(entry)),
+      id: watchId === 0n ? this.#allocateId() : watchId,
+      watch: this.#store.watches.open(options, () => this.#onReadable(entry)),
       asked,
       startRevision: clamp(request.startRevision),
       inFragments: request.fragment,
@@ -168,7 +168,7 @@ export class WatchStream {
     return entry;
   }
 
-  #freeId(): bigint {
+  #allocateId(): bigint {
     while (this.#watches.has(this.#nextId)) this.#nextId++;
     return this.#nextId++;
   }
@@ -178,18 +178,18 @@ export class WatchStream {
     const entry = this.#watches.get(id);
     if (entry === undefined) return;
     entry.watch.close();
-    this.#forget(entry);
+    this.#remove(entry);
     this.#respond({ watchId: id, canceled: true }, this.#store.status().revision);
     this.#scheduleSends();
   }
 
-  #forget(entry: StreamWatch): void {
+  #remove(entry: StreamWatch): void {
     this.#watches.delete(entry.id);
     this.#due.delete(entry);
     this.#behind.delete(entry);
   }
 
-  #onNews(entry: StreamWatch): void {
+  #onReadable(entry: StreamWatch): void {
     const { isBehind } = entry.watch;
     if (!this.#behind.has(entry)) (isBehind ? this.#behind : this.#due).add(entry);
     this.#scheduleSends();
@@ -213,11 +213,11 @@ export class WatchStream {
   #sendFirst(due: UniqueQueue<StreamWatch>): void {
     try {
       // Under constant writes, all watches are up to date at the same time only if they are read in one batch.
-      let left = this.#owesProgress && due === this.#due ? BATCH_SIZE : 1;
-      for (; left > 0 && !this.#isSlow; left--) {
+      let remaining = this.#owesProgress && due === this.#due ? BATCH_SIZE : 1;
+      for (; remaining > 0 && !this.#isSlow; remaining--) {
         const entry = due.take();
         if (entry === undefined) break;
-        this.#sendNews(entry);
+        this.#readAndSend(entry);
       }
       this.#scheduleSends();
     } catch (error) {
@@ -225,28 +225,28 @@ export class WatchStream {
     }
   }
 
-  #sendNews(entry: StreamWatch): void {
+  #readAndSend(entry: StreamWatch): void {
     if (this.#store.watches.isStopped) return this.#client.fail(serverStopped());
     // The permission may have been revoked since the last events. Until then the client was allowed to read them.
     const refusal = this.#store.refusal(entry.asked);
     if (refusal !== null) {
       const { told } = entry.watch;
       entry.watch.close();
-      this.#forget(entry);
-      return this.#respond({ watchId: entry.id, canceled: true, cancelReason: reasonOf(refusal) }, told);
+      this.#remove(entry);
+      return this.#respond({ watchId: entry.id, canceled: true, cancelReason: formatCancelReason(refusal) }, told);
     }
     if (entry.startsTooEarly) {
       entry.watch.close();
       return this.#cancelCompacted(entry, this.#store.status().compactRevision);
     }
-    const news = entry.watch.read();
-    if (news.type === 'compacted') return this.#cancelCompacted(entry, news.from);
-    if (news.events.length > 0) this.#sendEvents(entry, news);
-    if (news.more) this.#behind.add(entry);
+    const batch = entry.watch.read();
+    if (batch.type === 'compacted') return this.#cancelCompacted(entry, batch.from);
+    if (batch.events.length > 0) this.#sendEvents(entry, batch);
+    if (batch.more) this.#behind.add(entry);
   }
 
   #cancelCompacted(entry: StreamWatch, compacted: number): void {
-    this.#forget(entry);
+    this.#remove(entry);
     // As in etcd, -1 if nothing was ever compacted. 0 would mean that the watch was cancelled for another reason.
     this.#respond({ watchId: entry.id, canceled: true, compactRevision: BigInt(compacted || -1) }, 0);
   }
@@ -254,15 +254,15 @@ export class WatchStream {
   #sendEvents(entry: StreamWatch, { events, through }: Extract<WatchNews, { type: 'events' }>): void {
     entry.isQuiet = false;
     this.#onEvents(events.length);
-    const parts = entry.inFragments ? fragmentsOf(events) : [events];
+    const parts = entry.inFragments ? splitIntoFragments(events) : [events];
     parts.forEach((part, at) => {
       const header = headerFields(this.#store, through);
       this.#send(watchStartBytes(header, entry.id, at < parts.length - 1), encodeCached(part));
     });
   }
 
-  #respond(answer: Partial<WatchResponse>, revision: number): void {
-    const whole: WatchResponse = { ...EMPTY, ...answer, header: headerOf(this.#store, revision) };
+  #respond(fields: Partial<WatchResponse>, revision: number): void {
+    const whole: WatchResponse = { ...EMPTY, ...fields, header: responseHeader(this.#store, revision) };
     this.#send(WatchResponse.encode(whole).finish());
   }
 
@@ -272,8 +272,8 @@ export class WatchStream {
 }
 
 /**
- * Whether a watch begins later than right after `revision`. It must not be told of that revision: clients resume after the
- * last progress notification, and would get events from before the start of their watch.
+ * Whether a watch starts after `revision + 1`. Such a watch must get no progress notification for `revision`: clients
+ * resume after the last notification, and would get events from before the start of their watch.
  */
 function isAhead({ startRevision }: StreamWatch, revision: number): boolean {
   return startRevision > revision + 1;
@@ -284,7 +284,7 @@ function serverStopped(): GrpcError {
 }
 
 /** Formats an error as Go's gRPC does, because etcd’s clients search for this text. */
-function reasonOf(code: KvErrorCode): string {
+function formatCancelReason(code: KvErrorCode): string {
   const { grpc, text } = KV_ERRORS[code];
   const names: Readonly<Record<number, string>> = {
     3: 'InvalidArgument',
@@ -309,15 +309,15 @@ const EMPTY: WatchResponse = {
 const encodedEvents = new WeakMap<readonly WatchEvent[], Uint8Array>();
 
 function encodeCached(events: readonly WatchEvent[]): Uint8Array {
-  const known = encodedEvents.get(events);
-  if (known !== undefined) return known;
+  const cached = encodedEvents.get(events);
+  if (cached !== undefined) return cached;
   const bytes = eventsBytes(events);
   encodedEvents.set(events, bytes);
   return bytes;
 }
 
 /** Groups events into responses of limited size. A single event is never split. */
-function fragmentsOf(events: readonly WatchEvent[]): readonly (readonly WatchEvent[])[] {
+function splitIntoFragments(events: readonly WatchEvent[]): readonly (readonly WatchEvent[])[] {
   const fragments: WatchEvent[][] = [];
   let sizeBytes = Number.POSITIVE_INFINITY;
   for (const event of events) {

@@ -6,12 +6,12 @@ import { type Conversation, watchClient } from '../../../testing/watch-client.ts
 
 export const ALL_KEYS = { key: Buffer.from([0]), range_end: Buffer.from([0]) };
 
-interface Reachable {
+interface HasClientUrl {
   readonly clientUrl: string | null;
 }
 
 /** The connection is closed after the test. */
-export async function clientOf({ clientUrl }: Reachable): Promise<Client> {
+export async function connectClient({ clientUrl }: HasClientUrl): Promise<Client> {
   const { hostname, port, href } = new URL(clientUrl ?? '');
   const client = new Client(await GrpcClient.connect(hostname, Number(port), 60_000), href);
   onTestFinished(() => client.close());
@@ -19,7 +19,7 @@ export async function clientOf({ clientUrl }: Reachable): Promise<Client> {
 }
 
 /** Opens a stream with one watch, and waits until that is created. */
-export async function openWatch({ clientUrl }: Reachable, request: object): Promise<Conversation> {
+export async function openWatch({ clientUrl }: HasClientUrl, request: object): Promise<Conversation> {
   const client = watchClient(new URL(clientUrl ?? '').host);
   const stream = client.open();
   onTestFinished(() => {
@@ -32,14 +32,14 @@ export async function openWatch({ clientUrl }: Reachable, request: object): Prom
 }
 
 /** Returns the member's revision and the hash of all its versions, after a linearizable read. */
-export async function stateOf(client: Client): Promise<{ revision: bigint | undefined; hash: number }> {
+export async function readState(client: Client): Promise<{ revision: bigint | undefined; hash: number }> {
   await client.get('any');
   const { header, hash } = rpc.HashKVResponse.decode(await client.call('Maintenance/HashKV', rpc.HashKVRequest));
   return { revision: header?.revision, hash };
 }
 
 /** Reads events up to the one of revision `last`, and returns their revisions. */
-export async function revisionsThrough(stream: Conversation, last: number): Promise<number[]> {
+export async function readRevisionsThrough(stream: Conversation, last: number): Promise<number[]> {
   const revisions: number[] = [];
   while ((revisions.at(-1) ?? 0) < last) {
     const { events, canceled } = await stream.next();

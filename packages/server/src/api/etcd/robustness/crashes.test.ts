@@ -6,7 +6,7 @@ import { ProcessCluster, type ProcessMember } from '@polder/test-support/process
 import { waitFor } from '@polder/test-support/waiting';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Client } from '../../../testing/client.ts';
-import { clientOf, stateOf } from './calls.test-support.ts';
+import { connectClient, readState } from './calls.test-support.ts';
 
 const WRITERS = 16;
 const VALUE = new Uint8Array(10_000);
@@ -14,17 +14,17 @@ const VALUE = new Uint8Array(10_000);
 async function launch(size: number): Promise<ProcessCluster> {
   const cluster = await ProcessCluster.launch(polderProgram({}), size);
   onTestFinished(() => cluster.close());
-  for (const member of cluster.members) await served(member, (client) => client.put('ready'));
+  for (const member of cluster.members) await retryRequest(member, (client) => client.put('ready'));
   return cluster;
 }
 
-/** Retries, because the member may have just started or be in an election. */
-async function served<Value>(member: ProcessMember, request: (client: Client) => Promise<Value>): Promise<Value> {
-  const attempt = async (): Promise<[Value]> => [await request(await clientOf(member))];
+/** Retries until the request succeeds, because the member may have just started or be in an election. */
+async function retryRequest<Value>(member: ProcessMember, request: (client: Client) => Promise<Value>): Promise<Value> {
+  const attempt = async (): Promise<[Value]> => [await request(await connectClient(member))];
   return (await waitFor(`${member.name} to serve`, () => attempt().catch(() => null)))[0];
 }
 
-/** Puts new keys from many writers, and calls `crash` in the middle of that. Returns the acknowledged keys. */
+/** Puts new keys from many writers, and calls `crash` while they are writing. Returns the acknowledged keys. */
 async function putUntilCrash(client: Client, prefix: string, crash: () => Promise<void>): Promise<string[]> {
   const acknowledged: string[] = [];
   let crashing: Promise<void> | undefined;
@@ -45,14 +45,14 @@ async function expectAppliedOnce(cluster: ProcessCluster, acknowledged: readonly
   const all = { key: utf8('\0'), rangeEnd: utf8('\0'), keysOnly: true };
   for (const member of cluster.members) {
     const { header, kvs } = rpc.RangeResponse.decode(
-      await served(member, (client) => client.call('KV/Range', rpc.RangeRequest, all)),
+      await retryRequest(member, (client) => client.call('KV/Range', rpc.RangeRequest, all)),
     );
     const versions = new Map(kvs.map(({ key, version }) => [Buffer.from(key).toString(), version]));
     expect(acknowledged.filter((key) => versions.get(key) !== 1n)).toEqual([]);
     expect(header?.revision).toBe(kvs.reduce((sum, { version }) => sum + version, 1n));
   }
   const distinctStates = async (): Promise<number> => {
-    const states = await Promise.all(cluster.members.map((member) => served(member, stateOf)));
+    const states = await Promise.all(cluster.members.map((member) => retryRequest(member, readState)));
     return new Set(states.map(({ revision, hash }) => `${revision} ${hash}`)).size;
   };
   await expect.poll(distinctStates).toBe(1);
@@ -63,7 +63,7 @@ test('members that are killed under load apply each entry once', async () => {
   const acknowledged: string[] = [];
   for (const round of ['first', 'second']) {
     const leader = await cluster.leader();
-    acknowledged.push(...(await putUntilCrash(await clientOf(leader), round, () => cluster.kill(leader))));
+    acknowledged.push(...(await putUntilCrash(await connectClient(leader), round, () => cluster.kill(leader))));
     await cluster.repair();
     await expectAppliedOnce(cluster, acknowledged);
   }
@@ -72,7 +72,7 @@ test('members that are killed under load apply each entry once', async () => {
 test('a single member keeps every write that it acknowledged before a crash', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
-  const acknowledged = await putUntilCrash(await clientOf(member), 'key', () => cluster.kill(member));
+  const acknowledged = await putUntilCrash(await connectClient(member), 'key', () => cluster.kill(member));
   await cluster.repair();
   await expectAppliedOnce(cluster, acknowledged);
 });
@@ -80,10 +80,10 @@ test('a single member keeps every write that it acknowledged before a crash', as
 test('a crash during defragmentation applies no entry twice', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
-  const client = await clientOf(member);
+  const client = await connectClient(member);
   const acknowledged = await putUntilCrash(client, 'key', async () => {
     const defragmenting = client.call('Maintenance/Defragment', rpc.DefragmentRequest);
-    // The member has begun once it answers a later request on the same connection.
+    // Defragmentation has started once the member answers a later request on the same connection.
     await Promise.race([defragmenting, client.get('ready')]).catch(() => undefined);
     await cluster.kill(member);
   });
@@ -94,7 +94,7 @@ test('a crash during defragmentation applies no entry twice', async () => {
 test('a crash during the compaction of a final deletion does not lower the revision', async () => {
   const cluster = await launch(1);
   const member = await cluster.leader();
-  const client = await clientOf(member);
+  const client = await connectClient(member);
   await Promise.all(Array.from({ length: 3_000 }, (_, at) => client.put(`key${at}`)));
   const all = { key: utf8('\0'), rangeEnd: utf8('\0') };
   const { header } = rpc.DeleteRangeResponse.decode(await client.call('KV/DeleteRange', rpc.DeleteRangeRequest, all));
@@ -103,7 +103,7 @@ test('a crash during the compaction of a final deletion does not lower the revis
   for (const signal of ['SIGKILL', 'SIGTERM'] as const) {
     await cluster.kill(member, signal);
     await cluster.repair();
-    expect((await served(member, stateOf)).revision).toBe(header?.revision);
+    expect((await retryRequest(member, readState)).revision).toBe(header?.revision);
   }
 });
 
@@ -113,16 +113,16 @@ test('a paused member, leader or follower, serves no stale read when it resumes'
     const leader = await cluster.leader();
     const others = cluster.members.filter((member) => member !== leader) as [ProcessMember, ProcessMember];
     const [paused, writer] = role === 'leader' ? [leader, others[0]] : others;
-    const client = await clientOf(paused);
+    const client = await connectClient(paused);
     // These are in flight during the pause. Their confirmations must not count for later reads.
     const earlier = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
     await cluster.pause(paused);
-    await served(writer, (each) => each.put('key', { value: utf8(role) }));
+    await retryRequest(writer, (each) => each.put('key', { value: utf8(role) }));
     const later = Promise.allSettled(Array.from({ length: 50 }, () => client.get('key')));
     await cluster.repair();
     await earlier;
     const values = (await later).flatMap((read) => (read.status === 'fulfilled' ? [read.value.join()] : []));
-    values.push((await served(paused, (each) => each.get('key'))).join());
+    values.push((await retryRequest(paused, (each) => each.get('key'))).join());
     expect(new Set(values)).toEqual(new Set([role]));
   }
 });

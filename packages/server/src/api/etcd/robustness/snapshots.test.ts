@@ -7,7 +7,7 @@ import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../../embed/member/member.ts';
 import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
 import { guard } from '../../../testing/client.ts';
-import { ALL_KEYS, clientOf, openWatch, revisionsThrough, sequence, stateOf } from './calls.test-support.ts';
+import { ALL_KEYS, connectClient, openWatch, readRevisionsThrough, sequence, readState } from './calls.test-support.ts';
 
 const SHORT_LOG = {
   snapshotEntries: 5,
@@ -21,14 +21,14 @@ const PUTS = 40;
 afterEach(closeMembers);
 
 async function setUp() {
-  /** Stores created by each member. Each snapshot is installed into a new one. */
+  /** Number of stores that each member has created. Each snapshot is installed into a new store. */
   const created = new Map<string, number>();
   /** While `isOn`, an installation waits for its store until `resume`. */
   const pause = { isOn: false, waiting: [] as (() => void)[] };
   const resume = (): void => {
     for (const create of pause.waiting.splice(0)) create();
   };
-  const storageOf = (name: string) => (options: LmdbStorageOptions) => {
+  const storageFactory = (name: string) => (options: LmdbStorageOptions) => {
     const storage = new LmdbStorage(options);
     const create = storage.create.bind(storage);
     storage.create = (...given) => {
@@ -42,34 +42,34 @@ async function setUp() {
     (placement) =>
       startMember(
         { ...placement, timing: STABLE_TIMING },
-        { sizes: SHORT_LOG, createStorage: storageOf(placement.name) },
+        { sizes: SHORT_LOG, createStorage: storageFactory(placement.name) },
       ),
     (member) => member.put('ready', '', { timeoutMs: 60_000 }),
     { transport: 'mixed', directory: temporaryDirectory() },
   );
   const [lagging, other] = followers;
   await lagging.get('ready');
-  const storesOfLagging = (): number => created.get(lagging.name) ?? 0;
+  const laggingStoreCount = (): number => created.get(lagging.name) ?? 0;
   /** Runs `during` in a partition, and returns once the follower has begun to install a snapshot. */
   const forceSnapshot = async (during = async (): Promise<void> => undefined): Promise<void> => {
     // How soon the leader drops its log depends on its disk.
     for (let puts = PUTS, hasSnapshot = false; !hasSnapshot; puts *= 2) {
       network.cut(lagging.name);
-      const before = storesOfLagging();
+      const before = laggingStoreCount();
       if (puts === PUTS) await during();
       for (let at = 0; at < puts; at++) await leader.put(`key${at % 7}`, 'v');
       network.heal();
       await expect.poll(() => lagging.leader()?.name).toBe(leader.leader()?.name);
       resume();
-      await expect.poll(() => storesOfLagging() > before || isCurrent(lagging, leader), { interval: 1 }).toBe(true);
-      hasSnapshot = storesOfLagging() > before;
+      await expect.poll(() => laggingStoreCount() > before || isCurrent(lagging, leader), { interval: 1 }).toBe(true);
+      hasSnapshot = laggingStoreCount() > before;
     }
   };
   const expectEqualMembers = async (user?: string): Promise<void> => {
     await expect.poll(() => members.every((member) => isCurrent(member, leader) && member.leader())).toBeTruthy();
-    const anonymous = await Promise.all(members.map(clientOf));
+    const anonymous = await Promise.all(members.map(connectClient));
     const states = [];
-    for (const client of anonymous) states.push(await stateOf(user === undefined ? client : await client.as(user)));
+    for (const client of anonymous) states.push(await readState(user === undefined ? client : await client.as(user)));
     expect(states).toEqual([states[0], states[0], states[0]]);
   };
   return { leader, lagging, other, pause, resume, forceSnapshot, expectEqualMembers };
@@ -79,9 +79,9 @@ function isCurrent(member: Member, leader: Member): boolean {
   return member.status().appliedIndex >= leader.status().commitIndex;
 }
 
-test('a member that learns of users from a snapshot judges writes as the others do', async () => {
+test('a member that learns of users from a snapshot authorizes writes as the others do', async () => {
   const { leader, forceSnapshot, expectEqualMembers } = await setUp();
-  const anonymous = await clientOf(leader);
+  const anonymous = await connectClient(leader);
   await forceSnapshot(() => guard(anonymous));
   const ann = await anonymous.as('ann');
   await ann.put('allowed');
@@ -94,7 +94,7 @@ test('a watch continues in order, without a gap or a duplicate, through a snapsh
   const stream = await openWatch(lagging, { ...ALL_KEYS, start_revision: 2 });
   await forceSnapshot();
   const { revision } = await leader.put('last', '');
-  expect(await revisionsThrough(stream, revision)).toEqual(sequence(2, revision));
+  expect(await readRevisionsThrough(stream, revision)).toEqual(sequence(2, revision));
 });
 
 test('a watch of a future revision gets no older event from a snapshot', async () => {
@@ -105,15 +105,15 @@ test('a watch of a future revision gets no older event from a snapshot', async (
   await forceSnapshot();
   while (leader.status().revision < 5 * PUTS) await leader.put('later', '');
   const { revision } = leader.status();
-  const seen = await Promise.all(streams.map((stream) => revisionsThrough(stream, revision)));
+  const seen = await Promise.all(streams.map((stream) => readRevisionsThrough(stream, revision)));
   expect(seen).toEqual(starts.map((start) => sequence(start, revision)));
 });
 
-test('several snapshots in a row, each needed before the last one is installed, leave equal members', async () => {
+test('members converge after several snapshots, each sent before the previous one is installed', async () => {
   const { leader, other, pause, resume, forceSnapshot, expectEqualMembers } = await setUp();
   pause.isOn = true;
   await forceSnapshot();
-  // A leader completes its transfer first, but a new leader sends its own snapshot into the installation.
+  // A leader completes its own transfer first, but a new leader sends another snapshot mid-installation.
   for (const [from, to] of [
     [leader, leader],
     [leader, other],
@@ -130,13 +130,13 @@ test('several snapshots in a row, each needed before the last one is installed, 
   await expectEqualMembers();
 });
 
-test('defragmentation during the installation of a snapshot leaves equal members', async () => {
+test('members converge after a defragmentation during the installation of a snapshot', async () => {
   const { lagging, forceSnapshot, expectEqualMembers } = await setUp();
-  const client = await clientOf(lagging);
+  const client = await connectClient(lagging);
   const defragment = () => client.call('Maintenance/Defragment', rpc.DefragmentRequest);
   for (let round = 0; round < 2; round++) {
     await forceSnapshot();
-    // A member may reject it while its store is being replaced.
+    // A member may reject defragmentation while its store is being replaced.
     await Promise.allSettled([defragment(), defragment()]);
   }
   await expectEqualMembers();

@@ -1,9 +1,9 @@
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { type Member, type MemberOptions, startMember } from '../../../embed/member/member.ts';
-import { ALL_KEYS, openWatch, revisionsThrough, sequence } from './calls.test-support.ts';
+import { ALL_KEYS, openWatch, readRevisionsThrough, sequence } from './calls.test-support.ts';
 
-/** Far more than the recent changes in memory and the windows of a connection hold together. */
+/** Far more data than the in-memory change buffer and a connection's flow-control windows can hold. */
 const LARGE = { puts: 200, value: new Uint8Array(200_000) };
 
 async function start(options: Pick<MemberOptions, 'dataDirectory' | 'watchProgressNotifyInterval'> = {}) {
@@ -26,28 +26,28 @@ test('a progress notification never overtakes the events of a watch that is catc
   const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 2 });
   stream.progress();
   const revisions: number[] = [];
-  let answer = await stream.next();
-  for (; answer.events.length > 0; answer = await stream.next()) {
-    revisions.push(...answer.events.map(({ kv }) => Number(kv.mod_revision)));
+  let response = await stream.next();
+  for (; response.events.length > 0; response = await stream.next()) {
+    revisions.push(...response.events.map(({ kv }) => Number(kv.mod_revision)));
   }
-  expect([revisions, Number(answer.header.revision)]).toEqual([sequence(2, last), last]);
+  expect([revisions, Number(response.header.revision)]).toEqual([sequence(2, last), last]);
 });
 
 test('a watch of a future revision gets no progress notification from before its start', async () => {
   const member = await start({ watchProgressNotifyInterval: '100ms' });
   const stream = await openWatch(member, { ...ALL_KEYS, start_revision: 10, progress_notify: true });
   stream.progress();
-  // The notifications of a second watch show that the first one has had its chances.
+  // Notifications for a second watch prove that the interval has elapsed for the first one too.
   stream.create({ key: Buffer.from('other'), progress_notify: true });
-  const heard = [await stream.hear(), await stream.hear(), await stream.hear()];
-  expect(heard).toEqual(['watch 1 at 1: created', 'watch 1 at 1:', 'watch 1 at 1:']);
+  const received = [await stream.hear(), await stream.hear(), await stream.hear()];
+  expect(received).toEqual(['watch 1 at 1: created', 'watch 1 at 1:', 'watch 1 at 1:']);
   stream.cancel(1);
   while (!(await stream.next()).canceled);
   for (let revision = 2; revision <= 9; revision++) await member.put('key', '');
   expect(await stream.hear()).toBe('watch 0 at 9:');
 });
 
-test('each event of a transaction comes once, while checkpoints move the versions to disk', async () => {
+test('each event of a transaction is delivered once, while checkpoints move the versions to disk', async () => {
   const member = await start();
   const streams = [];
   for (let round = 0; round < 60; round++) {
@@ -59,7 +59,7 @@ test('each event of a transaction comes once, while checkpoints move the version
   }
   await member.put('last', '');
   const expected = [...sequence(2, 61).flatMap((revision) => [revision, revision, revision]), 62];
-  for (const stream of streams) expect(await revisionsThrough(stream, 62)).toEqual(expected);
+  for (const stream of streams) expect(await readRevisionsThrough(stream, 62)).toEqual(expected);
 });
 
 test('a starved stream loses no event of any of its watches', async () => {
@@ -92,9 +92,9 @@ test('a slow watch gets the deletion at which the store was compacted', async ()
   await putLarge(member);
   await member.propose({ type: 'compact', revision: deletion, physical: true }, {});
   stream.resume();
-  let answer = await stream.next();
-  while (answer.watch_id !== '1' || answer.created) answer = await stream.next();
-  expect(answer.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
+  let response = await stream.next();
+  while (response.watch_id !== '1' || response.created) response = await stream.next();
+  expect(response.events).toMatchObject([{ type: 'DELETE', kv: { mod_revision: String(deletion) } }]);
 });
 
 test('a watch that starts at the compacted revision gets its deletion, also after a restart', async () => {
