@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type MemberOptions, type ReplicatedOptions, startMember, startReplicated } from '../index.ts';
 import { deepClone } from './deep-clone.ts';
 
-async function refusal(options: object): Promise<unknown> {
+async function tryStart(options: object): Promise<unknown> {
   return startMember(options as MemberOptions).then(
     () => 'started',
     (error: unknown) => error,
@@ -12,7 +12,7 @@ async function refusal(options: object): Promise<unknown> {
 describe('starting a member', () => {
   it('fails for an unknown option, and suggests the most similar one', async () => {
     const tls = { certFile: 'a', keyFile: 'b', trustedCaFile: 'c' };
-    expect(await refusal({ peerTLS: tls })).toMatchObject({
+    expect(await tryStart({ peerTLS: tls })).toMatchObject({
       code: 'InvalidOptions',
       message: 'options has no field "peerTLS": perhaps peerTls is meant. The member was not started.',
     });
@@ -24,7 +24,7 @@ describe('starting a member', () => {
       [{ peerTls: { certFile: 'a' } }, 'options.peerTls lacks keyFile'],
     ];
     for (const [options, message] of nested) {
-      expect(await refusal(options)).toMatchObject({
+      expect(await tryStart(options)).toMatchObject({
         code: 'InvalidOptions',
         message: expect.stringContaining(message),
       });
@@ -45,8 +45,8 @@ describe('starting a member', () => {
   });
 });
 
-describe('a copy', () => {
-  it('shares no mutable part with the original, even if objects contain themselves', () => {
+describe('deepClone', () => {
+  it('shares no mutable part with the original, even with cycles', () => {
     const bytes = Buffer.from('abc');
     const given = {
       bytes,

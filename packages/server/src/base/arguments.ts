@@ -32,19 +32,19 @@ export const MICROSECONDS = kind((value) => isNumber(value) && Number(value) >= 
 export const SIGNAL = kind(isSignal, 'an AbortSignal, such as the `signal` of an AbortController');
 
 /** Options of every operation that waits. */
-export const WAITING = { signal: SIGNAL, timeoutMs: MILLISECONDS };
+export const WAIT_OPTIONS = { signal: SIGNAL, timeoutMs: MILLISECONDS };
 
-export const PROPOSING = { ...WAITING, forward: FLAG };
+export const PROPOSING = { ...WAIT_OPTIONS, forward: FLAG };
 
 /**
- * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as a correct
- * example.
+ * Throws `InvalidRequest` if the argument is invalid. The message contains its `name`, and `usage` as an example of a
+ * valid call.
  */
-export function checkArgument(of: Kind, value: unknown, name: string, usage?: string): void {
-  const wrong = of(value, name);
-  if (wrong === null) return;
+export function checkArgument(expectedKind: Kind, value: unknown, name: string, usage?: string): void {
+  const problem = expectedKind(value, name);
+  if (problem === null) return;
   const example = usage === undefined ? '' : ` Usage: ${usage}`;
-  throw new OperationError('InvalidRequest', 'notApplied', `${wrong}. Nothing was changed.${example}`);
+  throw new OperationError('InvalidRequest', 'notApplied', `${problem}. Nothing was changed.${example}`);
 }
 
 /** Rejects strings with a lone surrogate. They have no UTF-8 encoding, so different names could collide. */

@@ -11,8 +11,8 @@ export const CHANNELS = {
   /** Membership requests that are relayed to the leader. */
   relay: 4,
   /**
-   * Greetings, exchanged by host/membership/admission.ts. A hello says whether a greeting follows immediately. A
-   * greeting is also the response to a process that probes who listens at this address.
+   * Greetings, exchanged by host/membership/admission.ts. The handshake's hello frame says whether a greeting follows
+   * immediately. A greeting is also the response to a process that probes which member listens at this address.
    */
   greetings: 5,
   alarms: 6,
@@ -20,7 +20,7 @@ export const CHANNELS = {
   hashes: 7,
   /** The store's query whether authentication is disabled. */
   authState: 8,
-  /** Forwarded calls and the write lock of replicated SQLite. Under rules version 0 its members used channel 8. */
+  /** Forwarded calls and the write lock of replicated SQLite. State-machine version 0 used channel 8 for these. */
   sqlite: 9,
 
   // The remaining numbers are reserved for the transport.

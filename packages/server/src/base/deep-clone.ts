@@ -12,52 +12,52 @@ export const { isUint8Array } = types;
  * and instances of classes, whose private fields cannot be copied.
  */
 export function deepClone<Value>(value: Value): Value {
-  return copyOf(value, new Map()) as Value;
+  return clone(value, new Map()) as Value;
 }
 
 /** `copies` maps visited objects to their clones, which handles cycles. */
-function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
+function clone(value: unknown, copies: Map<object, unknown>): unknown {
   if (typeof value !== 'object' || value === null) return value;
-  if (ArrayBuffer.isView(value)) return copyOfView(value);
+  if (ArrayBuffer.isView(value)) return cloneView(value);
   if (value instanceof Date) return new Date(value);
   const known = copies.get(value);
   if (known !== undefined) return known;
   if (Array.isArray(value)) {
     const copy: unknown[] = [];
     copies.set(value, copy);
-    for (const each of value) copy.push(copyOf(each, copies));
+    for (const each of value) copy.push(clone(each, copies));
     return copy;
   }
   const prototype = Object.getPrototypeOf(value) as object | null;
-  if (prototype === Map.prototype) return copyOfMap(value as Map<unknown, unknown>, copies);
-  if (prototype === Set.prototype) return copyOfSet(value as Set<unknown>, copies);
+  if (prototype === Map.prototype) return cloneMap(value as Map<unknown, unknown>, copies);
+  if (prototype === Set.prototype) return cloneSet(value as Set<unknown>, copies);
   if (prototype !== Object.prototype && prototype !== null) return value;
   const copy = { ...value } as Record<string, unknown>;
   copies.set(value, copy);
   for (const name in copy) {
     const field = copy[name];
-    if (typeof field === 'object' && field !== null) copy[name] = copyOf(field, copies);
+    if (typeof field === 'object' && field !== null) copy[name] = clone(field, copies);
   }
   return copy;
 }
 
-function copyOfView(view: ArrayBufferView): ArrayBufferView {
+function cloneView(view: ArrayBufferView): ArrayBufferView {
   // The `slice` of a Buffer would share its memory.
   if (isUint8Array(view)) return new Uint8Array(view);
   if (view instanceof DataView) return view;
   return (view as Float64Array).slice();
 }
 
-function copyOfMap(map: Map<unknown, unknown>, copies: Map<object, unknown>): Map<unknown, unknown> {
+function cloneMap(map: Map<unknown, unknown>, copies: Map<object, unknown>): Map<unknown, unknown> {
   const copy = new Map<unknown, unknown>();
   copies.set(map, copy);
-  for (const [key, each] of map) copy.set(copyOf(key, copies), copyOf(each, copies));
+  for (const [key, each] of map) copy.set(clone(key, copies), clone(each, copies));
   return copy;
 }
 
-function copyOfSet(set: Set<unknown>, copies: Map<object, unknown>): Set<unknown> {
+function cloneSet(set: Set<unknown>, copies: Map<object, unknown>): Set<unknown> {
   const copy = new Set<unknown>();
   copies.set(set, copy);
-  for (const each of set) copy.add(copyOf(each, copies));
+  for (const each of set) copy.add(clone(each, copies));
   return copy;
 }

@@ -21,8 +21,8 @@ export class NotLeaderError extends OperationError {
   readonly leader: MemberAddresses | null;
 
   constructor(leader: MemberAddresses | null) {
-    const ask = leader === null ? 'No leader is known yet. Try again soon.' : `Ask the leader, ${leader.name}.`;
-    super('NotLeader', 'notApplied', `This member is not the leader, so nothing was changed. ${ask}`);
+    const advice = leader === null ? 'No leader is known yet. Try again soon.' : `Ask the leader, ${leader.name}.`;
+    super('NotLeader', 'notApplied', `This member is not the leader, so nothing was changed. ${advice}`);
     this.leader = leader;
   }
 }
@@ -79,13 +79,13 @@ export function timeoutError(): OperationError {
   );
 }
 
-/** `begun` says whether the operation had already started, and so may have taken effect. */
-export function abortError(signal: AbortSignal, begun: boolean): OperationError {
-  const message = begun
+/** `hasStarted` says whether the operation had already started, and so may have taken effect. */
+export function abortError(signal: AbortSignal, hasStarted: boolean): OperationError {
+  const message = hasStarted
     ? 'The operation was aborted. It may or may not take effect. Read the data before you try again.'
     : 'The operation was aborted before it began, so nothing was changed.';
   // The reason of a signal can be any value.
-  return new OperationError('Aborted', begun ? 'unknown' : 'notApplied', message, { cause: signal.reason as unknown });
+  return new OperationError('Aborted', hasStarted ? 'unknown' : 'notApplied', message, { cause: signal.reason as unknown });
 }
 
 /** `why` is the error that stopped the member, or null if it was closed. */

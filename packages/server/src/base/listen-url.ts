@@ -1,4 +1,4 @@
-/** URLs to listen on, as etcd writes them: `http://0.0.0.0:2379`. */
+/** Parses listen URLs in etcd's format, such as `http://0.0.0.0:2379`. */
 import { type Kind, kind } from './arguments.ts';
 
 export interface ListenAddress {

@@ -1,7 +1,7 @@
-/** Name, number and addresses of a member. */
+/** Name, id and addresses of a member. */
 export interface MemberAddresses {
   readonly name: string;
-  /** The member's number, starting at 1. It must be the same in the options of all members. */
+  /** The member's id, starting at 1. It must be the same in the options of all members. */
   readonly id: number;
   /** Default: 127.0.0.1. */
   readonly peerHost?: string;
@@ -9,6 +9,6 @@ export interface MemberAddresses {
   readonly peerPort?: number;
   /** Default: 127.0.0.1. */
   readonly clientHost?: string;
-  /** Port for etcd's API and HTTP; 0: any free port. Default: the member serves no clients. */
+  /** Port for etcd's API and HTTP, or 0 for any free port. Default: the member serves no clients. */
   readonly clientPort?: number;
 }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { PendingMap } from './pending-map.ts';
 
-it('keeps an entry, and its place in the order, while thousands of others come and go', () => {
+it('keeps an entry, and its position, while thousands of others are added and deleted', () => {
   const map = new PendingMap<number, string>();
   map.set(-1, 'a watch');
   for (let id = 0; id < 5_000; id++) {
@@ -16,7 +16,7 @@ it('keeps an entry, and its place in the order, while thousands of others come a
   expect([map.size, map.get(-1), map.get(7)]).toEqual([3, 'a watch', undefined]);
 });
 
-it('does not visit entries that were deleted during the visit', () => {
+it('skips entries that are deleted during the iteration', () => {
   const map = new PendingMap<number, null>();
   for (let id = 0; id < 1_000; id++) map.set(id, null);
   const visited: number[] = [];

@@ -1,5 +1,5 @@
 /** Minimum deletions between two copies of the map, so that the amortized cost stays low. */
-const RENEWED_AFTER = 128;
+const MIN_DELETIONS_PER_COPY = 128;
 
 /**
  * A long-lived map of short-lived entries, such as in-flight calls.
@@ -10,7 +10,7 @@ const RENEWED_AFTER = 128;
  */
 export class PendingMap<Key, Value> {
   #entries = new Map<Key, Value>();
-  #deleted = 0;
+  #deletions = 0;
 
   get size(): number {
     return this.#entries.size;
@@ -25,9 +25,9 @@ export class PendingMap<Key, Value> {
   }
 
   delete(key: Key): void {
-    if (!this.#entries.delete(key) || ++this.#deleted < RENEWED_AFTER + 4 * this.#entries.size) return;
+    if (!this.#entries.delete(key) || ++this.#deletions < MIN_DELETIONS_PER_COPY + 4 * this.#entries.size) return;
     this.#entries = new Map(this.#entries);
-    this.#deleted = 0;
+    this.#deletions = 0;
   }
 
   /** Iterates over the current entries, oldest first. Skips those that are deleted during the iteration. */

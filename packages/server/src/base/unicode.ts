@@ -12,6 +12,6 @@ export function decodeStrictUtf8(bytes: Uint8Array): string | null {
 
 /** Returns whether a string has an exact UTF-8 encoding, that is, contains no lone surrogate. */
 export function isWellFormed(text: string): boolean {
-  // All supported Node versions have this method, but the configured type library does not.
+  // All supported Node versions have this method, but the configured TypeScript `lib` does not.
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
 }

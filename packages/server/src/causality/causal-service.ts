@@ -101,7 +101,7 @@ export class CausalService {
     return (request, response) => {
       const name = `${request.method ?? 'GET'} ${(request.url ?? '/').split('?', 1)[0]}`;
       this.#receive(request.headers, name);
-      this.#sendWithHead(response, name);
+      this.#injectClockOnWriteHead(response, name);
       // Node emits a body's events in the context of the connection, not in that of the listener that waits for them.
       for (const stream of [request, response] as EventEmitter[]) {
         const emit = stream.emit.bind(stream);
@@ -118,7 +118,7 @@ export class CausalService {
     const name = `${request.method} ${host}${pathname}`;
     const sent = this.#record(() => this.#recorder.send(name));
     if (sent !== null)
-      for (const [header, value] of this.#headersOf(sent.clock, request.headers)) request.headers.set(header, value);
+      for (const [header, value] of this.#clockHeaders(sent.clock, request.headers)) request.headers.set(header, value);
     const response = await fetch(request);
     this.#receive(Object.fromEntries(response.headers), `${response.status} ${name}`);
     return response;
@@ -144,16 +144,16 @@ export class CausalService {
   }
 
   /** Adds the clock header as late as possible: in `writeHead`, which Node calls implicitly if the handler does not. */
-  #sendWithHead(response: ServerResponse, name: string): void {
+  #injectClockOnWriteHead(response: ServerResponse, name: string): void {
     const writeHead = response.writeHead.bind(response) as (...parameters: unknown[]) => ServerResponse;
-    let recorded = false;
+    let isRecorded = false;
     response.writeHead = (...parameters: unknown[]) => {
-      if (!recorded) {
-        recorded = true;
+      if (!isRecorded) {
+        isRecorded = true;
         const status = typeof parameters[0] === 'number' ? parameters[0] : response.statusCode;
         const sent = this.#record(() => this.#recorder.send(`${status} ${name}`));
         if (sent !== null)
-          for (const [header, value] of this.#headersOf(sent.clock, new Headers())) response.setHeader(header, value);
+          for (const [header, value] of this.#clockHeaders(sent.clock, new Headers())) response.setHeader(header, value);
       }
       // After `setHeader`, Node takes a list of headers only in its flat form, not as pairs.
       return writeHead(
@@ -166,9 +166,9 @@ export class CausalService {
    * Returns no header if the clock is too large for one. The receiver then misses causal edges, but records no false
    * ones.
    */
-  #headersOf(clock: VectorClock, present: Headers): [string, string][] {
+  #clockHeaders(clock: VectorClock, existing: Headers): [string, string][] {
     const headers: Record<string, string> = {};
-    const baggage = present.get('baggage');
+    const baggage = existing.get('baggage');
     if (baggage !== null && this.#propagation === 'baggage') headers['baggage'] = baggage;
     try {
       injectClock(clock, headers, this.#propagation);

@@ -38,9 +38,9 @@ afterEach(async () => {
 });
 
 function service(process: string, options: Partial<CausalServiceOptions> = {}): CausalService {
-  const made = new CausalService({ process, file: join(directory, `${process}.log`), ...options });
-  services.push(made);
-  return made;
+  const created = new CausalService({ process, file: join(directory, `${process}.log`), ...options });
+  services.push(created);
+  return created;
 }
 
 async function serve(listener: RequestListener): Promise<string> {
@@ -59,14 +59,14 @@ function log(...processes: string[]): EventLog {
   return trace.result.log;
 }
 
-const texts = (events: EventLog, process: string): string[] =>
+const eventTexts = (events: EventLog, process: string): string[] =>
   Array.from({ length: events.eventCount(process) }, (_, i) => {
     const { kind, text } = events.event(events.find(process, i + 1) as number);
     return `${kind} ${text.replace(/127\.0\.0\.1:\d+/, 'stock')}`;
   });
 
 test.each(['header', 'baggage'] as const)(
-  'a request through two services is one chain of causes, with clocks in a %s',
+  'a request through two services is one causal chain, with clocks in a %s',
   async (propagation) => {
     const [orders, stock] = [service('orders', { propagation }), service('stock', { propagation })];
     const stockUrl = await serve(
@@ -78,27 +78,27 @@ test.each(['header', 'baggage'] as const)(
     const ordersUrl = await serve(
       orders.handle((_request, response) => {
         void (async () => {
-          const answer = await causalFetch(`${stockUrl}/reserve?secret=1`, {
+          const fetched = await causalFetch(`${stockUrl}/reserve?secret=1`, {
             method: 'POST',
             headers: { baggage: 'a=b' },
           });
-          logEvent(`heard ${await answer.text()}`, { key: 'order 17' });
+          logEvent(`heard ${await fetched.text()}`, { key: 'order 17' });
           response.writeHead(201, { 'x-done': 'yes' }).end();
         })();
       }),
     );
-    const answer = await fetch(`${ordersUrl}/buy`, { method: 'POST' });
-    expect([answer.status, answer.headers.get('x-done')]).toEqual([201, 'yes']);
-    expect(answer.headers.get(propagation === 'header' ? 'polder-clock' : 'baggage')).toContain('orders:5|stock:3');
+    const fetched = await fetch(`${ordersUrl}/buy`, { method: 'POST' });
+    expect([fetched.status, fetched.headers.get('x-done')]).toEqual([201, 'yes']);
+    expect(fetched.headers.get(propagation === 'header' ? 'polder-clock' : 'baggage')).toContain('orders:5|stock:3');
     const events = log('orders', 'stock');
-    expect(texts(events, 'orders')).toEqual([
+    expect(eventTexts(events, 'orders')).toEqual([
       'receive POST /buy',
       'send POST stock/reserve',
       'receive 200 POST stock/reserve',
       'local heard reserved',
       'send 201 POST /buy',
     ]);
-    expect(texts(events, 'stock')).toEqual(['receive POST /reserve', 'local reserves', 'send 200 POST /reserve']);
+    expect(eventTexts(events, 'stock')).toEqual(['receive POST /reserve', 'local reserves', 'send 200 POST /reserve']);
     const [reserves, heard] = [events.find('stock', 2), events.find('orders', 4)] as [number, number];
     expect(shortestChain(events, reserves, heard)?.length).toBe(4);
   },
@@ -125,8 +125,8 @@ test('simultaneous requests log to the service that handles them, with correct c
   );
   await Promise.all(Array.from({ length: 30 }, (_, i) => fetch(`${aUrl}/${i}`)));
   const events = log('a', 'b');
-  expect(texts(events, 'a').filter((text) => text.startsWith('local is back')).length).toBe(30);
-  expect(texts(events, 'b').filter((text) => text.startsWith('local works on')).length).toBe(30);
+  expect(eventTexts(events, 'a').filter((text) => text.startsWith('local is back')).length).toBe(30);
+  expect(eventTexts(events, 'b').filter((text) => text.startsWith('local works on')).length).toBe(30);
   expect(events.size).toBe(30 * 8);
 });
 
@@ -136,7 +136,7 @@ test('outside of a request nothing is logged, unless the service runs the code',
   expect(await (await causalFetch(url)).text()).toBe('plain');
   const timer = service('timer');
   timer.run(() => logEvent('ticks'));
-  expect(texts(log('timer'), 'timer')).toEqual(['local ticks']);
+  expect(eventTexts(log('timer'), 'timer')).toEqual(['local ticks']);
 });
 
 test('an unreadable clock, or one from before a restart, is counted and otherwise ignored', async () => {
@@ -149,26 +149,26 @@ test('an unreadable clock, or one from before a restart, is counted and otherwis
   expect(log('stock').size).toBe(6);
 });
 
-test('a request without an answer fails as with fetch, and is logged as sent', async () => {
+test('a request without a response fails as with fetch, and is logged as sent', async () => {
   const orders = service('orders');
   const url = await serve((request) => void request.socket.destroy());
   await expect(orders.fetch(url)).rejects.toThrow('fetch failed');
-  expect(texts(log('orders'), 'orders')).toEqual(['send GET stock/']);
+  expect(eventTexts(log('orders'), 'orders')).toEqual(['send GET stock/']);
 });
 
-test('a log that cannot be written stops for good and says why, while the service continues', async () => {
+test('a log that cannot be written stops permanently and reports why, while the service continues', async () => {
   const stock = service('stock');
   expect(stock.log('starts')).not.toBeNull();
   disk.full = true;
   const url = await serve(stock.handle((_request, response) => void response.end('fine')));
-  const answer = await fetch(url);
-  expect(await answer.text()).toBe('fine');
+  const fetched = await fetch(url);
+  expect(await fetched.text()).toBe('fine');
   expect(stock.failure).toEqual(new Error('ENOSPC'));
-  expect(answer.headers.get('polder-clock')).toBeNull();
+  expect(fetched.headers.get('polder-clock')).toBeNull();
   // Half a line may have been written, which would make later lines unreadable.
   disk.full = false;
   expect(stock.log('goes on')).toBeNull();
-  expect(texts(log('stock'), 'stock')).toEqual(['local starts']);
+  expect(eventTexts(log('stock'), 'stock')).toEqual(['local starts']);
 });
 
 test('headers are sent once, and nothing is written after `close`', async () => {
@@ -181,12 +181,12 @@ test('headers are sent once, and nothing is written after `close`', async () => 
     }),
   );
   expect((await fetch(url)).status).toBe(200);
-  expect(texts(log('stock'), 'stock')).toEqual(['receive GET /', 'send 200 GET /']);
+  expect(eventTexts(log('stock'), 'stock')).toEqual(['receive GET /', 'send 200 GET /']);
   stock.close();
   const before = disk.writes;
   expect(stock.log('too late')).toBeNull();
   expect(stock.failure).toMatchObject({ code: 'EventLogClosed' });
-  // The number of the closed file may belong to another file by now.
+  // The closed file's descriptor may have been reused by now.
   expect(disk.writes).toBe(before);
 });
 

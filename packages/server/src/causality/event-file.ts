@@ -8,7 +8,7 @@ import { formatShiViz, type LoggedEvent, shiVizHeader } from '@polder/core/clock
  */
 export class EventFile {
   readonly #descriptor: number;
-  #open = true;
+  #isOpen = true;
 
   /** Throws `EventLogExists`. A restarted process resets its clock, so it cannot append to its old file. */
   constructor(path: string) {
@@ -27,19 +27,19 @@ export class EventFile {
     this.#write(formatShiViz(event, 'polder'));
   }
 
-  /** Writes all events at once and returns their size. */
+  /** Writes the events in one write, and returns the number of bytes. */
   appendAll(events: readonly LoggedEvent[]): number {
     return this.#write(events.map((event) => formatShiViz(event, 'polder')).join(''));
   }
 
   close(): void {
-    if (this.#open) closeSync(this.#descriptor);
-    this.#open = false;
+    if (this.#isOpen) closeSync(this.#descriptor);
+    this.#isOpen = false;
   }
 
   #write(text: string): number {
     // The descriptor of a closed file may have been reused by now.
-    if (!this.#open)
+    if (!this.#isOpen)
       throw new PolderError('EventLogClosed', 'The event log is closed. Log events before you call `close`.');
     const bytes = Buffer.from(text);
     for (let written = 0; written < bytes.length; ) written += writeSync(this.#descriptor, bytes, written);

@@ -6,7 +6,7 @@ import { CHANNELS } from '../base/channels.ts';
 export function describeFrame(protocol: MemberProtocol, channel: number, frame: Uint8Array): string {
   try {
     if (channel === CHANNELS.replica) return protocol.wordsOf(frame);
-    if (channel === CHANNELS.registers) return describeRegisters(registerMessageOf(frame));
+    if (channel === CHANNELS.registers) return describeRegisters(decodeRegisterFrame(frame));
   } catch (error) {
     // The receiver will reject the frame and report it.
     if (!(error instanceof PolderError)) throw error;
@@ -14,8 +14,8 @@ export function describeFrame(protocol: MemberProtocol, channel: number, frame: 
   return `frame on channel ${channel}`;
 }
 
-/** Decodes a register message, which follows the configuration, the directory and the addressee. */
-function registerMessageOf(frame: Uint8Array): RegisterMessage {
+/** Decodes a register message, skipping its header: configuration, directory id and recipient. */
+function decodeRegisterFrame(frame: Uint8Array): RegisterMessage {
   const reader = new ByteReader(frame);
   reader.u32();
   reader.varint();

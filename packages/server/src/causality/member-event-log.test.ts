@@ -25,18 +25,18 @@ async function stopAll(): Promise<void> {
   running = [];
 }
 
-const logOf = (name: string): string => join(directory, `${name}.shiviz`);
+const logPath = (name: string): string => join(directory, `${name}.shiviz`);
 
 async function start(members: readonly MemberAddresses[], name: string, extra: Partial<MemberConfig> = {}) {
   const timing = { heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
   const options = { name, members, timing, dataDirectory: join(directory, `${name}-data`) };
-  const member = await startMember({ ...options, eventLog: { file: logOf(name) }, ...extra });
+  const member = await startMember({ ...options, eventLog: { file: logPath(name) }, ...extra });
   running.push(member);
   return member;
 }
 
 /** Merges all logs. Fails if their clocks contradict each other. */
-function merged(): EventLog {
+function mergeLogs(): EventLog {
   const files = readdirSync(directory).filter((name) => name.endsWith('.shiviz'));
   const [trace, ...others] = readShiViz(files.map((name) => readFileSync(join(directory, name), 'utf8')).join(''));
   if (trace === undefined || others.length > 0) throw new Error('the files are one trace');
@@ -45,7 +45,7 @@ function merged(): EventLog {
   return trace.result.log;
 }
 
-function eventsOf(log: EventLog, process: string): string[] {
+function eventTexts(log: EventLog, process: string): string[] {
   return Array.from({ length: log.eventCount(process) }, (_, i) => textAt(log, process, i + 1));
 }
 
@@ -58,15 +58,15 @@ function findAll(log: EventLog, text: RegExp): number[] {
   return Array.from({ length: log.size }, (_, event) => event).filter((event) => text.test(log.event(event).text));
 }
 
-test('the logs of three members are valid together: votes precede each election, and an election each commit', async () => {
+test('the merged log of three members is valid: votes precede each election, and an election each commit', async () => {
   const members = await loopbackMembers(3);
   const started = await Promise.all(members.map(({ name }) => start(members, name)));
   const [one, other] = started;
   await one?.put('k', 'v');
   const written = await one?.registers.write('r', 'v', { level: 'causal', token: new Uint8Array(0) });
-  // The event was sent if another member has it.
+  // Once another member has read the write, its send event is in the log.
   await other?.registers.read('r', { level: 'causal', token: written?.token ?? new Uint8Array(0) });
-  // Each member must have taken part before one may be missing.
+  // Each member must have joined before one of them may stop.
   await Promise.all(started.map((member) => member.get('k')));
   // The other members elect a leader.
   const leader = started.find((member) => member.status().role === 'leader');
@@ -76,13 +76,13 @@ test('the logs of three members are valid together: votes precede each election,
   // A read proves that the member knows the commit.
   await Promise.all(others.map((member) => member.get('k')));
   await stopAll();
-  const log = merged();
+  const log = mergeLogs();
   expect(log.processes.toSorted()).toEqual(['m1', 'm2', 'm3']);
   const elections = findAll(log, /^elected: leads term/);
   expect(elections.length).toBeGreaterThanOrEqual(2);
   for (const elected of elections) {
     const { process, text } = log.event(elected);
-    // An event of another member; the third member's may follow the election.
+    // Only one peer's vote must precede the election; the third member's vote may follow it.
     const votes = findAll(log, new RegExp(`^vote of term ${/\d+$/.exec(text)?.[0]} to ${process}$`));
     expect(votes.some((vote) => log.happensBefore(vote, elected))).toBe(true);
   }
@@ -92,20 +92,20 @@ test('the logs of three members are valid together: votes precede each election,
   for (const committed of commits) {
     expect(elections.some((elected) => log.happensBefore(elected, committed))).toBe(true);
   }
-  expect(eventsOf(log, 'm1').some((text) => text.startsWith('registers push "r" to '))).toBe(true);
+  expect(eventTexts(log, 'm1').some((text) => text.startsWith('registers push "r" to '))).toBe(true);
 });
 
 test('members with and without a log form one cluster, and each start has its own process name', async () => {
   const members = await loopbackMembers(2);
-  const [one] = await Promise.all([start(members, 'm1'), startSilent(members, 'm2')]);
+  const [one] = await Promise.all([start(members, 'm1'), startWithoutLog(members, 'm2')]);
   await one?.put('k', 'v');
   await one?.close({ handOver: false });
   const again = await start(members, 'm1');
   await again.put('k', 'w');
   await stopAll();
-  const log = merged();
+  const log = mergeLogs();
   expect(log.processes.toSorted()).toEqual(['m1', 'm1#2']);
-  expect(eventsOf(log, 'm1').at(-1)).toBe('stopped');
+  expect(eventTexts(log, 'm1').at(-1)).toBe('stopped');
   expect(
     readdirSync(directory)
       .filter((name) => name.endsWith('.shiviz'))
@@ -117,10 +117,10 @@ test.runIf(process.platform !== 'win32')('only the owner may read a log, because
   const [self] = await loopbackMembers(1);
   if (self === undefined) throw new Error('there is one member');
   await start([self], self.name);
-  expect(statSync(logOf(self.name)).mode & 0o777).toBe(0o600);
+  expect(statSync(logPath(self.name)).mode & 0o777).toBe(0o600);
 });
 
-async function startSilent(members: readonly MemberAddresses[], name: string): Promise<Member> {
+async function startWithoutLog(members: readonly MemberAddresses[], name: string): Promise<Member> {
   const member = await startMember({ name, members, dataDirectory: join(directory, `${name}-data`) });
   running.push(member);
   return member;
@@ -130,11 +130,11 @@ test('a full log ends with a note and stays valid, while the member continues', 
   const members = await loopbackMembers(2);
   const maxBytes = 4_000;
   const [one] = await Promise.all([
-    start(members, 'm1', { eventLog: { file: logOf('m1'), maxBytes } }),
+    start(members, 'm1', { eventLog: { file: logPath('m1'), maxBytes } }),
     start(members, 'm2'),
   ]);
   for (let n = 0; n < 20; n++) await one?.put('k', `${n}`);
   await stopAll();
-  expect(statSync(logOf('m1')).size).toBeLessThan(2 * maxBytes);
-  expect(eventsOf(merged(), 'm1').at(-1)).toBe('the log is full: it ends here');
+  expect(statSync(logPath('m1')).size).toBeLessThan(2 * maxBytes);
+  expect(eventTexts(mergeLogs(), 'm1').at(-1)).toBe('the log is full: it ends here');
 });

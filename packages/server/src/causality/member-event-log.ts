@@ -51,30 +51,30 @@ export class MemberEventLog {
   readonly #maxBytes: number;
   readonly #file: EventFile;
   readonly #recorder: EventRecorder;
-  readonly #heard = new Map<number, VectorClock>();
+  readonly #peerClocks = new Map<number, VectorClock>();
   #unwritten: LoggedEvent[] = [];
   #timer: NodeJS.Timeout | null = null;
   #bytes = 0;
   #ended = false;
-  #seen: { role: DriverStatus['role']; commitIndex: number } = { role: 'follower', commitIndex: 0 };
+  #lastStatus: { role: DriverStatus['role']; commitIndex: number } = { role: 'follower', commitIndex: 0 };
 
   /** Throws the error of opening the file. */
   constructor(options: MemberEventLogOptions) {
-    const { file, start } = unusedFile(options.file);
+    const { file, start } = findUnusedFile(options.file);
     const name = start === 1 ? options.member : `${options.member}#${start}`;
     this.#options = options;
     this.#protocol = options.protocol ?? protocolOf();
     this.#maxBytes = options.maxBytes ?? MAX_BYTES;
     this.#recorder = new EventRecorder({ process: name, sink: (event) => this.#unwritten.push(event) });
     this.#file = new EventFile(file);
-    this.#local(start === 1 ? 'started' : `started again: start ${start} by this log`);
+    this.#logLocal(start === 1 ? 'started' : `started again: start ${start} by this log`);
   }
 
   /** Wraps the links so that each sent frame is logged. */
   over(links: Links): Links {
     return {
       send: (to, frame, channel = CHANNELS.replica) => {
-        const clock = this.#sent(to, channel, frame);
+        const clock = this.#logSend(to, channel, frame);
         if (clock !== null) links.send(to, clock, CHANNELS.clocks);
         links.send(to, frame, channel);
       },
@@ -85,8 +85,8 @@ export class MemberEventLog {
   received(from: number, channel: number, frame: Uint8Array): void {
     if (this.#ended) return;
     if (channel === CHANNELS.clocks) return this.#onClock(from, frame);
-    const clock = this.#heard.get(from) ?? null;
-    this.#heard.delete(from);
+    const clock = this.#peerClocks.get(from) ?? null;
+    this.#peerClocks.delete(from);
     this.#record(() =>
       this.#recorder.receive(
         clock,
@@ -99,17 +99,17 @@ export class MemberEventLog {
   observe(): void {
     if (this.#ended) return;
     const { role, term, commitIndex } = this.#options.status();
-    const seen = this.#seen;
-    this.#seen = { role, commitIndex };
-    if (role !== seen.role) this.#local(describeRoleChange(role, seen.role, term));
-    if (commitIndex > seen.commitIndex) this.#local(`committed through ${commitIndex}`);
+    const previous = this.#lastStatus;
+    this.#lastStatus = { role, commitIndex };
+    if (role !== previous.role) this.#logLocal(describeRoleChange(role, previous.role, term));
+    if (commitIndex > previous.commitIndex) this.#logLocal(`committed through ${commitIndex}`);
   }
 
   close(): void {
     if (!this.#ended) this.#end('stopped');
   }
 
-  #sent(to: number, channel: number, frame: Uint8Array): Uint8Array | null {
+  #logSend(to: number, channel: number, frame: Uint8Array): Uint8Array | null {
     this.observe();
     if (this.#ended) return null;
     const text = `${describeFrame(this.#protocol, channel, frame)} to ${this.#options.nameOf(to)}`;
@@ -121,13 +121,13 @@ export class MemberEventLog {
 
   #onClock(from: number, frame: Uint8Array): void {
     try {
-      this.#heard.set(from, decodeVectorClock(frame));
+      this.#peerClocks.set(from, decodeVectorClock(frame));
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
     }
   }
 
-  #local(text: string): void {
+  #logLocal(text: string): void {
     this.#record(() => this.#recorder.local(text));
   }
 
@@ -160,7 +160,7 @@ export class MemberEventLog {
   }
 
   #end(text: string): void {
-    this.#local(text);
+    this.#logLocal(text);
     this.#ended = true;
     this.#flush();
     this.#file.close();
@@ -175,7 +175,7 @@ export class MemberEventLog {
   }
 }
 
-function unusedFile(path: string): { file: string; start: number } {
+function findUnusedFile(path: string): { file: string; start: number } {
   const extension = extname(path);
   const stem = path.slice(0, path.length - extension.length);
   for (let start = 1; ; start++) {

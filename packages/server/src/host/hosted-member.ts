@@ -1,4 +1,4 @@
-import { checkArgument, FLAG, fields, TEXT, WAITING } from '../base/arguments.ts';
+import { checkArgument, FLAG, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import type { CallOptions } from './calls.ts';
 import type { Host } from './host.ts';
@@ -6,7 +6,7 @@ import type { CloseOptions } from './leadership.ts';
 import type { MemberEvents } from './member-event-emitter.ts';
 import type { MembershipClient } from './membership-client.ts';
 
-const WAITS = fields<CallOptions>(WAITING);
+const WAITS = fields<CallOptions>(WAIT_OPTIONS);
 const CLOSES = fields<CloseOptions>({ handOver: FLAG });
 
 /** The parts of a host that do not depend on what it replicates. */

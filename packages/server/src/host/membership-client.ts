@@ -1,5 +1,5 @@
 import { PolderError } from '@polder/core';
-import { checkArgument, fields, TEXT, WAITING } from '../base/arguments.ts';
+import { checkArgument, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
 import { abortError, NotLeaderError, OperationError } from '../base/errors.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { type CallOptions, timerMs } from './calls.ts';
@@ -26,7 +26,7 @@ interface MembershipHost {
 }
 
 const JOINER = fields(ADDRESSES);
-const OPTIONS = fields<CallOptions>(WAITING);
+const OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
 const TIMEOUT_MS_DEFAULT = 10_000;
 /** How long to wait until a change that this member requested appears in its own configuration. */
 const PROPAGATION_TIMEOUT_MS = 2_000;

@@ -1,7 +1,7 @@
 /** The holder's side of a session: sequence numbers and retries, so that each operation is executed exactly once. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
-import { checkArgument, FLAG, fields, type Kind, kind, WAITING } from '../base/arguments.ts';
+import { checkArgument, FLAG, fields, type Kind, kind, WAIT_OPTIONS } from '../base/arguments.ts';
 import { abortError, OperationError, timeoutError } from '../base/errors.ts';
 import { type CallOptions, timerMs } from './calls.ts';
 
@@ -33,8 +33,8 @@ const RETRY_DELAY_MS = 20;
 /** A new holder skips this many sequence numbers, which fences off late operations of the previous holder. */
 const HANDOVER_STRIDE = 2 ** 20;
 
-const CALL_OPTIONS = fields<CallOptions>(WAITING);
-const OPTIONS = fields<SessionOptions>({ ...WAITING, retry: FLAG });
+const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
+const OPTIONS = fields<SessionOptions>({ ...WAIT_OPTIONS, retry: FLAG });
 const isToken = (value: unknown, id: RegExp): boolean => {
   const { id: given, settled } = (value ?? {}) as Partial<SessionToken>;
   return typeof given === 'string' && id.test(given) && Number.isSafeInteger(settled) && Number(settled) >= 0;

@@ -11,7 +11,7 @@ import {
   type Tag,
   type Terms,
 } from '@polder/core/registers';
-import { ANYTHING, COUNT, fields, type Kind, kind, TEXT, WAITING } from '../base/arguments.ts';
+import { ANYTHING, COUNT, fields, type Kind, kind, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
 import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, RegisterError } from './error.ts';
@@ -95,7 +95,7 @@ const NOTHING_SEEN = new Uint8Array(0);
 const BYTES = kind(isUint8Array, 'a Uint8Array from an earlier response');
 const VALUE: Kind = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
 /** `parseTerms` validates the levels. */
-const REQUEST_FIELDS = { ...WAITING, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
+const REQUEST_FIELDS = { ...WAIT_OPTIONS, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
 const READING = fields<RegisterReadOptions>(REQUEST_FIELDS);
 const RANGING = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
 const WRITING = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: TEXT });

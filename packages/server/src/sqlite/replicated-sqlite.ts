@@ -1,6 +1,6 @@
 /** Starts a member of a replicated SQLite database in the caller's process. */
 
-import { checkArgument, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAITING } from '../base/arguments.ts';
+import { checkArgument, FLAG, FUNCTION, fields, kind, listOf, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
 import { hostOnDisk, type OnDiskOptions } from '../embed/state-machine/disk/replicated-on-disk.ts';
 import type { Health } from '../embed/state-machine/health.ts';
 import type { ReplicaStatus } from '../embed/state-machine/replicated.ts';
@@ -62,11 +62,11 @@ const BACKUP_TIMEOUT_MS = 3_600_000;
 const SUBPROCESS_IDLE_MS = 30_000;
 const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes };
 const VALUES = kind(Array.isArray, 'an array of values');
-const CALL_OPTIONS = fields<CallOptions>(WAITING);
-const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAITING, local: FLAG });
-const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({ ...WAITING, local: FLAG, readBigInts: FLAG });
+const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
+const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
+const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({ ...WAIT_OPTIONS, local: FLAG, readBigInts: FLAG });
 const TRANSACTION_OPTIONS = fields<TransactionOptions>({ version: TEXT });
-const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAITING, baseline: TEXT, onProgress: FUNCTION });
+const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAIT_OPTIONS, baseline: TEXT, onProgress: FUNCTION });
 const BOUND_STATEMENTS = listOf(fields<BoundStatement>({ text: TEXT, values: VALUES, readBigInts: FLAG }, 'text'));
 const MIGRATIONS = kind(
   (value) => typeof value === 'string' || [value].flat().every(isMigration),

@@ -5,7 +5,7 @@ import { mkdir, open, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { PolderError, SessionTable } from '@polder/core';
-import { checkArgument, fields, TEXT, WAITING } from '../base/arguments.ts';
+import { checkArgument, fields, TEXT, WAIT_OPTIONS } from '../base/arguments.ts';
 import { createDataDirectory, firstRecord } from '../embed/state-machine/backup.ts';
 import type { CallOptions } from '../host/calls.ts';
 import { machineKind } from '../storage/disk/state-kind.ts';
@@ -38,7 +38,7 @@ export interface RestoreSqliteOptions extends CallOptions {
 }
 
 const OPTIONS = fields<RestoreSqliteOptions>(
-  { ...WAITING, file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT },
+  { ...WAIT_OPTIONS, file: TEXT, dataDirectory: TEXT, name: TEXT, cluster: TEXT },
   'file',
   'dataDirectory',
 );

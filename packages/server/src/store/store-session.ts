@@ -23,7 +23,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '@polder/core/kv';
-import { checkArgument, fields, WAITING } from '../base/arguments.ts';
+import { checkArgument, fields, WAIT_OPTIONS } from '../base/arguments.ts';
 import { deepClone } from '../base/deep-clone.ts';
 import { OperationError } from '../base/errors.ts';
 import type { CallOptions } from '../host/calls.ts';
@@ -62,7 +62,7 @@ export async function openStoreSession(
   token: SessionToken | undefined,
   options: CallOptions,
 ): Promise<StoreSession> {
-  checkArgument(fields<CallOptions>(WAITING), options, 'options');
+  checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options');
   if (token === undefined || token === null) return new StoreSession(store, await newSession(store, options), true);
   checkArgument(TOKEN, token, 'token');
   return new StoreSession(store, token, false);
@@ -131,7 +131,7 @@ export class StoreSession implements AsyncDisposable {
    * rejected.
    */
   async close(options: CallOptions = {}): Promise<void> {
-    checkArgument(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
+    checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end((next) => {
       const success: RequestOp[] = [{ type: 'deleteRange', key: this.#key }];
       const close: TxnRequest = { type: 'txn', compare: this.#preconditions(next), success, failure: [] };

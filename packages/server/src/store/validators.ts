@@ -14,7 +14,7 @@ import {
   oneOf,
   PROPOSING,
   TEXT,
-  WAITING,
+  WAIT_OPTIONS,
 } from '../base/arguments.ts';
 import { isUint8Array } from '../base/deep-clone.ts';
 import type { CallOptions } from '../host/calls.ts';
@@ -46,17 +46,17 @@ const RANGE: KindsOf<RangeInput> = {
 const WRITING = { ...PROPOSING, previous: FLAG };
 
 export const GET_OPTIONS = fields<ReadOptions & Pick<RangeInput, 'revision'>>({
-  ...WAITING,
+  ...WAIT_OPTIONS,
   local: FLAG,
   revision: INTEGER,
 });
-export const READ_OPTIONS = fields<ReadOptions>({ ...WAITING, local: FLAG });
-export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAITING, local: FLAG, ...RANGE });
+export const READ_OPTIONS = fields<ReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
+export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAIT_OPTIONS, local: FLAG, ...RANGE });
 export const WRITE_OPTIONS = fields<WriteOptions>(WRITING);
 export const PUT_OPTIONS = fields<PutOptions>({ ...WRITING, lease: LEASE });
-export const KEEP_ALIVE = fields<CallOptions & Pick<PutOptions, 'lease'>>({ ...WAITING, lease: LEASE }, 'lease');
+export const KEEP_ALIVE = fields<CallOptions & Pick<PutOptions, 'lease'>>({ ...WAIT_OPTIONS, lease: LEASE }, 'lease');
 export const WATCH_OPTIONS = fields<WatchInput>({
-  signal: WAITING.signal,
+  signal: WAIT_OPTIONS.signal,
   fromRevision: INTEGER,
   previous: FLAG,
   onWaiting: FUNCTION,

@@ -1,15 +1,15 @@
-/** Maximum size of the responses that one connection's client has requested but not read. */
-const FULL_BYTES = 64 * 1024 * 1024;
+/** Maximum unread response bytes per connection. */
+const MAX_UNREAD_BYTES = 64 * 1024 * 1024;
 /** Assumed size of a KV response until a real one has been measured. */
-const FIRST_GUESS_BYTES = 256 * 1024;
+const INITIAL_ESTIMATE_BYTES = 256 * 1024;
 /**
- * Only these calls get that estimate, because they finish on their own. A lock, for example, may wait for a later call
- * of the same client.
+ * Only KV calls get that estimate, because they finish on their own. A lock call, for example, may wait for a later
+ * call of the same client.
  */
-const STORE_CALLS = '/etcdserverpb.KV/';
+const KV_PATH_PREFIX = '/etcdserverpb.KV/';
 
 /** One unary call. */
-export interface Entry {
+export interface BacklogEntry {
   readonly path: string;
   readonly begin: () => void;
   /** Size of the response, or an estimate until it is known. */
@@ -21,68 +21,68 @@ export interface Entry {
  * Closing the connection instead would also end the client's watches.
  */
 export class Backlog {
-  static readonly #all = new WeakMap<object, Backlog>();
-  readonly #fullBytes: number;
-  readonly #waiting = new Set<Entry>();
+  static readonly #byConnection = new WeakMap<object, Backlog>();
+  readonly #maxBytes: number;
+  readonly #waiting = new Set<BacklogEntry>();
   /** Recent response sizes by path. */
   readonly #sizes = new Map<string, number>();
   #bytes = 0;
-  #isBeginning = false;
+  #isStarting = false;
 
-  constructor(fullBytes = FULL_BYTES) {
-    this.#fullBytes = fullBytes;
+  constructor(maxBytes = MAX_UNREAD_BYTES) {
+    this.#maxBytes = maxBytes;
   }
 
   static of(connection: object): Backlog {
-    const known = Backlog.#all.get(connection);
+    const known = Backlog.#byConnection.get(connection);
     if (known !== undefined) return known;
     const backlog = new Backlog();
-    Backlog.#all.set(connection, backlog);
+    Backlog.#byConnection.set(connection, backlog);
     return backlog;
   }
 
   /** Starts the call as soon as there is capacity for its response. */
-  enter(entry: Entry): void {
+  enter(entry: BacklogEntry): void {
     // Most calls need not wait. Bypass the set, which would keep them from being collected (see base/pending-map.ts).
-    if (this.#waiting.size === 0 && this.#bytes < this.#fullBytes) return this.#begin(entry);
+    if (this.#waiting.size === 0 && this.#bytes < this.#maxBytes) return this.#start(entry);
     this.#waiting.add(entry);
-    this.#beginNext();
+    this.#startWaiting();
   }
 
   /** Called when the response is complete and waits to be read. */
-  onResponse(entry: Entry, bytes: number): void {
-    this.#count(entry, bytes);
+  onResponse(entry: BacklogEntry, bytes: number): void {
+    this.#setBytes(entry, bytes);
     // Decay the old value, so that one large response among many small ones is remembered for a while.
     this.#sizes.set(entry.path, Math.max(bytes, (this.#sizes.get(entry.path) ?? 0) / 2));
-    this.#beginNext();
+    this.#startWaiting();
   }
 
   /** Called when the call is over, with or without a response. */
-  leave(entry: Entry): void {
+  leave(entry: BacklogEntry): void {
     this.#waiting.delete(entry);
-    this.#count(entry, 0);
-    this.#beginNext();
+    this.#setBytes(entry, 0);
+    this.#startWaiting();
   }
 
-  #beginNext(): void {
+  #startWaiting(): void {
     // A call that completes synchronously re-enters this method.
-    if (this.#isBeginning) return;
-    this.#isBeginning = true;
+    if (this.#isStarting) return;
+    this.#isStarting = true;
     for (const entry of this.#waiting) {
-      if (this.#bytes >= this.#fullBytes) break;
+      if (this.#bytes >= this.#maxBytes) break;
       this.#waiting.delete(entry);
-      this.#begin(entry);
+      this.#start(entry);
     }
-    this.#isBeginning = false;
+    this.#isStarting = false;
   }
 
-  #begin(entry: Entry): void {
-    const guess = entry.path.startsWith(STORE_CALLS) ? FIRST_GUESS_BYTES : 0;
-    this.#count(entry, this.#sizes.get(entry.path) ?? guess);
+  #start(entry: BacklogEntry): void {
+    const estimate = entry.path.startsWith(KV_PATH_PREFIX) ? INITIAL_ESTIMATE_BYTES : 0;
+    this.#setBytes(entry, this.#sizes.get(entry.path) ?? estimate);
     entry.begin();
   }
 
-  #count(entry: Entry, bytes: number): void {
+  #setBytes(entry: BacklogEntry, bytes: number): void {
     this.#bytes += bytes - entry.bytes;
     entry.bytes = bytes;
   }

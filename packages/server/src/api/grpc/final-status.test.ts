@@ -1,4 +1,4 @@
-/** How failed calls end, seen by a client whose own timer never fires. */
+/** Tests the final status of failed calls, as seen by a client whose own timer never fires. */
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { CampaignRequest, LeaderRequest, ResignRequest } from '@polder/client/generated/v3electionpb/v3election';
@@ -44,7 +44,7 @@ beforeEach(async () => {
   const leases: LeaseOperations = {
     grantRequest: (_, ttlSeconds) => ({ type: 'leaseGrant', id: 1n, ttlSeconds }),
     remainingSeconds: async () => 1,
-    keepAlive: () => damage(),
+    keepAlive: () => throwCorruptStore(),
   };
   const membership: MembershipOperations = { perform: () => new Promise(() => undefined) };
   const services = { store, leases, membership, faults: null };
@@ -64,7 +64,7 @@ function send(path: string, message: Uint8Array, more: Record<string, string> = 
   return stream.on('error', () => undefined).end(frameMessage(message));
 }
 
-function statusOf(...call: Parameters<typeof send>): Promise<[number, string]> {
+function callForStatus(...call: Parameters<typeof send>): Promise<[number, string]> {
   return new Promise((resolve) => {
     const onHeaders = ({ 'grpc-status': code, 'grpc-message': text }: IncomingHttpHeaders): void => {
       if (code !== undefined) resolve([Number(code), decodeGrpcMessage(String(text))]);
@@ -86,25 +86,25 @@ async function fill(keys: number, valueBytes: number): Promise<void> {
   for (let at = 0; at < keys; at++) await store.propose({ type: 'put', key: utf8(`k${at}`), value });
 }
 
-function damage(): never {
+function throwCorruptStore(): never {
   throw new PolderError('CorruptStore', 'A checksum is wrong.');
 }
 
 describe('a write that may still take effect', () => {
   test.each(WRITES)('%s ends with "request timed out" after its deadline', async (path, message) => {
     store.stuck = true;
-    const status = await statusOf(path, message, { 'grpc-timeout': '1m' });
+    const status = await callForStatus(path, message, { 'grpc-timeout': '1m' });
     expect(status).toEqual([GrpcCode.unavailable, 'etcdserver: request timed out']);
   });
 
-  test('ends the same way in the gateway, while a read gets DEADLINE_EXCEEDED', async () => {
+  test('also gets UNAVAILABLE in the gateway, while a read gets DEADLINE_EXCEEDED', async () => {
     store.stuck = true;
     const deadline = { 'grpc-timeout': '1m' };
     expect(await post('kv/put', { key: 'aw==' }, deadline)).toMatchObject({ code: GrpcCode.unavailable });
     expect(await post('kv/range', { key: 'aw==' }, deadline)).toMatchObject({ code: GrpcCode.deadlineExceeded });
   });
 
-  test('gets neither status that the Go client retries, whichever part of the server chose it', () => {
+  test('never gets CANCELLED or DEADLINE_EXCEEDED, which the Go client would retry', () => {
     for (const code of [GrpcCode.cancelled, GrpcCode.deadlineExceeded]) {
       const error = new GrpcError(code, 'late');
       for (const method of ['Auth/UserChangePassword', 'Auth/RoleAdd', 'Cluster/MemberAdd', 'Maintenance/Alarm']) {
@@ -145,28 +145,28 @@ describe('a damaged store is UNAVAILABLE', () => {
     ['/etcdserverpb.Watch/Watch', watch],
     ['/v3electionpb.Election/Observe', encode(LeaderRequest, { name: key })],
   ])('for %s', async (path, message) => {
-    vi.spyOn(store, 'begin').mockImplementation(damage);
-    vi.spyOn(store, 'refusal').mockImplementation(damage);
-    expect(await statusOf(path, message)).toEqual(DAMAGED);
+    vi.spyOn(store, 'begin').mockImplementation(throwCorruptStore);
+    vi.spyOn(store, 'refusal').mockImplementation(throwCorruptStore);
+    expect(await callForStatus(path, message)).toEqual(DAMAGED);
   });
 
   test.each(['Range', 'RangeStream'])('in the middle of a long %s', async (method) => {
     await fill(5_000, 1);
     const { versions } = store.machine;
     const view = versions.view();
-    vi.spyOn(view.current, 'scan').mockImplementation(damage);
+    vi.spyOn(view.current, 'scan').mockImplementation(throwCorruptStore);
     vi.spyOn(versions, 'view').mockReturnValue(view);
-    expect(await statusOf(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL))).toEqual(DAMAGED);
+    expect(await callForStatus(`/etcdserverpb.KV/${method}`, encode(rpc.RangeRequest, ALL))).toEqual(DAMAGED);
   });
 
   test('for a watch that reads its events', async () => {
     const open = store.watches.open.bind(store.watches);
-    vi.spyOn(store.watches, 'open').mockImplementation((...given) => Object.assign(open(...given), { read: damage }));
-    expect(await statusOf('/etcdserverpb.Watch/Watch', watch)).toEqual(DAMAGED);
+    vi.spyOn(store.watches, 'open').mockImplementation((...given) => Object.assign(open(...given), { read: throwCorruptStore }));
+    expect(await callForStatus('/etcdserverpb.Watch/Watch', watch)).toEqual(DAMAGED);
   });
 
   test('in the gateway', async () => {
-    vi.spyOn(store, 'refusal').mockImplementation(damage);
+    vi.spyOn(store, 'refusal').mockImplementation(throwCorruptStore);
     expect(await post('maintenance/snapshot', {})).toMatchObject({ code: GrpcCode.unavailable });
   });
 });

@@ -9,7 +9,7 @@ import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isCorruptStore } from '@polder/core/kv';
 import { timerMs } from '../../host/calls.ts';
 
-/** The registers are not among these: their clients read the outcome from the status details. */
+/** Excludes the registers service, whose clients read the outcome from the status details. */
 const ETCD_SERVICES = /^\/(etcdserverpb|v3lockpb|v3electionpb)\./;
 /** Reads and streams. Any other method counts as a write, so that a new one is safe by default. */
 const SAFE_TO_RETRY =
@@ -18,7 +18,10 @@ const SAFE_TO_RETRY =
 /** Lets the client's own timer fire first, so that its caller sees the usual deadline error. */
 const WRITE_GRACE_MS = 100;
 
-/** These are shared, because a stack trace costs more than the rest of a call, and thousands of calls may end together. */
+/**
+ * Shared error instances, because a stack trace costs more than the rest of a call, and thousands of calls may end
+ * together.
+ */
 export const DEADLINE_EXCEEDED = new GrpcError(GrpcCode.deadlineExceeded, 'context deadline exceeded');
 export const TIMED_OUT = new GrpcError(GrpcCode.unavailable, 'etcdserver: request timed out');
 /** Not etcd's "corrupt cluster", after which clients would not retry a read at a healthy member. */
@@ -27,18 +30,18 @@ export const STORE_DAMAGED = new GrpcError(
   "etcdserver: this member's store is damaged; use another member",
 );
 
-const writePaths = new Map<string, boolean>();
+const isWriteByPath = new Map<string, boolean>();
 
-/** `path` must name a method that is served, because the result is cached. */
+/** `path` must name a served method, because the result is cached without bound. */
 function isEtcdWrite(path: string): boolean {
-  const known = writePaths.get(path);
-  if (known !== undefined) return known;
+  const cached = isWriteByPath.get(path);
+  if (cached !== undefined) return cached;
   const isWrite = ETCD_SERVICES.test(path) && !SAFE_TO_RETRY.test(path);
-  writePaths.set(path, isWrite);
+  isWriteByPath.set(path, isWrite);
   return isWrite;
 }
 
-/** Returns how long the server waits before it ends a call whose client has set this timeout. */
+/** Returns the server-side timeout for a call with the given client timeout. */
 export function serverTimeoutMs(path: string, timeoutMs: number): number {
   return isEtcdWrite(path) ? timerMs(timeoutMs + WRITE_GRACE_MS) : timeoutMs;
 }

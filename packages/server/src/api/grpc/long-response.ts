@@ -2,18 +2,18 @@
 export interface LongResponse {
   /** Length of the message, which gRPC sends first. */
   readonly length: number;
-  /** Whether each piece consists of whole fields, so that it is a message itself. */
+  /** Whether each piece consists of whole fields, and so is a valid message on its own. */
   readonly hasWholeFields: boolean;
   /** Bytes that are buffered until the client reads them. */
   readonly heldBytes: number;
   /** Resolves with the next piece, or null at the end. */
   next(): Promise<Uint8Array | null>;
-  /** Must be called, also after the last piece. Further calls have no effect. */
+  /** Must always be called, even after the last piece. Idempotent. */
   close(): void;
 }
 
 /** Returns gRPC's prefix of a message: a compressed flag, which is 0 here, and the length in big-endian. */
-export function prefixOf({ length }: LongResponse): Uint8Array {
+export function encodeMessagePrefix({ length }: LongResponse): Uint8Array {
   const prefix = new Uint8Array(5);
   new DataView(prefix.buffer).setUint32(1, length);
   return prefix;

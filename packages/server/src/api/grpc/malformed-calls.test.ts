@@ -1,4 +1,4 @@
-/** Calls that violate gRPC or etcd's API, and failures of the store, as Node's HTTP/2 client sees them. */
+/** Tests invalid gRPC and etcd calls, and store failures, through Node's HTTP/2 client. */
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from 'node:http2';
 import { PutRequest, TxnRequest } from '@polder/client/generated/etcdserverpb/rpc';
@@ -52,7 +52,7 @@ test.each<[string, Uint8Array, OutgoingHttpHeaders, number]>([
   expect(await call(PUT)).toMatchObject({ 'grpc-status': '0' });
 });
 
-test('a write with another HTTP method than POST has no effect', async () => {
+test('a write with an HTTP method other than POST has no effect', async () => {
   expect(await call(PUT, { ':method': 'PUT' })).toMatchObject({ ':status': 405 });
   const response = await fetch(`http://127.0.0.1:${listener.port}/v3/kv/put`, {
     method: 'PUT',
@@ -69,7 +69,7 @@ test('the health check of an unknown service fails with NOT_FOUND', async () => 
 test.each([
   ['NotApplied', GrpcCode.unavailable, 'etcdserver: leader changed'],
   ['TooManyRequests', GrpcCode.resourceExhausted, 'etcdserver: too many requests'],
-])('the error %s of the store has the code and message by which clients retry', async (failure, code, message) => {
+])('the store error %s gets the code and message that make clients retry', async (failure, code, message) => {
   store.failure = failure;
   expect(await call(PUT)).toMatchObject({ 'grpc-status': String(code), 'grpc-message': message });
 });

@@ -28,35 +28,35 @@ function reflect(message: Uint8Array): Uint8Array {
   return ServerReflectionResponse.encode({
     validHost: request.host,
     originalRequest: request,
-    messageResponse: responseTo(request),
+    messageResponse: buildResponse(request),
   }).finish();
 }
 
-function responseTo(request: ServerReflectionRequest): ServerReflectionResponse['messageResponse'] {
-  const asked = request.messageRequest;
-  switch (asked?.$case) {
+function buildResponse(request: ServerReflectionRequest): ServerReflectionResponse['messageResponse'] {
+  const query = request.messageRequest;
+  switch (query?.$case) {
     case 'listServices': {
       const service = descriptors.flatMap((file) => file.services.map((name) => ({ name })));
       return { $case: 'listServicesResponse', value: { service } };
     }
     case 'fileByFilename':
-      return files(descriptors.find((file) => file.name === asked.value)?.name, asked.value);
+      return fileResponse(descriptors.find((file) => file.name === query.value)?.name, query.value);
     case 'fileContainingSymbol':
-      return files(descriptors.find((file) => file.symbols.includes(asked.value))?.name, asked.value);
+      return fileResponse(descriptors.find((file) => file.symbols.includes(query.value))?.name, query.value);
     case 'fileContainingExtension':
-      return notFound(asked.value.containingType);
+      return notFound(query.value.containingType);
     case 'allExtensionNumbersOfType': {
-      const known = descriptors.some((file) => file.symbols.includes(asked.value));
-      if (!known) return notFound(asked.value);
-      return { $case: 'allExtensionNumbersResponse', value: { baseTypeName: asked.value, extensionNumber: [] } };
+      const isKnown = descriptors.some((file) => file.symbols.includes(query.value));
+      if (!isKnown) return notFound(query.value);
+      return { $case: 'allExtensionNumbersResponse', value: { baseTypeName: query.value, extensionNumber: [] } };
     }
     case undefined:
       return { $case: 'errorResponse', value: { errorCode: GrpcCode.invalidArgument, errorMessage: 'nothing asked' } };
   }
 }
 
-function files(name: string | undefined, asked: string): ServerReflectionResponse['messageResponse'] {
-  if (name === undefined) return notFound(asked);
+function fileResponse(name: string | undefined, query: string): ServerReflectionResponse['messageResponse'] {
+  if (name === undefined) return notFound(query);
   const names = new Set([name]);
   // The loop also visits names that are added meanwhile, so it finds indirect dependencies.
   for (const each of names) {

@@ -6,7 +6,8 @@ export interface ResponseStream {
   /** Fires when the call is over, whichever side ended it. */
   readonly signal: AbortSignal;
   /**
-   * Resolves when the stream can take more, or when the call is over. `rest` is appended to the message without a copy.
+   * Resolves when the stream can accept more data, or when the call is over. `rest` is appended to the message without
+   * a copy.
    */
   send(message: Uint8Array, rest?: Uint8Array): Promise<void>;
 }
@@ -40,7 +41,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   async send(message: Uint8Array, rest?: Uint8Array): Promise<void> {
     if (this.signal.aborted || this.#client.send(message, rest) || this.signal.aborted) return;
     const stallMs = this.#stallMs;
-    const timer = stallMs === undefined ? undefined : setTimeout(() => this.#client.fail(stalled(stallMs)), stallMs);
+    const timer = stallMs === undefined ? undefined : setTimeout(() => this.#client.fail(stallError(stallMs)), stallMs);
     await new Promise<void>((resolve) => {
       this.#resume = resolve;
     });
@@ -48,7 +49,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   }
 
   onMessage(request: Uint8Array): void {
-    if (this.#hasRequest) throw notOneRequest();
+    if (this.#hasRequest) throw requestCountError();
     this.#hasRequest = true;
     this.#handle(request, this).then(
       () => this.#client.end(),
@@ -57,7 +58,7 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   }
 
   onEnd(): void {
-    if (!this.#hasRequest) throw notOneRequest();
+    if (!this.#hasRequest) throw requestCountError();
   }
 
   onDrain(): void {
@@ -70,10 +71,10 @@ class ServerStreamCall implements DuplexHandler, ResponseStream {
   }
 }
 
-function notOneRequest(): GrpcError {
+function requestCountError(): GrpcError {
   return new GrpcError(GrpcCode.internal, 'grpc: a server-streaming call carries one request');
 }
 
-function stalled(stallMs: number): GrpcError {
+function stallError(stallMs: number): GrpcError {
   return new GrpcError(GrpcCode.deadlineExceeded, `the client read nothing of the stream for ${stallMs / 1_000} s`);
 }

@@ -15,7 +15,7 @@ const METER: GrpcMeter = {
   of: () => ({ started: 0, onReceived: () => undefined, onSent: () => undefined, onEnded: () => undefined }),
 };
 
-test('when many calls of one client reach their deadline together, another client is answered in between', async () => {
+test('when many calls of one client expire together, another client is served in between', async () => {
   const COUNT = 50;
   let ended = 0;
   let endedBefore = COUNT;
@@ -26,7 +26,7 @@ test('when many calls of one client reach their deadline together, another clien
         type: 'unary',
         handle: (_, signal) => {
           signal.addEventListener('abort', () => {
-            // After the first one, all deadlines have passed. The other client's call is on its way before the third is handled.
+            // After the first abort, all deadlines have passed. The second abort sends the other client's call.
             if (ended === 1) other.send(call(1, '/test/Answer'), data(1, frameMessage(NOTHING)));
             const workMs = ended++ === 0 ? DEADLINE_MS : 2 * TIME_SLICE_MS;
             for (const endMs = performance.now() + workMs; performance.now() < endMs; );

@@ -8,13 +8,13 @@ import { DETAILS_TRAILER, encodeDetails } from '@polder/client/grpc/details';
 import { FrameReader, frameMessage, MAX_MESSAGE_BYTES } from '@polder/client/grpc/frame';
 import { encodeGrpcMessage, GrpcCode, GrpcError, parseGrpcTimeout } from '@polder/client/grpc/status';
 import { withCallerContext } from '../../metrics/tracing.ts';
-import { Backlog, type Entry } from './backlog.ts';
+import { Backlog, type BacklogEntry } from './backlog.ts';
 import { DEADLINE_EXCEEDED, finalStatus, serverTimeoutMs } from './final-status.ts';
 import { ErrorCode } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import type { ServerStream, StreamReader } from './http2/stream.ts';
 import { forEachTimeSliced } from './http2/time-slice.ts';
-import { type LongResponse, prefixOf } from './long-response.ts';
+import { type LongResponse, encodeMessagePrefix } from './long-response.ts';
 
 /**
  * Handles a unary call. `signal` aborts when the client's deadline has passed or the client is gone. `timeoutMs` is the
@@ -186,14 +186,14 @@ class Call implements StreamReader {
 
   setDeadline(timeoutMs: number): void {
     this.#timeoutMs = timeoutMs;
-    const onLate = (): void => {
-      late.add(this);
-      if (late.size === 1) setImmediate(endLateCalls);
+    const onDeadline = (): void => {
+      expiredCalls.add(this);
+      if (expiredCalls.size === 1) setImmediate(endExpiredCalls);
     };
-    this.#timer = setTimeout(onLate, serverTimeoutMs(this.#path, timeoutMs));
+    this.#timer = setTimeout(onDeadline, serverTimeoutMs(this.#path, timeoutMs));
   }
 
-  /** Called some time after the deadline. */
+  /** Ends the call because its deadline has passed. */
   endLate(): void {
     if (this.#ended) return;
     this.fail(DEADLINE_EXCEEDED);
@@ -207,12 +207,12 @@ class Call implements StreamReader {
     const begin = (): void => {
       if (this.#ended || request === null) return;
       try {
-        const answer = handle(request, this.#abort.signal, this.#timeoutMs, headers);
-        if (!(answer instanceof Promise)) return this.#respond(answer, backlog, entry);
-        answer.then(
-          (found) => {
-            if (found instanceof Uint8Array) this.#respond(found, backlog, entry);
-            else void this.#respondInChunks(found, backlog, entry);
+        const response = handle(request, this.#abort.signal, this.#timeoutMs, headers);
+        if (!(response instanceof Promise)) return this.#respond(response, backlog, entry);
+        response.then(
+          (resolved) => {
+            if (resolved instanceof Uint8Array) this.#respond(resolved, backlog, entry);
+            else void this.#respondInChunks(resolved, backlog, entry);
           },
           (error: unknown) => this.fail(error),
         );
@@ -220,7 +220,7 @@ class Call implements StreamReader {
         this.fail(error);
       }
     };
-    const entry: Entry = { path: this.#path, begin, bytes: 0 };
+    const entry: BacklogEntry = { path: this.#path, begin, bytes: 0 };
     this.#onClosed = () => backlog.leave(entry);
     this.#onMessage = (message) => {
       if (request !== null) throw new GrpcError(GrpcCode.internal, 'grpc: a unary call carries one message');
@@ -238,17 +238,17 @@ class Call implements StreamReader {
     stream.respond(RESPONSE_HEADERS);
     let handler: DuplexHandler;
     const reads = { client: true, handler: true };
-    const readOn = (): void => (reads.client && reads.handler ? stream.resume() : stream.pause());
+    const updateReading = (): void => (reads.client && reads.handler ? stream.resume() : stream.pause());
     const send = (message: Uint8Array, rest?: Uint8Array): boolean => {
       if (this.#ended) return false;
       this.#meter.onSent(message.length + (rest?.length ?? 0));
-      const takesMore = stream.write(frameMessage(message, rest));
+      const canWrite = stream.write(frameMessage(message, rest));
       // Backpressure: a client that does not read its responses cannot send more requests on this stream.
-      if (!takesMore) {
+      if (!canWrite) {
         reads.client = false;
-        readOn();
+        updateReading();
       }
-      return takesMore;
+      return canWrite;
     };
     const end = (): void => {
       if (this.#ended) return;
@@ -258,7 +258,7 @@ class Call implements StreamReader {
     try {
       const receive = (more: boolean): void => {
         reads.handler = more;
-        readOn();
+        updateReading();
       };
       handler = open({ metadata: stream.headers, send, receive, fail: (error) => this.fail(error), end });
     } catch (error) {
@@ -267,7 +267,7 @@ class Call implements StreamReader {
     }
     this.#onDrained = () => {
       reads.client = true;
-      readOn();
+      updateReading();
       handler.onDrain?.();
     };
     this.#onEnded = () => handler.onClose?.();
@@ -279,22 +279,22 @@ class Call implements StreamReader {
   /** Ends the call with a status. Later ends of the same call are ignored. */
   fail(error: unknown): void {
     if (this.#ended) return;
-    const known = finalStatus(this.#path, error);
-    const status = known ?? new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
+    const knownStatus = finalStatus(this.#path, error);
+    const status = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error', { cause: error });
     this.#settle(status.code);
     const trailers = {
       'grpc-status': status.code,
-      'grpc-message': messageOf(status),
-      // The client's encoding may be the reason.
+      'grpc-message': encodeStatusMessage(status),
+      // The cause may be an unsupported `grpc-encoding`.
       ...(status.code === GrpcCode.unimplemented ? { 'grpc-accept-encoding': 'gzip' } : {}),
       ...(status.details.length === 0 ? {} : { [DETAILS_TRAILER]: encodeDetails(status) }),
     };
     const { hasResponded } = this.#stream;
     this.#stream.end(encodeHeaders(hasResponded ? trailers : { ...RESPONSE, ...trailers }));
-    if (known === null) this.#onBug(error);
+    if (knownStatus === null) this.#onBug(error);
   }
 
-  #respond(message: Uint8Array, backlog: Backlog, entry: Entry): void {
+  #respond(message: Uint8Array, backlog: Backlog, entry: BacklogEntry): void {
     if (this.#ended) return;
     this.#settle(GrpcCode.ok);
     this.#meter.onSent(message.length);
@@ -305,15 +305,15 @@ class Call implements StreamReader {
   }
 
   /** Streams a long response at the client's pace. */
-  async #respondInChunks(answer: LongResponse, backlog: Backlog, entry: Entry): Promise<void> {
-    if (this.#ended) return answer.close();
-    this.#onEnded = () => answer.close();
+  async #respondInChunks(response: LongResponse, backlog: Backlog, entry: BacklogEntry): Promise<void> {
+    if (this.#ended) return response.close();
+    this.#onEnded = () => response.close();
     try {
-      this.#meter.onSent(answer.length);
+      this.#meter.onSent(response.length);
       this.#stream.respond(RESPONSE_HEADERS);
-      this.#stream.write(prefixOf(answer));
-      backlog.onResponse(entry, answer.heldBytes);
-      for (let piece = await answer.next(); piece !== null && !this.#ended; piece = await answer.next()) {
+      this.#stream.write(encodeMessagePrefix(response));
+      backlog.onResponse(entry, response.heldBytes);
+      for (let piece = await response.next(); piece !== null && !this.#ended; piece = await response.next()) {
         if (this.#stream.write(piece) || (await this.#waitForDrain())) continue;
         // Clients read the code CANCEL as the status CANCELLED, after which etcd's Go client would retry a write.
         return this.#stream.reset(ErrorCode.internal);
@@ -330,11 +330,11 @@ class Call implements StreamReader {
   #waitForDrain(): Promise<boolean> {
     return new Promise((resolve) => {
       const onClosed = this.#onClosed;
-      const settle = (takes: boolean): void => {
+      const settle = (hasDrained: boolean): void => {
         clearTimeout(timer);
         this.#onDrained = () => undefined;
         this.#onClosed = onClosed;
-        resolve(takes);
+        resolve(hasDrained);
       };
       const timer = setTimeout(() => settle(false), STALL_MS);
       this.#onDrained = () => settle(true);
@@ -357,25 +357,25 @@ class Call implements StreamReader {
 /** Shared, because a stack trace costs more than the rest of a call, and thousands of calls may end together. */
 const CANCELLED = new GrpcError(GrpcCode.cancelled, 'the client is gone');
 
-/** Calls whose deadline has passed. Thousands may have the same one. */
-const late = new Set<Call>();
+/** Calls whose deadline has passed. Thousands may expire together, so they are ended in time slices. */
+const expiredCalls = new Set<Call>();
 
-function endLateCalls(): void {
-  forEachTimeSliced(late.values(), (call) => {
-    late.delete(call);
+function endExpiredCalls(): void {
+  forEachTimeSliced(expiredCalls.values(), (call) => {
+    expiredCalls.delete(call);
     call.endLate();
   });
 }
 
 /** Maximum size of `grpc-message`. Some clients reject headers above 8 KB, or even close the connection. */
-const MESSAGE_BYTES = 4_096;
+const MAX_STATUS_MESSAGE_BYTES = 4_096;
 /** Maximum encoded size of a character: three bytes, each as `%FF`. */
-const CHARACTER_BYTES = 9;
+const MAX_CHARACTER_BYTES = 9;
 
-function messageOf({ message }: GrpcError): string {
+function encodeStatusMessage({ message }: GrpcError): string {
   const encoded = encodeGrpcMessage(message);
-  if (encoded.length <= MESSAGE_BYTES) return encoded;
-  return encodeGrpcMessage(`${message.slice(0, MESSAGE_BYTES / CHARACTER_BYTES)}…`);
+  if (encoded.length <= MAX_STATUS_MESSAGE_BYTES) return encoded;
+  return encodeGrpcMessage(`${message.slice(0, MAX_STATUS_MESSAGE_BYTES / MAX_CHARACTER_BYTES)}…`);
 }
 
 function unzip(message: Uint8Array, maxOutputLength: number): Uint8Array {

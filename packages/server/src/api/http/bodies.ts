@@ -8,7 +8,7 @@ const MAX_BODY_BYTES = 64 * 1024;
  * Returns the body, or null if it has already sent an error. It requires the JSON content type, which web pages cannot
  * send cross-origin without a preflight; that prevents CSRF.
  */
-export async function jsonBody(
+export async function readJsonBody(
   request: HttpRequest,
   response: HttpResponse,
   maxBytes = MAX_BODY_BYTES,

@@ -60,13 +60,13 @@ describe("npm's etcd3", () => {
 
   test('watches a prefix from now on, and from an old revision', async () => {
     const watcher = await client.watch().prefix('job/').withPreviousKV().create();
-    const heard: string[] = [];
-    const hear = (what: string, key: Buffer, before: Buffer | undefined): void =>
-      void heard.push(`${what} ${key} ${before ?? ''}`);
-    watcher.on('put', ({ key }, before) => hear('put', key, before?.value));
+    const received: string[] = [];
+    const record = (what: string, key: Buffer, before: Buffer | undefined): void =>
+      void received.push(`${what} ${key} ${before ?? ''}`);
+    watcher.on('put', ({ key }, before) => record('put', key, before?.value));
     const deleted = new Promise<void>((resolve) => {
       watcher.on('delete', ({ key }, before) => {
-        hear('delete', key, before?.value);
+        record('delete', key, before?.value);
         resolve();
       });
     });
@@ -75,7 +75,7 @@ describe("npm's etcd3", () => {
     await client.put('job/1').value('running');
     await client.delete().key('job/1');
     await deleted;
-    expect(heard).toEqual(['put job/1 ', 'put job/1 waiting', 'delete job/1 running']);
+    expect(received).toEqual(['put job/1 ', 'put job/1 waiting', 'delete job/1 running']);
     await watcher.cancel();
     const late = await client.watch().key('job/1').startRevision('4').create();
     const first = await new Promise<string>((resolve) => late.on('put', ({ value }) => resolve(value.toString())));
@@ -88,7 +88,7 @@ describe("npm's etcd3", () => {
     expect((await client.get('large').buffer())?.equals(value)).toBe(true);
   });
 
-  test('learns that a revision was compacted', async () => {
+  test('gets an error for a compacted revision', async () => {
     for (const value of ['1', '2', '3']) await client.put('k').value(value);
     await client.kv.compact({ revision: 3 });
     await expect(client.get('k').revision(2).string()).rejects.toThrow('required revision has been compacted');
@@ -100,7 +100,7 @@ describe("npm's etcd3", () => {
     await client.put('k').value('v');
     const status = await client.maintenance.status();
     expect(status).toMatchObject({ leader: String(MEMBER_ID), raftIndex: '1', raftTerm: '7' });
-    // The method memberList() of etcd3 1.1.2 sends no request object, which its protobuf library refuses.
+    // The method memberList() of etcd3 1.1.2 sends no request object, which its protobuf library rejects.
     const pool = Reflect.get(client.cluster, 'client');
     const { members } = await pool.exec('Cluster', 'memberList', {});
     expect(members).toEqual([
@@ -157,26 +157,26 @@ describe.skipIf(etcdctlVersion === null)('etcdctl', () => {
     await expect(etcdctl(['get', 'k', '--rev=2'])).rejects.toThrow('required revision has been compacted');
   });
 
-  test('watches from now on and from an old revision, and learns what was compacted', async () => {
+  test('watches from the current and from an old revision, and fails for a compacted one', async () => {
     const watching = spawn('etcdctl', [`--endpoints=127.0.0.1:${listener.port}`, 'watch', '--prefix', 'job/'], {
       env: { ...process.env, ETCDCTL_API: '3' },
     });
     try {
-      let heard = '';
-      const hears = (text: string): Promise<void> =>
+      let received = '';
+      const waitForOutput = (text: string): Promise<void> =>
         new Promise((resolve) => {
           watching.stdout.on('data', (chunk: Buffer) => {
-            heard += chunk.toString();
-            if (heard.includes(text)) resolve();
+            received += chunk.toString();
+            if (received.includes(text)) resolve();
           });
         });
       while (!(await metrics()).includes('etcd_debugging_mvcc_watcher_total 1'));
-      const deleted = hears('DELETE\njob/1\n\n');
+      const deleted = waitForOutput('DELETE\njob/1\n\n');
       await etcdctl(['put', 'job/1', 'waiting']);
       await etcdctl(['put', 'other', '']);
       await etcdctl(['del', 'job/1']);
       await deleted;
-      expect(heard).toBe('PUT\njob/1\nwaiting\nDELETE\njob/1\n\n');
+      expect(received).toBe('PUT\njob/1\nwaiting\nDELETE\njob/1\n\n');
     } finally {
       watching.kill();
     }
@@ -219,7 +219,7 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
   const url = (path: string): string => `http://127.0.0.1:${listener.port}${path}`;
   const OVER_HTTP2 = [...VERSION, '--http2-prior-knowledge'];
 
-  test('asks about health and metrics, and sends JSON, over HTTP/2', async () => {
+  test('serves health, metrics and JSON over HTTP/2', async () => {
     expect(await run('curl', [...OVER_HTTP2, url('/readyz')])).toBe('ok\n2 200');
     expect(await run('curl', [...OVER_HTTP2, url('/metrics')])).toMatch(/\netcd_server_has_leader 1\n[^]*2 200$/);
     const value = Buffer.alloc(600_000, 'value').toString('base64');
@@ -229,21 +229,21 @@ describe.skipIf(!hasCurl)('curl, which is built on nghttp2', () => {
     expect(await run('curl', range)).toContain(`"value":"${value}"`);
   });
 
-  test('begins with HTTP/1.1 without TLS if it is not told otherwise', async () => {
+  test('uses HTTP/1.1 without TLS, unless it has prior knowledge', async () => {
     expect(await run('curl', [...VERSION, '--http2', url('/readyz')])).toBe('ok\n1.1 200');
   });
 
-  test('gets HTTP/2 with TLS, or HTTP/1.1 if it wants that', async () => {
+  test('gets HTTP/2 with TLS, or HTTP/1.1 on request', async () => {
     const directory = temporaryDirectory();
     const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
     const authority = await TestAuthority.create(directory);
     const certificates = new Certificates(await authority.issue('server'), logger);
     await listener.close();
     listener = await startClientListener({ host: '127.0.0.1', port: 0, store, faults: null, certificates, onBug });
-    const ask = [...VERSION, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
-    expect(await run('curl', ask)).toBe('ok\n2 200');
-    expect(await run('curl', ['--http1.1', ...ask])).toBe('ok\n1.1 200');
-    // This client does not speak TLS, and learns that it should.
+    const tlsArgs = [...VERSION, '--cacert', authority.caFile, url('/readyz').replace('http:', 'https:')];
+    expect(await run('curl', tlsArgs)).toBe('ok\n2 200');
+    expect(await run('curl', ['--http1.1', ...tlsArgs])).toBe('ok\n1.1 200');
+    // A plaintext client is told to use TLS.
     expect(await run('curl', [...OVER_HTTP2, url('/readyz')])).toMatch(/use https:[^]*2 400$/);
   });
 });
@@ -267,44 +267,44 @@ test.skipIf(!hasGrpcJava)(
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     const lines = createInterface({ input: java.stdout });
-    const heard = new Map<string, string[]>();
+    const received = new Map<string, string[]>();
     let changed: () => void = () => undefined;
     lines.on('line', (line) => {
       const [id = '', ...rest] = line.split(' ');
-      heard.set(id, [...(heard.get(id) ?? []), rest.join(' ')]);
+      received.set(id, [...(received.get(id) ?? []), rest.join(' ')]);
       changed();
     });
     java.once('close', () => changed());
     const send = (id: string, kind: string, method: string, message: Uint8Array): void =>
       void java.stdin.write(`${id} ${kind} ${method} ${Buffer.from(message).toString('base64')}\n`);
-    /** Resolves once a call has as many lines. */
-    const linesOf = async (id: string, count: number): Promise<string[]> => {
-      while ((heard.get(id)?.length ?? 0) < count) {
+    /** Resolves once the call has printed `count` lines. */
+    const waitForLines = async (id: string, count: number): Promise<string[]> => {
+      while ((received.get(id)?.length ?? 0) < count) {
         if (java.exitCode !== null) throw new Error('java has ended');
         await new Promise<void>((resolve) => {
           changed = resolve;
         });
       }
-      return heard.get(id) ?? [];
+      return received.get(id) ?? [];
     };
     const value = randomBytes(1_000_000);
     const put = PutRequest.encode({ ...PutRequest.decode(new Uint8Array(0)), key: utf8('k'), value }).finish();
     const range = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: utf8('k') }).finish();
     try {
       send('watch', 'stream identity', 'etcdserverpb.Watch/Watch', Uint8Array.of(0x0a, 3, 0x0a, 1, 107));
-      await linesOf('watch', 1);
+      await waitForLines('watch', 1);
       send('put', 'unary gzip', 'etcdserverpb.KV/Put', put);
-      expect((await linesOf('put', 2))[1]).toBe('OK ');
+      expect((await waitForLines('put', 2))[1]).toBe('OK ');
       for (let i = 0; i < 1_000; i++) {
-        // The client makes its windows larger while the first answers arrive.
+        // The client enlarges its flow-control windows while the first responses arrive.
         send(`${i}`, 'unary gzip', i < 10 ? 'etcdserverpb.KV/Range' : 'etcdserverpb.Maintenance/Status', range);
       }
-      for (let i = 0; i < 1_000; i++) expect([i, (await linesOf(`${i}`, 2))[1]]).toEqual([i, 'OK ']);
-      const answer = Buffer.from((heard.get('0')?.[0] ?? '').replace('message ', ''), 'base64');
-      expect(Buffer.from(RangeResponse.decode(answer).kvs[0]?.value ?? '').equals(value)).toBe(true);
+      for (let i = 0; i < 1_000; i++) expect([i, (await waitForLines(`${i}`, 2))[1]]).toEqual([i, 'OK ']);
+      const response = Buffer.from((received.get('0')?.[0] ?? '').replace('message ', ''), 'base64');
+      expect(Buffer.from(RangeResponse.decode(response).kvs[0]?.value ?? '').equals(value)).toBe(true);
       send('unknown', 'unary gzip', `a.B/${'c'.repeat(20_000)}`, range);
-      expect((await linesOf('unknown', 1))[0]).toMatch(/^UNIMPLEMENTED unknown method/);
-      expect(await linesOf('watch', 2)).toHaveLength(2);
+      expect((await waitForLines('unknown', 1))[0]).toMatch(/^UNIMPLEMENTED unknown method/);
+      expect(await waitForLines('watch', 2)).toHaveLength(2);
     } finally {
       java.stdin.end();
       await once(java, 'close');

@@ -19,33 +19,33 @@ const MAX_CACHED = 1_000;
 const LOGIN = '/etcdserverpb.Auth/Authenticate';
 
 export class Clients {
-  /** Clients without a user name: everybody while authentication is off. */
+  /** The anonymous client, which serves everybody while authentication is off. */
   readonly nobody: Client;
   readonly #access: Access | null;
-  readonly #make: (services: Services) => Client;
+  readonly #createClient: (services: Services) => Client;
   readonly #cache = new Map<string, { readonly caller: Caller; readonly client: Client }>();
 
   /** If `access` is null, clients are not authenticated. */
-  constructor(access: Access | null, services: Services, methodsOf: (services: Services) => GrpcMethods) {
+  constructor(access: Access | null, services: Services, createMethods: (services: Services) => GrpcMethods) {
     this.#access = access;
-    this.#make = (given) => ({ ...given, methods: methodsOf(given), refusal: null });
-    this.nobody = this.#make(access?.servicesFor(NOBODY) ?? services);
+    this.#createClient = (given) => ({ ...given, methods: createMethods(given), refusal: null });
+    this.nobody = this.#createClient(access?.servicesFor(NOBODY) ?? services);
   }
 
   /** Calls `serve` immediately if the user is known already, which is the usual case. */
   of(requester: Requester, serve: (client: Client) => void): void {
     if (this.#access === null) return serve(this.nobody);
-    // A client that logs in has no name yet, so logins are queued by address.
-    if (requester.path === LOGIN) return serve(this.#atLogin(this.#access, requester));
+    // A client that is logging in has no identity yet, so logins are queued by address.
+    if (requester.path === LOGIN) return serve(this.#loginClient(this.#access, requester));
     const caller = identify(this.#access, requester);
-    if (!(caller instanceof Promise)) return serve(this.#clientOf(caller));
+    if (!(caller instanceof Promise)) return serve(this.#getClient(caller));
     void caller.then(
-      (found) => serve(this.#clientOf(found)),
+      (found) => serve(this.#getClient(found)),
       (error: unknown) => serve(this.#rejectedClient(error)),
     );
   }
 
-  #atLogin(access: Access, { address }: Requester): Client {
+  #loginClient(access: Access, { address }: Requester): Client {
     const login = authMethods(this.nobody.store, access.from(address));
     return { ...this.nobody, methods: new Map([...this.nobody.methods, ...login]) };
   }
@@ -59,22 +59,22 @@ export class Clients {
 
   /** Returns methods that reject all calls except those in `allowed`. */
   rejectingMethods(refusal: GrpcError, allowed: readonly string[] = []): GrpcMethods {
-    const refuse = (): never => {
+    const reject = (): never => {
       throw refusal;
     };
     const methods = [...this.nobody.methods].map(([path, method]): [string, GrpcMethod] => {
       if (allowed.includes(path)) return [path, method];
       const { type } = method;
-      return [path, type === 'unary' ? { type, handle: refuse } : { type, open: refuse }];
+      return [path, type === 'unary' ? { type, handle: reject } : { type, open: reject }];
     });
     return new Map(methods);
   }
 
-  #clientOf(caller: Caller): Client {
+  #getClient(caller: Caller): Client {
     if (caller === NOBODY || this.#access === null) return this.nobody;
     const cached = this.#cache.get(caller.user);
     if (cached?.caller.since === caller.since) return cached.client;
-    const client = this.#make(this.#access.servicesFor(caller));
+    const client = this.#createClient(this.#access.servicesFor(caller));
     if (this.#cache.size >= MAX_CACHED) this.#cache.clear();
     this.#cache.set(caller.user, { caller, client });
     return client;

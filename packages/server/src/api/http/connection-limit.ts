@@ -4,7 +4,7 @@ import type { Exposition } from '../../metrics/exposition.ts';
 import { openFilesLimit } from '../../metrics/process-metrics.ts';
 import { addressOf } from '../../transport/tls/server.ts';
 import { send } from './bodies.ts';
-import { type HttpRequest, type HttpResponse, pathOf } from './exchange.ts';
+import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { OPEN_PATHS } from './routes.ts';
 
 /** Each connection costs about 40 KB of memory, and a file descriptor. */
@@ -13,15 +13,15 @@ export const MAX_CONNECTIONS = 32_768;
  * Fraction of the process's file descriptors that connections may use. The rest is for the store, the log and the
  * peers.
  */
-const FILES_SHARE = 0.75;
+const FILE_DESCRIPTOR_FRACTION = 0.75;
 /**
  * Spare connections beyond the limit. They serve only health checks, and explain the limit to other clients. A
  * supervisor that got no response would kill the member, which would not help.
  */
 const SPARE_CONNECTIONS = { min: 64, max: 1_024, share: 0.1 };
 const SERVED_BEYOND_LIMIT = [...OPEN_PATHS, '/polder/status'];
-/** The limit is logged again only after this fraction of the connections was free. */
-const FREE_SHARE = 0.1;
+/** The warning is logged again only after this fraction of the connections has become free. */
+const REARM_FREE_FRACTION = 0.1;
 
 /** Counts client connections, and rejects the requests of those beyond the limit. */
 export class ConnectionLimit {
@@ -29,10 +29,10 @@ export class ConnectionLimit {
   readonly #max: number;
   readonly #spareMax: number;
   readonly #onFull: (message: string) => void;
-  /** Open connections beyond the limit by their addresses, the oldest first. */
+  /** Open connections beyond the limit, keyed by address, oldest first. */
   readonly #spare = new Map<string, Socket>();
   #isFull = false;
-  #refused = 0;
+  #rejectedCount = 0;
 
   constructor(onFull: (message: string) => void, max = defaultMax()) {
     this.#onFull = onFull;
@@ -41,12 +41,12 @@ export class ConnectionLimit {
     this.#spareMax = Math.max(bounds.min, Math.min(bounds.max, Math.floor(max * share)));
   }
 
-  /** The error for a gRPC client beyond the limit. After this code, clients try another member. */
+  /** The error for a gRPC client beyond the limit. UNAVAILABLE makes clients try another member. */
   get refusal(): GrpcError {
-    return new GrpcError(GrpcCode.unavailable, this.#text);
+    return new GrpcError(GrpcCode.unavailable, this.#limitMessage);
   }
 
-  get #text(): string {
+  get #limitMessage(): string {
     return `This member has reached its maximum of ${this.#max} client connections. Use another member, or close some.`;
   }
 
@@ -56,7 +56,7 @@ export class ConnectionLimit {
     socket.once('close', () => {
       this.sockets.delete(socket);
       this.#spare.delete(name);
-      if (this.sockets.size < this.#max * (1 - FREE_SHARE)) this.#isFull = false;
+      if (this.sockets.size < this.#max * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
     });
     if (this.sockets.size <= this.#max) return;
     this.#spare.set(name, socket);
@@ -75,7 +75,7 @@ export class ConnectionLimit {
     if (this.#spare.size === 0) return;
     const name = addressOf(socket);
     if (this.sockets.size - this.#spare.size < this.#max) this.#spare.delete(name);
-    if (this.#spare.has(name)) this.#refused++;
+    if (this.#spare.has(name)) this.#rejectedCount++;
   }
 
   isBeyond(socket: Socket): boolean {
@@ -88,19 +88,19 @@ export class ConnectionLimit {
   rejectIfBeyond(request: HttpRequest, response: HttpResponse): boolean {
     if (!this.isBeyond(request.socket)) return false;
     response.shouldKeepAlive = false;
-    if (SERVED_BEYOND_LIMIT.includes(pathOf(request))) return false;
-    send(response, 503, 'text/plain', `${this.#text}\n`);
+    if (SERVED_BEYOND_LIMIT.includes(requestPath(request))) return false;
+    send(response, 503, 'text/plain', `${this.#limitMessage}\n`);
     return true;
   }
 
   write(out: Exposition): void {
     out.gauge('polder_client_connections', 'Client connections.', this.sockets.size);
     out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#max);
-    out.counter('polder_client_connections_refused_total', 'Client connections beyond the maximum.', this.#refused);
+    out.counter('polder_client_connections_refused_total', 'Client connections beyond the maximum.', this.#rejectedCount);
   }
 }
 
 function defaultMax(): number {
   const files = openFilesLimit() ?? Number.POSITIVE_INFINITY;
-  return Math.min(MAX_CONNECTIONS, Math.floor(files * FILES_SHARE));
+  return Math.min(MAX_CONNECTIONS, Math.floor(files * FILE_DESCRIPTOR_FRACTION));
 }

@@ -19,13 +19,13 @@ const STALL_MS = 100;
 
 let store: MemoryStore;
 let listener: ClientListener;
-let full: string[];
+let warnings: string[];
 const sessions: ClientHttp2Session[] = [];
 const sockets: Socket[] = [];
 
 beforeEach(async () => {
   store = new MemoryStore();
-  full = [];
+  warnings = [];
   listener = await startClientListener({
     host: '127.0.0.1',
     port: 0,
@@ -33,7 +33,7 @@ beforeEach(async () => {
     faults: null,
     maxConnections: MAX_CONNECTIONS,
     stallMs: STALL_MS,
-    onFull: (message) => full.push(message),
+    onFull: (message) => warnings.push(message),
     onBug: (error) => console.error('a bug in the server', error),
   });
 });
@@ -63,8 +63,8 @@ function request(session: ClientHttp2Session, path: string, message: Uint8Array,
   return stream;
 }
 
-/** Returns the client's status for a call, or its error. */
-async function statusOf(session: ClientHttp2Session, authority: string): Promise<unknown> {
+/** Makes a Status call, and returns its `grpc-status` or its reset code. */
+async function callStatus(session: ClientHttp2Session, authority: string): Promise<unknown> {
   const stream = request(session, STATUS, NOTHING, { ':authority': authority });
   stream.end();
   stream.resume();
@@ -73,7 +73,7 @@ async function statusOf(session: ClientHttp2Session, authority: string): Promise
 }
 
 describe('one connection', () => {
-  test('carries over a thousand watches, and other calls beside them', async () => {
+  test('carries more than a thousand watches, alongside other calls', async () => {
     const client = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
     const watches = Array.from({ length: 1_100 }, () => client.stream('/etcdserverpb.Watch/Watch', WATCH_ALL));
     const created = await Promise.all(watches.map((watch) => watch.next()));
@@ -82,9 +82,9 @@ describe('one connection', () => {
     await client.close();
   });
 
-  test('receives more than HTTP/2’s initial window of 64 KiB at once', async () => {
+  test('has receive windows larger than HTTP/2’s initial 64 KiB', async () => {
     const session = await openSession();
-    await statusOf(session, '127.0.0.1');
+    await callStatus(session, '127.0.0.1');
     expect(session.state.remoteWindowSize).toBeGreaterThan(8 * 1024 * 1024);
     expect(session.remoteSettings.initialWindowSize).toBe(1024 * 1024);
   });
@@ -100,15 +100,15 @@ describe('one connection', () => {
         call.end();
         return call;
       });
-      // An answer proves that the earlier frames have arrived.
-      expect(await statusOf(session, '127.0.0.1')).toBe('0');
+      // A response proves that the earlier frames have arrived.
+      expect(await callStatus(session, '127.0.0.1')).toBe('0');
       for (const call of calls) call.close(constants.NGHTTP2_CANCEL);
     }
-    expect(await statusOf(session, '127.0.0.1')).toBe('0');
+    expect(await callStatus(session, '127.0.0.1')).toBe('0');
     expect(watch.closed).toBe(false);
   });
 
-  test('delivers all answers to a slow client, whose further calls wait instead of failing', async () => {
+  test('delivers all responses to a slow client, whose further calls wait instead of failing', async () => {
     const value = new Uint8Array(1024 * 1024);
     const { signal } = new AbortController();
     await store.propose({ type: 'put', key: utf8('k'), value }, { signal });
@@ -119,18 +119,18 @@ describe('one connection', () => {
       call.end();
       return call;
     });
-    // The others may have to wait until these are read.
+    // The other calls may be held back until these responses are read.
     await Promise.all(calls.slice(0, 50).map((call) => once(call, 'response')));
     const late = request(session, STATUS, NOTHING);
     late.end();
-    const answered = once(late, 'response');
+    const responded = once(late, 'response');
     const sizes = calls.map(async (call) => {
       let size = 0;
       for await (const chunk of call as AsyncIterable<Uint8Array>) size += chunk.length;
       return size;
     });
     for (const size of await Promise.all(sizes)) expect(size).toBeGreaterThan(value.length);
-    await answered;
+    await responded;
   });
 
   test('survives a call with too much metadata, and allows many small headers', async () => {
@@ -144,7 +144,7 @@ describe('one connection', () => {
     const small = request(session, STATUS, NOTHING, headers);
     small.end();
     await once(small, 'response');
-    // gRPC clients do not send more than this.
+    // gRPC clients respect this advertised limit.
     expect([session.remoteSettings.maxHeaderListSize, watch.closed]).toEqual([64 * 1024, false]);
   });
 
@@ -153,8 +153,8 @@ describe('one connection', () => {
     sessions.push(session);
     session.on('error', () => undefined);
     // Some clients send the call immediately, others only after the server's settings.
-    expect(await statusOf(session, 'http://127.0.0.1:2379')).toBe('0');
-    expect(await statusOf(await openSession(), 'http://127.0.0.1:2379')).toBe('0');
+    expect(await callStatus(session, 'http://127.0.0.1:2379')).toBe('0');
+    expect(await callStatus(await openSession(), 'http://127.0.0.1:2379')).toBe('0');
   });
 });
 
@@ -175,23 +175,23 @@ test('a watch over HTTP/1.1 may be idle, but ends if its client stops reading ev
   while (!(await metrics()).includes(`${streams} 1\n`));
 });
 
-test('a port with too many connections logs a warning, answers supervisors, and tells others the reason', async () => {
+test('a port at its connection limit logs a warning, serves health checks, and rejects other clients', async () => {
   const all = await Promise.all(Array.from({ length: MAX_CONNECTIONS }, () => openSession()));
   const watch = request(all[0] as ClientHttp2Session, '/etcdserverpb.Watch/Watch', WATCH_ALL);
   await once(watch, 'data');
-  expect(full).toEqual([]);
+  expect(warnings).toEqual([]);
   for (let i = 0; i < 3; i++) {
-    const refused = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
-    await expect(refused.call(STATUS, NOTHING, LIMITS)).rejects.toMatchObject({
+    const rejected = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
+    await expect(rejected.call(STATUS, NOTHING, LIMITS)).rejects.toMatchObject({
       code: 14,
       message: `This member has reached its maximum of ${MAX_CONNECTIONS} client connections. Use another member, or close some.`,
     });
-    await refused.close();
+    await rejected.close();
     const probe = await GrpcClient.connect('127.0.0.1', listener.port, 60_000);
     await probe.call('/grpc.health.v1.Health/Check', NOTHING, LIMITS);
     await probe.close();
   }
-  expect(full).toEqual([expect.stringContaining(`${MAX_CONNECTIONS} client connections`)]);
+  expect(warnings).toEqual([expect.stringContaining(`${MAX_CONNECTIONS} client connections`)]);
   const livez = await fetch(`http://127.0.0.1:${listener.port}/livez?verbose`);
   expect([livez.status, livez.headers.get('connection')]).toEqual([200, 'close']);
   const other = await fetch(`http://127.0.0.1:${listener.port}/polder/snapshot`);
@@ -200,10 +200,10 @@ test('a port with too many connections logs a warning, answers supervisors, and 
   expect(watch.closed).toBe(false);
   all[1]?.destroy();
   while (!(await metrics()).includes(`polder_client_connections ${MAX_CONNECTIONS}\n`));
-  expect(await statusOf(await openSession(), '127.0.0.1')).toBe('0');
+  expect(await callStatus(await openSession(), '127.0.0.1')).toBe('0');
 });
 
-test('beyond the limit, silent connections do not keep supervisors out', async () => {
+test('beyond the limit, idle connections do not block health checks', async () => {
   for (let i = 0; i < MAX_CONNECTIONS + 100; i++) {
     const socket = connectTcp(listener.port, '127.0.0.1');
     sockets.push(socket);
@@ -211,13 +211,13 @@ test('beyond the limit, silent connections do not keep supervisors out', async (
     await once(socket, 'connect');
   }
   expect((await fetch(`http://127.0.0.1:${listener.port}/livez`)).status).toBe(200);
-  // The first ones are within the limit, and stay.
+  // The first connections are within the limit, and stay open.
   expect(sockets.slice(0, MAX_CONNECTIONS).every((socket) => !socket.closed)).toBe(true);
   const [, open] = /^polder_client_connections (\d+)$/m.exec(await metrics()) ?? [];
   expect(Number(open)).toBeLessThanOrEqual(MAX_CONNECTIONS + 64);
 });
 
-/** Asked again where this process had no processor for STALL_MS, and so did not read the answer in time. */
+/** Fetches the metrics. Retries, because the server aborts the response if this process gets no CPU for STALL_MS. */
 async function metrics(): Promise<string> {
   for (;;) {
     const response = fetch(`http://127.0.0.1:${listener.port}/metrics`);

@@ -10,35 +10,35 @@ let member: Member | undefined;
 
 afterEach(async () => member?.close());
 
-async function ask(cors: readonly string[], origin: string, method: string): Promise<[number, string | null, Headers]> {
+async function requestFrom(cors: readonly string[], origin: string, method: string): Promise<[number, string | null, Headers]> {
   await member?.close();
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], cors });
   const body = method === 'POST' ? { body: '{"key":"Zg=="}' } : {};
-  const answer = await fetch(`${member.clientUrl}/v3/kv/range`, { method, headers: { origin }, ...body });
-  await answer.arrayBuffer();
-  return [answer.status, answer.headers.get('access-control-allow-origin'), answer.headers];
+  const response = await fetch(`${member.clientUrl}/v3/kv/range`, { method, headers: { origin }, ...body });
+  await response.arrayBuffer();
+  return [response.status, response.headers.get('access-control-allow-origin'), response.headers];
 }
 
-test('an allowed page may ask, send requests and read the answers', async () => {
+test('an allowed origin passes the preflight, and may send requests and read responses', async () => {
   // Browsers leave out the default port.
   const cors = ['https://a.example:443', 'http://b.example:8080'];
   for (const method of ['OPTIONS', 'POST']) {
-    const [status, origin, headers] = await ask(cors, 'https://a.example', method);
+    const [status, origin, headers] = await requestFrom(cors, 'https://a.example', method);
     expect([status, origin]).toEqual([200, 'https://a.example']);
     expect(Object.fromEntries(headers)).toMatchObject(ALLOWED);
-    expect((await ask(cors, 'http://b.example:8080', method))[0]).toBe(200);
-    expect((await ask(cors, 'http://a.example', method)).slice(0, 2)).toEqual([403, null]);
-    expect((await ask(['*'], 'http://c.example', method)).slice(0, 2)).toEqual([200, '*']);
+    expect((await requestFrom(cors, 'http://b.example:8080', method))[0]).toBe(200);
+    expect((await requestFrom(cors, 'http://a.example', method)).slice(0, 2)).toEqual([403, null]);
+    expect((await requestFrom(['*'], 'http://c.example', method)).slice(0, 2)).toEqual([200, '*']);
   }
 });
 
-test('text that is no origin is rejected at the start', async () => {
+test('an invalid origin is rejected at startup', async () => {
   for (const wrong of ['', 'a.example', 'https://a.example/', 'https://a.example/x', 'ftp://a.example', 'https://*']) {
     await expect(startMember({ cors: [wrong] }), wrong).rejects.toThrow('an origin like https://console.example');
   }
 });
 
-test('with a list of host names, HTTP clients must use one of them, but not for health and metrics elsewhere', async () => {
+test('the host whitelist applies to the client port, but not to the metrics port', async () => {
   const port = await freePort();
   const listenMetricsUrls = [`http://127.0.0.1:${port}`];
   const members = [{ name: 'a', id: 1, clientPort: 0 }];
@@ -56,7 +56,7 @@ test('with a list of host names, HTTP clients must use one of them, but not for 
   expect(await status(listenMetricsUrls[0] ?? null, 'evil.example')).toBe(200);
 });
 
-function statusOf(path: string, host: string): Promise<number | undefined> {
+function fetchStatus(path: string, host: string): Promise<number | undefined> {
   const { port } = new URL(member?.clientUrl ?? '');
   return new Promise((resolve, reject) => {
     const options = { host: '127.0.0.1', port, path, headers: { host }, agent: false };
@@ -70,9 +70,9 @@ test('allowed hosts may have a scheme, a port, spaces and capitals', async () =>
   const hostWhitelist = ['http://a.example/', 'b.example:2379', ' C.example.', '[::1]:2379', '0:0::2', ''];
   member = await startMember({ ...ALONE, hostWhitelist });
   for (const host of ['a.example', 'b.example', 'c.example:1', '[::1]', '[::2]:2379']) {
-    expect(await statusOf('/version', host), host).toBe(200);
+    expect(await fetchStatus('/version', host), host).toBe(200);
   }
-  expect(await statusOf('/version', 'd.example')).toBe(421);
+  expect(await fetchStatus('/version', 'd.example')).toBe(421);
 });
 
 test.each(['', '*.example', 'a.example/path', 'a.example b.example', 'ann@a.example'])(
@@ -82,28 +82,28 @@ test.each(['', '*.example', 'a.example/path', 'a.example b.example', 'ann@a.exam
   },
 );
 
-test('a request target in absolute form is served, and its host counts instead of the header', async () => {
+test('a request target in absolute form is served, and its host overrides the Host header', async () => {
   member = await startMember({ ...ALONE, hostWhitelist: ['db.example'] });
-  expect(await statusOf('HTTP://db.example:2379/version?a=b', 'other.example')).toBe(200);
-  expect(await statusOf('http://other.example/version', 'db.example')).toBe(421);
-  expect(await statusOf('http://db.example?/version', 'db.example')).toBe(404);
+  expect(await fetchStatus('HTTP://db.example:2379/version?a=b', 'other.example')).toBe(200);
+  expect(await fetchStatus('http://other.example/version', 'db.example')).toBe(421);
+  expect(await fetchStatus('http://db.example?/version', 'db.example')).toBe(404);
 });
 
-test('the port for health and metrics refuses too many requests at once on one connection', async () => {
+test('the metrics port rejects too many pipelined requests on one connection', async () => {
   const port = await freePort();
   const members = [{ name: 'a', id: 1, clientPort: 0 }];
   member = await startMember({ name: 'a', members, listenMetricsUrls: [`http://127.0.0.1:${port}`] });
   const socket = connectTo(port, '127.0.0.1');
-  let answers = '';
+  let responses = '';
   socket.on('data', (bytes) => {
-    answers += bytes;
+    responses += bytes;
   });
   socket.write('GET /version HTTP/1.1\r\nhost: a\r\n\r\n'.repeat(1_100));
-  await expect.poll(() => answers).toContain('429 Too Many Requests');
+  await expect.poll(() => responses).toContain('429 Too Many Requests');
   socket.destroy();
 });
 
-test('a client learns how many calls it may have at once on a connection', async () => {
+test('the server advertises maxConcurrentStreams in its SETTINGS', async () => {
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], maxConcurrentStreams: 3 });
   const session = connect(member.clientUrl ?? '');
   const headers = { ':method': 'POST', ':path': '/grpc.health.v1.Health/Check', 'content-type': 'application/grpc' };

@@ -9,19 +9,19 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 export interface CorsRules {
   /** Origins such as `https://console.example`; `*` allows all. */
   readonly origins: ReadonlySet<string>;
-  /** Host names by which HTTP clients may call this member if it does not use TLS. Default: all. */
+  /** Host names that HTTP clients may use for this member without TLS. Default: all. */
   readonly hosts?: ReadonlySet<string> | undefined;
 }
 
 export const NO_CORS: CorsRules = { origins: new Set() };
 
-/** Returns the origin as browsers write it, without a default port, or null if the string is not an origin. */
-export function originOf(text: string): string | null {
+/** Returns the origin as browsers serialize it, without a default port, or null if the string is not an origin. */
+export function parseOrigin(text: string): string | null {
   if (text === '*') return text;
   return /^https?:\/\/[^/?#@*\\]+$/i.test(text) && URL.canParse(text) ? new URL(text).origin : null;
 }
 
-/** Host names that nobody outside can point at this machine. */
+/** Host names that an outsider cannot make resolve to this machine. */
 const PRIVATE_NAME = /^[^.]+$|\.(local|localhost|internal|svc|lan|test|home\.arpa)$/i;
 
 /**
@@ -36,7 +36,7 @@ export function checkOrigin({ headers: { origin } }: HttpRequest, { origins }: C
   );
 }
 
-/** Sets the CORS headers, as etcd does. Returns true if the request was a preflight, to which it has then responded. */
+/** Sets the CORS headers, as etcd does. If the request is a preflight, responds to it and returns true. */
 export function handleCors({ headers, method }: HttpRequest, response: HttpResponse, rules: CorsRules): boolean {
   if (headers.origin === undefined) return false;
   response.setHeader('access-control-allow-headers', 'accept, content-type, authorization');
@@ -56,8 +56,8 @@ export function handleCors({ headers, method }: HttpRequest, response: HttpRespo
  */
 export function checkDnsRebinding({ headers, socket }: HttpRequest, known: readonly string[]): GrpcError | null {
   if (isEncrypted(socket)) return null;
-  const host = hostOf(`http://${headers.host ?? ''}`);
-  if (host === '' || isIP(host) !== 0 || PRIVATE_NAME.test(host) || known.some((url) => hostOf(url) === host))
+  const host = parseHost(`http://${headers.host ?? ''}`);
+  if (host === '' || isIP(host) !== 0 || PRIVATE_NAME.test(host) || known.some((url) => parseHost(url) === host))
     return null;
   const text = `${host} could be a web page's name for this member. Use its IP address, a host name from the cluster's configuration, or TLS.`;
   return new GrpcError(GrpcCode.permissionDenied, text);
@@ -70,15 +70,16 @@ export function checkDnsRebinding({ headers, socket }: HttpRequest, known: reado
 export function normalizeHosts(rules: CorsRules): CorsRules {
   if (rules.hosts === undefined) return rules;
   const entries = [...rules.hosts].map((entry) => entry.trim());
-  // A trailing comma is harmless. Nothing but empty entries must not become the empty list, which allows every host.
-  const named = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
-  return { ...rules, hosts: new Set(named.map(normalizeHost)) };
+  // Ignore empty entries, such as after a trailing comma. But if all are empty, keep them so that they are rejected: an
+  // empty list would allow every host.
+  const nonEmpty = entries.some((entry) => entry !== '') ? entries.filter((entry) => entry !== '') : entries;
+  return { ...rules, hosts: new Set(nonEmpty.map(normalizeHost)) };
 }
 
 function normalizeHost(entry: string): string {
   if (entry === '*') return entry;
   const authority = isIP(entry) === 6 ? `[${entry}]` : entry.replace(/^https?:\/\/|\/$/gi, '');
-  const host = /[*/\\?#@,\s]/.test(authority) ? '' : hostOf(`http://${authority}`);
+  const host = /[*/\\?#@,\s]/.test(authority) ? '' : parseHost(`http://${authority}`);
   if (host !== '') return host;
   throw new PolderError(
     'InvalidOptions',
@@ -89,10 +90,10 @@ function normalizeHost(entry: string): string {
 /** Returns whether the operator allows the host name of the request, as with etcd's `--host-whitelist`. */
 export function isHostAllowed({ headers, socket }: HttpRequest, { hosts }: CorsRules): boolean {
   if (hosts === undefined || hosts.size === 0 || hosts.has('*') || isEncrypted(socket)) return true;
-  return hosts.has(hostOf(`http://${headers.host ?? ''}`));
+  return hosts.has(parseHost(`http://${headers.host ?? ''}`));
 }
 
 /** Returns '' if there is no valid host. */
-function hostOf(url: string): string {
+function parseHost(url: string): string {
   return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$|\.$/g, '') : '';
 }

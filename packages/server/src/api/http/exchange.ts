@@ -25,16 +25,16 @@ export interface HttpResponse extends Writable {
 }
 
 /** Returns the path without the query. */
-export function pathOf({ url = '/' }: HttpRequest): string {
+export function requestPath({ url = '/' }: HttpRequest): string {
   return url.split('?', 1)[0] as string;
 }
 
 /** Long responses are written in chunks of this size, so that a stalled client is noticed. */
-const PART_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 const CONTINUE = encodeHeaders({ ':status': 100 });
 
 /** The response is aborted if the client reads nothing of it for `stallMs`. */
-export function exchangeOf(stream: ServerStream, stallMs: number): [HttpRequest, HttpResponse] {
+export function adaptHttp2Stream(stream: ServerStream, stallMs: number): [HttpRequest, HttpResponse] {
   const request = new Http2Request(stream);
   const response = new Http2Response(stream, stallMs);
   if (request.headers.expect === '100-continue') stream.connection.sendHeaders(stream.id, CONTINUE, false);
@@ -94,16 +94,16 @@ class Http2Response extends Writable implements HttpResponse {
   readonly #stream: ServerStream;
   readonly #hasBody: boolean;
   readonly #headers: Record<string, string | number> = {};
-  readonly #stall: NodeJS.Timeout;
+  readonly #stallTimer: NodeJS.Timeout;
   /** Resumes writing when the stream has drained. */
-  #continue: () => void = () => undefined;
+  #resumeWriting: () => void = () => undefined;
 
   constructor(stream: ServerStream, stallMs: number) {
     super();
     this.#stream = stream;
     this.#hasBody = stream.headers[':method'] !== 'HEAD';
     // An idle stream is fine. Only unread output counts as a stall.
-    this.#stall = setTimeout(() => this.writableLength > 0 && this.destroy(), stallMs).unref();
+    this.#stallTimer = setTimeout(() => this.writableLength > 0 && this.destroy(), stallMs).unref();
   }
 
   get headersSent(): boolean {
@@ -120,7 +120,7 @@ class Http2Response extends Writable implements HttpResponse {
   }
 
   onDrain(): void {
-    this.#continue();
+    this.#resumeWriting();
   }
 
   onClose(): void {
@@ -134,10 +134,10 @@ class Http2Response extends Writable implements HttpResponse {
   }
 
   #send(bytes: Uint8Array, done: () => void): void {
-    this.#stall.refresh();
-    for (let at = 0; at < bytes.length; at += PART_BYTES) {
-      if (this.#stream.write(bytes.subarray(at, at + PART_BYTES))) continue;
-      this.#continue = () => this.#send(bytes.subarray(at + PART_BYTES), done);
+    this.#stallTimer.refresh();
+    for (let at = 0; at < bytes.length; at += CHUNK_BYTES) {
+      if (this.#stream.write(bytes.subarray(at, at + CHUNK_BYTES))) continue;
+      this.#resumeWriting = () => this.#send(bytes.subarray(at + CHUNK_BYTES), done);
       return;
     }
     done();
@@ -150,7 +150,7 @@ class Http2Response extends Writable implements HttpResponse {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    clearTimeout(this.#stall);
+    clearTimeout(this.#stallTimer);
     this.#stream.reset(ErrorCode.cancel);
     if (!this.shouldKeepAlive) this.#stream.connection.close();
     done(error);

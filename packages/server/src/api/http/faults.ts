@@ -19,16 +19,16 @@ export function parseLinkRules(json: string, peers: readonly string[]): LinkRule
 }
 
 function parseRule(value: unknown, position: number, peers: readonly string[]): LinkRule {
-  const refuse = (what: string): never => {
+  const reject = (what: string): never => {
     throw new PolderError('InvalidLinks', `rule ${position}: ${what}`);
   };
-  if (typeof value !== 'object' || value === null) return refuse('must be an object');
+  if (typeof value !== 'object' || value === null) return reject('must be an object');
   const { peer, direction, mode, delayMs, dropRate, lie } = value as Record<string, unknown>;
   if (typeof peer !== 'string' || (peer !== '*' && !peers.includes(peer))) {
-    return refuse(`peer must be '*' or one of ${peers.join(', ')}`);
+    return reject(`peer must be '*' or one of ${peers.join(', ')}`);
   }
   if (direction !== 'in' && direction !== 'out' && direction !== 'both') {
-    return refuse('direction must be in, out or both');
+    return reject('direction must be in, out or both');
   }
   switch (mode) {
     case 'block':
@@ -36,20 +36,20 @@ function parseRule(value: unknown, position: number, peers: readonly string[]): 
       return { peer, direction, mode };
     case 'delay':
       if (typeof delayMs !== 'number' || !(delayMs >= 0 && delayMs <= MAX_DELAY_MS)) {
-        return refuse(`delayMs must be between 0 and ${MAX_DELAY_MS}`);
+        return reject(`delayMs must be between 0 and ${MAX_DELAY_MS}`);
       }
       return { peer, direction, mode, delayMs };
     case 'drop':
       if (typeof dropRate !== 'number' || !(dropRate >= 0 && dropRate <= 1)) {
-        return refuse('dropRate must be between 0 and 1');
+        return reject('dropRate must be between 0 and 1');
       }
       return { peer, direction, mode, dropRate };
     case 'lie': {
-      const known = BYZANTINE_FAULTS.find((each) => each === lie);
-      if (known === undefined) return refuse(`lie must be one of ${BYZANTINE_FAULTS.join(', ')}`);
-      return { peer, direction, mode, lie: known };
+      const fault = BYZANTINE_FAULTS.find((each) => each === lie);
+      if (fault === undefined) return reject(`lie must be one of ${BYZANTINE_FAULTS.join(', ')}`);
+      return { peer, direction, mode, lie: fault };
     }
     default:
-      return refuse('mode must be block, delay, drop, lie or clear');
+      return reject('mode must be block, delay, drop, lie or clear');
   }
 }

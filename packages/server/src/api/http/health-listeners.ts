@@ -6,7 +6,7 @@ import type { Server } from 'node:http';
 import { parseListenUrl } from '../../base/listen-url.ts';
 import { send } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
-import { http1Server } from './http1-server.ts';
+import { createHttp1Server } from './http1-server.ts';
 import { listen } from './listen.ts';
 import { OPEN_PATHS } from './routes.ts';
 
@@ -21,13 +21,13 @@ export class HealthListeners {
   }
 
   /**
-   * Listens on these URLs, then runs `others`. If anything fails, it closes them again. Throws `PortInUse` or
-   * `CannotListen`.
+   * Listens on these URLs, then runs `listenOthers`. If anything fails, it closes the listeners again. Throws
+   * `PortInUse` or `CannotListen`.
    */
-  async listen(urls: readonly string[], others: () => Promise<void>): Promise<void> {
+  async listen(urls: readonly string[], listenOthers: () => Promise<void>): Promise<void> {
     try {
       for (const url of urls) await this.#listen(url);
-      await others();
+      await listenOthers();
     } catch (error) {
       await this.close();
       throw error;
@@ -43,7 +43,7 @@ export class HealthListeners {
   async #listen(url: string): Promise<void> {
     const address = parseListenUrl(url);
     if (address === null) return;
-    const server = http1Server((request, response) => {
+    const server = createHttp1Server((request, response) => {
       const [path = ''] = (request.url ?? '').split('?', 1);
       if (OPEN_PATHS.includes(path)) return this.#serve(request, response);
       request.resume();

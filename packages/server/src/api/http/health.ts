@@ -12,8 +12,8 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 
 const CONFIRM_TIMEOUT_MS = 2000;
 
-const CATCHES_UP = 'this member has just started, and still applies what the cluster has committed';
-const FIRST_START =
+const CATCHING_UP = 'this member has just started, and still applies what the cluster has committed';
+const FIRST_START_HINT =
   'the first start of a cluster needs 3 of 3 members, or 4 of 5. A joining member waits until it is added';
 
 /** The sources of a member's health and status responses. */
@@ -34,12 +34,12 @@ export interface HealthContext {
 export async function health({ url = '' }: HttpRequest, response: HttpResponse, context: HealthContext): Promise<void> {
   const query = new URLSearchParams(url.split('?')[1]);
   const corrupt = query.getAll('exclude').includes('CORRUPT') ? null : await whyCorrupt(context);
-  const alarm = corrupt ?? (query.getAll('exclude').includes('NOSPACE') ? null : alarmOf(context));
+  const alarm = corrupt ?? (query.getAll('exclude').includes('NOSPACE') ? null : whyNoSpaceAlarm(context));
   const check = query.get('serializable') === 'true' ? whyUnreadable : whyUnready;
   const reason = whyRepairing(context) ?? (await whyStalled(context)) ?? (await check(context)) ?? alarm;
   if (reason === null) context.health.successes++;
   else context.health.failures++;
-  if (reason === null) sendJson(response, 200, { health: 'true', reason: minorProblems(context) });
+  if (reason === null) sendJson(response, 200, { health: 'true', reason: describeMinorProblems(context) });
   else sendJson(response, 503, { health: 'false', reason });
 }
 
@@ -48,22 +48,22 @@ export function writeHealth({ successes, failures }: HealthContext['health'], ou
   out.counter('etcd_server_health_failures', 'Number of /health responses that said "unhealthy".', failures);
 }
 
-/** One check of a probe. Resolves with what is wrong, or null. */
+/** One check of a probe. Resolves with the failure reason, or null if it passes. */
 type Check = (context: HealthContext) => Promise<string | null>;
 
 /** The probes and their checks, with etcd's names. `disk` is Polder's own. */
 const PROBES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   // A member without a quorum or under repair counts as alive, because a restart cures neither.
-  livez: { serializable_read: whyDead, disk: whyStalled },
+  livez: { serializable_read: whyNotLive, disk: whyStalled },
   readyz: {
-    serializable_read: whyUnserved,
+    serializable_read: whyNotServing,
     linearizable_read: whyUnready,
     data_corruption: whyCorrupt,
     disk: whyStalled,
   },
 };
 
-/** `/livez`, and each check alone, such as `/readyz/linearizable_read`. */
+/** The path of each probe, such as `/livez`, and of each single check, such as `/readyz/linearizable_read`. */
 export const PROBE_PATHS: readonly string[] = Object.entries(PROBES).flatMap(([name, checks]) => [
   `/${name}`,
   ...Object.keys(checks).map((check) => `/${name}/${check}`),
@@ -76,16 +76,16 @@ export async function probe(
   response: HttpResponse,
   context: HealthContext,
 ): Promise<void> {
-  const [, name = '', only] = path.split('/');
+  const [, name = '', singleCheck] = path.split('/');
   const query = new URLSearchParams(url.split('?')[1]);
   const excluded = query.getAll('exclude');
   const checks = Object.entries(PROBES[name] ?? {}).filter(([each]) =>
-    only === undefined ? !excluded.includes(each) : each === only,
+    singleCheck === undefined ? !excluded.includes(each) : each === singleCheck,
   );
   const results = await Promise.all(checks.map(async ([each, check]) => ({ each, reason: await check(context) })));
   const passed = results.every(({ reason }) => reason === null);
   const lines = results.map(({ each, reason }) => (reason === null ? `[+]${each} ok` : `[-]${each} failed: ${reason}`));
-  const note = name === 'readyz' ? minorProblems(context) : '';
+  const note = name === 'readyz' ? describeMinorProblems(context) : '';
   const summary = note === '' ? 'ok' : `ok, but ${note}`;
   const text = passed ? [...(query.has('verbose') ? lines : []), summary] : [...lines, `${name} check failed`];
   send(response, passed ? 200 : 503, 'text/plain', `${text.join('\n')}\n`);
@@ -95,10 +95,10 @@ export async function probe(
  * Describes problems of a member whose store still works, such as failed registers. They do not make the member
  * unready.
  */
-function minorProblems(context: HealthContext): string {
+function describeMinorProblems(context: HealthContext): string {
   const failure = context.registers?.failure() ?? null;
   const registers = failure === null ? [] : [`its registers have failed: ${failure}`];
-  return [...registers, alarmOf(context) ?? []].flat().join('; ');
+  return [...registers, whyNoSpaceAlarm(context) ?? []].flat().join('; ');
 }
 
 async function whyCorrupt({ store }: HealthContext): Promise<string | null> {
@@ -106,7 +106,7 @@ async function whyCorrupt({ store }: HealthContext): Promise<string | null> {
   return reason === null ? null : `ALARM CORRUPT: ${reason}`;
 }
 
-function alarmOf({ store }: HealthContext): string | null {
+function whyNoSpaceAlarm({ store }: HealthContext): string | null {
   const { whyNoSpace } = store.status();
   return whyNoSpace === null ? null : `ALARM NOSPACE: ${whyNoSpace}`;
 }
@@ -121,7 +121,7 @@ function whyRepairing({ store }: HealthContext): string | null {
   return store.status().isRepairing ? REPAIRING : null;
 }
 
-async function whyDead(context: HealthContext): Promise<string | null> {
+async function whyNotLive(context: HealthContext): Promise<string | null> {
   return whyRepairing(context) === null ? whyUnreadable(context) : null;
 }
 
@@ -139,16 +139,16 @@ async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
 }
 
 /** A member serves clients only once it has caught up. */
-async function whyUnserved(context: HealthContext): Promise<string | null> {
-  return whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHES_UP : whyUnreadable(context));
+async function whyNotServing(context: HealthContext): Promise<string | null> {
+  return whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHING_UP : whyUnreadable(context));
 }
 
 async function whyUnready({ store }: HealthContext): Promise<string | null> {
   const { leader, commitIndex, isRepairing } = store.status();
   if (isRepairing) return REPAIRING;
   if (leader === 0) {
-    const away = unconnected(store);
-    return commitIndex === 0 ? `no leader yet${away}; ${FIRST_START}` : `no leader${away}`;
+    const disconnected = describeDisconnected(store);
+    return commitIndex === 0 ? `no leader yet${disconnected}; ${FIRST_START_HINT}` : `no leader${disconnected}`;
   }
   const signal = AbortSignal.timeout(CONFIRM_TIMEOUT_MS);
   try {
@@ -162,19 +162,19 @@ async function whyUnready({ store }: HealthContext): Promise<string | null> {
 }
 
 /** Names the voters that this member is not connected to, as the likely reason why there is no leader. */
-function unconnected(store: Store): string {
+function describeDisconnected(store: Store): string {
   const { member, peersReachable } = store.status();
-  const away = store
+  const disconnected = store
     .members()
     .filter(({ number, name, isLearner }) => !isLearner && number !== member && !peersReachable.includes(name));
-  return away.length === 0 ? '' : ` (not connected: ${away.map(({ name }) => name).join(', ')})`;
+  return disconnected.length === 0 ? '' : ` (not connected: ${disconnected.map(({ name }) => name).join(', ')})`;
 }
 
 /** Returns the response to `/polder/status`. */
-export function statusOf({ store, faults, registers }: HealthContext): Record<string, unknown> {
+export function buildStatus({ store, faults, registers }: HealthContext): Record<string, unknown> {
   const status = store.status();
   // As in etcd's MemberList, unauthenticated clients do not learn the members' addresses.
-  const tellsWhere = store.refusal(FOR_USERS) === null;
+  const showsAddresses = store.refusal(FOR_USERS) === null;
   const nameOf = (number: number): string | null =>
     store.members().find((each) => each.number === number)?.name ?? null;
   return {
@@ -202,7 +202,7 @@ export function statusOf({ store, faults, registers }: HealthContext): Record<st
       id: number,
       name,
       isLearner,
-      ...(tellsWhere ? { peerUrl: peerUrls[0], clientUrl: clientUrls[0] } : {}),
+      ...(showsAddresses ? { peerUrl: peerUrls[0], clientUrl: clientUrls[0] } : {}),
     })),
     configuration: status.configuration,
   };

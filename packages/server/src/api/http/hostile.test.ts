@@ -45,12 +45,12 @@ afterEach(async () => {
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-function putOf(key: Uint8Array, value: Uint8Array): Uint8Array {
+function encodePut(key: Uint8Array, value: Uint8Array): Uint8Array {
   const options = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false };
   return PutRequest.encode({ key, value, ...options }).finish();
 }
 
-async function refusal(method: string, message: Uint8Array, timeoutMs = 5000): Promise<[number, string]> {
+async function callForError(method: string, message: Uint8Array, timeoutMs = 5000): Promise<[number, string]> {
   try {
     await client.call(method, message, { timeoutMs });
   } catch (error) {
@@ -60,72 +60,72 @@ async function refusal(method: string, message: Uint8Array, timeoutMs = 5000): P
   throw new Error('the call succeeded');
 }
 
-async function stillServes(): Promise<void> {
-  const answer = PutResponse.decode(await client.call(PUT, putOf(bytes('k'), bytes('v')), LIMITS));
-  expect(answer.header?.revision).toBeGreaterThanOrEqual(2n);
+async function expectStillServes(): Promise<void> {
+  const response = PutResponse.decode(await client.call(PUT, encodePut(bytes('k'), bytes('v')), LIMITS));
+  expect(response.header?.revision).toBeGreaterThanOrEqual(2n);
 }
 
 describe('a request', () => {
   test('over 1.5 MiB gets "request is too large"', async () => {
-    const message = putOf(bytes('k'), new Uint8Array(1.5 * 1024 * 1024 + 1));
-    expect(await refusal(PUT, message)).toEqual([3, 'etcdserver: request is too large']);
-    await stillServes();
+    const message = encodePut(bytes('k'), new Uint8Array(1.5 * 1024 * 1024 + 1));
+    expect(await callForError(PUT, message)).toEqual([3, 'etcdserver: request is too large']);
+    await expectStillServes();
   });
 
   test('over 2 MiB is rejected by its size before it is read', async () => {
-    const message = putOf(bytes('k'), new Uint8Array(3 * 1024 * 1024));
+    const message = encodePut(bytes('k'), new Uint8Array(3 * 1024 * 1024));
     const text = `grpc: received message larger than max (${message.length} vs. ${MAX_MESSAGE_BYTES})`;
-    expect(await refusal(PUT, message)).toEqual([8, text]);
-    await stillServes();
+    expect(await callForError(PUT, message)).toEqual([8, text]);
+    await expectStillServes();
   });
 
   test('that is not protobuf gets INTERNAL, and the connection stays open', async () => {
     for (const message of [new Uint8Array([0xff]), new Uint8Array([0x0a, 0x7f, 1]), new Uint8Array(64).fill(0xff)]) {
-      const [code, text] = await refusal(PUT, message);
+      const [code, text] = await callForError(PUT, message);
       expect(code).toBe(GrpcCode.internal);
       expect(text).toContain('error unmarshalling request');
     }
-    await stillServes();
+    await expectStillServes();
   });
 
   test('with unknown fields is served as if they were missing', async () => {
     // Field 1000 is a varint, and field 1001 has bytes.
     const unknown = [0xc0, 0x3e, 0x05, 0xca, 0x3e, 0x02, 0x68, 0x69];
-    const message = new Uint8Array([...putOf(bytes('k'), bytes('v')), ...unknown]);
+    const message = new Uint8Array([...encodePut(bytes('k'), bytes('v')), ...unknown]);
     expect(PutResponse.decode(await client.call(PUT, message, LIMITS)).header?.revision).toBe(2n);
   });
 
   test('with an empty key gets "key is not provided"', async () => {
-    expect(await refusal(PUT, putOf(new Uint8Array(0), bytes('v')))).toEqual([3, 'etcdserver: key is not provided']);
-    expect(await refusal(RANGE, new Uint8Array(0))).toEqual([3, 'etcdserver: key is not provided']);
+    expect(await callForError(PUT, encodePut(new Uint8Array(0), bytes('v')))).toEqual([3, 'etcdserver: key is not provided']);
+    expect(await callForError(RANGE, new Uint8Array(0))).toEqual([3, 'etcdserver: key is not provided']);
   });
 
-  test('with a revision beyond 2^53 is one for a future revision', async () => {
+  test('with a revision beyond 2^53 gets "future revision"', async () => {
     const request = { ...RangeRequest.decode(new Uint8Array(0)), key: bytes('k'), revision: 2n ** 62n };
     const text = 'etcdserver: mvcc: required revision is a future revision';
-    expect(await refusal(RANGE, RangeRequest.encode(request).finish())).toEqual([11, text]);
+    expect(await callForError(RANGE, RangeRequest.encode(request).finish())).toEqual([11, text]);
   });
 
   test('for a missing method gets UNIMPLEMENTED', async () => {
-    expect((await refusal('/etcdserverpb.Auth/AuthEnable', new Uint8Array(0)))[0]).toBe(12);
-    expect((await refusal('/__proto__', new Uint8Array(0)))[0]).toBe(12);
+    expect((await callForError('/etcdserverpb.Auth/AuthEnable', new Uint8Array(0)))[0]).toBe(12);
+    expect((await callForError('/__proto__', new Uint8Array(0)))[0]).toBe(12);
   });
 
   test('that reads and exceeds its deadline gets DEADLINE_EXCEEDED', async () => {
     store.stuck = true;
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: bytes('k') }).finish();
-    expect((await refusal(RANGE, request, 50))[0]).toBe(GrpcCode.deadlineExceeded);
+    expect((await callForError(RANGE, request, 50))[0]).toBe(GrpcCode.deadlineExceeded);
   });
 
   test('with an unknown outcome gets "request timed out", never a claim that nothing happened (R23)', async () => {
     store.failure = 'Unknown';
-    expect(await refusal(PUT, putOf(bytes('k'), bytes('v')))).toEqual([14, 'etcdserver: request timed out']);
+    expect(await callForError(PUT, encodePut(bytes('k'), bytes('v')))).toEqual([14, 'etcdserver: request timed out']);
   });
 });
 
 describe('a compressed request', () => {
   /** Returns the status and the encodings that the server accepts. */
-  async function sent(encoding: string, message: Uint8Array): Promise<[unknown, unknown]> {
+  async function sendCompressed(encoding: string, message: Uint8Array): Promise<[unknown, unknown]> {
     const session = connectHttp2(`http://127.0.0.1:${listener.port}`);
     try {
       const headers = {
@@ -149,19 +149,19 @@ describe('a compressed request', () => {
   }
 
   test('is served if its encoding is gzip', async () => {
-    expect(await sent('gzip', gzipSync(putOf(bytes('zipped'), bytes('v'))))).toEqual(['0', undefined]);
+    expect(await sendCompressed('gzip', gzipSync(encodePut(bytes('zipped'), bytes('v'))))).toEqual(['0', undefined]);
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: bytes('zipped') }).finish();
     expect(RangeResponse.decode(await client.call(RANGE, request, LIMITS)).kvs).toHaveLength(1);
   });
 
-  test('in another encoding is told which ones there are', async () => {
-    expect(await sent('snappy', putOf(bytes('k'), bytes('v')))).toEqual(['12', 'gzip']);
+  test('in another encoding is rejected with the list of supported ones', async () => {
+    expect(await sendCompressed('snappy', encodePut(bytes('k'), bytes('v')))).toEqual(['12', 'gzip']);
   });
 
-  test('is rejected if it is damaged, or too large once it is unpacked', async () => {
-    expect((await sent('gzip', bytes('no gzip')))[0]).toBe('13');
-    expect((await sent('gzip', gzipSync(new Uint8Array(MAX_MESSAGE_BYTES + 1))))[0]).toBe('8');
-    await stillServes();
+  test('is rejected if it is damaged, or too large after decompression', async () => {
+    expect((await sendCompressed('gzip', bytes('no gzip')))[0]).toBe('13');
+    expect((await sendCompressed('gzip', gzipSync(new Uint8Array(MAX_MESSAGE_BYTES + 1))))[0]).toBe('8');
+    await expectStillServes();
   });
 });
 
@@ -209,7 +209,7 @@ test('invalid bytes after or instead of an HTTP/2 preface affect no other client
       socket.once('close', () => resolve());
       socket.resume();
     });
-    await stillServes();
+    await expectStillServes();
   }
 });
 
@@ -217,28 +217,28 @@ test('a request body that its client interrupts is not reported as a bug', async
   const head = 'POST /polder/members HTTP/1.1\r\nhost: a\r\ncontent-type: application/json\r\n';
   const socket = connect(listener.port, '127.0.0.1');
   socket.write(`${head}content-length: 100\r\nexpect: 100-continue\r\n\r\n{"request"`);
-  // After this answer the server is reading the body.
+  // After this 100 Continue, the server is reading the body.
   await once(socket, 'data');
   socket.destroy();
-  await stillServes();
+  await expectStillServes();
   await listener.close();
   expect(bugs).toEqual([]);
 });
 
-test('a client that reaches nobody knows that its request was not sent', async () => {
+test('a client that cannot connect knows that its request was not sent', async () => {
   await listener.close();
   const failed = GrpcClient.connect('127.0.0.1', listener.port, 1000);
   await expect(failed).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
 });
 
-test('a call that a closing server has not read certainly had no effect', async () => {
+test('a call that a closing server refuses is reported as never sent', async () => {
   const server = createServer().on('stream', (stream) => {
     stream.on('error', () => undefined);
     stream.close(constants.NGHTTP2_REFUSED_STREAM);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const refused = await GrpcClient.connect('127.0.0.1', (server.address() as AddressInfo).port, 5000);
-  const call = refused.call(PUT, putOf(bytes('k'), bytes('v')), LIMITS);
+  const call = refused.call(PUT, encodePut(bytes('k'), bytes('v')), LIMITS);
   await expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: true });
   await refused.close();
   server.close();
@@ -246,9 +246,9 @@ test('a call that a closing server has not read certainly had no effect', async 
 
 test('a call that a closing server interrupts has an unknown outcome', async () => {
   store.stuck = true;
-  const call = client.call(PUT, putOf(bytes('k'), bytes('v')), LIMITS);
+  const call = client.call(PUT, encodePut(bytes('k'), bytes('v')), LIMITS);
   const outcome = expect(call).rejects.toMatchObject({ code: GrpcCode.unavailable, neverSent: false });
-  // An answer on the same connection proves that the first call has arrived.
+  // A response on the same connection proves that the first call has arrived.
   await client.call('/etcdserverpb.Maintenance/Status', new Uint8Array(0), LIMITS);
   await listener.close();
   await outcome;
@@ -256,7 +256,7 @@ test('a call that a closing server interrupts has an unknown outcome', async () 
 
 test('values are returned unchanged, whatever their bytes', async () => {
   const value = new Uint8Array(256).map((_, i) => i);
-  await client.call(PUT, putOf(value, value), LIMITS);
+  await client.call(PUT, encodePut(value, value), LIMITS);
   const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: value }).finish();
   const { kvs } = RangeResponse.decode(await client.call(RANGE, request, LIMITS));
   expect(kvs[0]?.value).toEqual(value);
@@ -277,16 +277,16 @@ test('reflection lists the services, and returns their files with all imports', 
   expect((await ask({ $case: 'fileByFilename', value: 'nowhere.proto' }))?.$case).toBe('errorResponse');
 });
 
-describe('a client that sends many requests over HTTP/1.1 before it reads an answer', () => {
+describe('a client that pipelines many HTTP/1.1 requests', () => {
   const ask = (path: string): string => `GET ${path} HTTP/1.1\r\nhost: a\r\n\r\n`;
 
-  test('gets the answers in their order, and others are served in between', async () => {
+  test('gets the responses in order, and others are served in between', async () => {
     const COUNT = 50;
     let handled = 0;
     let handledBefore = COUNT;
     await listener.close();
     const work = (): void => {
-      // The other client's request is on its way before the first of these answers.
+      // Send the other client's request before the first pipelined response.
       if (handled++ === 0) quick.write(ask('/version'));
       for (const endMs = performance.now() + 5; performance.now() < endMs; );
     };
@@ -297,26 +297,26 @@ describe('a client that sends many requests over HTTP/1.1 before it reads an ans
     quick.once('data', () => {
       handledBefore = handled;
     });
-    let answers = '';
+    let responses = '';
     slow.on('data', (chunk: Buffer) => {
-      answers += chunk.toString();
+      responses += chunk.toString();
     });
     slow.write(ask('/metrics').repeat(COUNT) + ask('/version'));
-    await expect.poll(() => answers).toContain('"etcdserver"');
+    await expect.poll(() => responses).toContain('"etcdserver"');
     expect(handled).toBe(COUNT);
-    expect(answers.match(/HTTP\/1.1 200 OK/g)).toHaveLength(COUNT + 1);
+    expect(responses.match(/HTTP\/1.1 200 OK/g)).toHaveLength(COUNT + 1);
     expect(handledBefore).toBeLessThan(COUNT / 2);
     for (const socket of [slow, quick]) socket.destroy();
   });
 
-  test('is told that there are too many, after the first thousand', async () => {
+  test('gets 429 after the first thousand', async () => {
     const socket = connect(listener.port, '127.0.0.1');
-    let answers = '';
+    let responses = '';
     socket.on('data', (chunk: Buffer) => {
-      answers += chunk.toString();
+      responses += chunk.toString();
     });
     socket.write(ask('/version').repeat(1_500) + ask('/nowhere'));
-    const statuses = (): string[] => answers.match(/HTTP\/1.1 \d+/g) ?? [];
+    const statuses = (): string[] => responses.match(/HTTP\/1.1 \d+/g) ?? [];
     await expect.poll(() => statuses().length).toBe(1_501);
     expect(statuses().slice(0, 1_000)).toEqual(Array.from({ length: 1_000 }, () => 'HTTP/1.1 200'));
     expect(statuses().at(-1)).toBe('HTTP/1.1 429');

@@ -49,30 +49,30 @@ test('a member without a majority is unhealthy and not ready, but alive', async 
 });
 
 test('probes list their checks, and leave out those that are excluded, as etcd does', async () => {
-  const answer = async (path: string): Promise<[number, string]> => {
+  const get = async (path: string): Promise<[number, string]> => {
     const { status, text } = await fetch(url(path)).then(async (got) => ({
       status: got.status,
       text: await got.text(),
     }));
     return [status, text];
   };
-  expect(await answer('/readyz?verbose')).toEqual([
+  expect(await get('/readyz?verbose')).toEqual([
     200,
     '[+]serializable_read ok\n[+]linearizable_read ok\n[+]data_corruption ok\n[+]disk ok\nok\n',
   ]);
   store.failure = 'NoLeader';
-  expect(await answer('/readyz')).toEqual([
+  expect(await get('/readyz')).toEqual([
     503,
     expect.stringMatching(
       /^\[\+\]serializable_read ok\n\[-\]linearizable_read failed: no leader yet.*\nreadyz check failed\n$/s,
     ),
   ]);
-  expect(await answer('/readyz?exclude=linearizable_read')).toEqual([200, 'ok\n']);
-  expect(await answer('/readyz/serializable_read')).toEqual([200, 'ok\n']);
-  expect((await answer('/readyz/linearizable_read'))[0]).toBe(503);
-  expect((await answer('/livez?verbose'))[1]).toBe('[+]serializable_read ok\n[+]disk ok\nok\n');
-  // What kubeadm asks.
-  expect((await answer('/health?exclude=NOSPACE&serializable=true'))[0]).toBe(200);
+  expect(await get('/readyz?exclude=linearizable_read')).toEqual([200, 'ok\n']);
+  expect(await get('/readyz/serializable_read')).toEqual([200, 'ok\n']);
+  expect((await get('/readyz/linearizable_read'))[0]).toBe(503);
+  expect((await get('/livez?verbose'))[1]).toBe('[+]serializable_read ok\n[+]disk ok\nok\n');
+  // The probe that kubeadm uses.
+  expect((await get('/health?exclude=NOSPACE&serializable=true'))[0]).toBe(200);
 });
 
 test('a member that rejects writes is ready but unhealthy, unless the client excludes that alarm', async () => {
@@ -94,7 +94,7 @@ test('a member that still catches up after its start is alive, but not ready', a
   expect([ready.status, await ready.text()]).toEqual([503, expect.stringContaining('has just started')]);
 });
 
-test('a new member says which members it waits for', async () => {
+test('a new member explains that the first start needs more members', async () => {
   store.failure = 'NoLeader';
   expect(await (await fetch(url('/readyz'))).text()).toMatch(/no leader yet; the first start of a cluster needs/);
 });
@@ -165,10 +165,10 @@ test('link rules are applied completely or not at all', async () => {
 });
 
 test('link rules are rejected if fault injection is off', async () => {
-  const sound = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
-  const response = await fetch(`http://127.0.0.1:${sound.port}/polder/links`, { method: 'POST', body: '[]' });
+  const unbreakable = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail });
+  const response = await fetch(`http://127.0.0.1:${unbreakable.port}/polder/links`, { method: 'POST', body: '[]' });
   expect(response.status).toBe(403);
-  await sound.close();
+  await unbreakable.close();
 });
 
 test('unknown paths get 404, and wrong methods 405', async () => {
@@ -203,8 +203,8 @@ test('a backup in many pieces is complete, and releases the store', async () => 
   expect(store.snapshotsOpen).toBe(0);
 });
 
-/** The backup has started, but nobody reads it yet. */
-async function backupFrom(port: number): Promise<Socket> {
+/** Starts a backup, and returns its socket without reading from it. */
+async function startBackup(port: number): Promise<Socket> {
   const socket = connect(port, '127.0.0.1');
   socket.on('error', () => undefined);
   socket.write('GET /polder/snapshot HTTP/1.1\r\nhost: a\r\n\r\n');
@@ -214,7 +214,7 @@ async function backupFrom(port: number): Promise<Socket> {
 
 test('a backup releases the store when its client disconnects', async () => {
   await fill();
-  const socket = await backupFrom(listener.port);
+  const socket = await startBackup(listener.port);
   expect(store.snapshotsOpen).toBe(1);
   socket.destroy();
   await expect.poll(() => store.snapshotsOpen).toBe(0);
@@ -223,7 +223,7 @@ test('a backup releases the store when its client disconnects', async () => {
 test('a backup ends and releases the store if its client stops reading', async () => {
   await fill();
   const impatient = await startClientListener({ ...LOOPBACK, store, faults: null, onBug: fail, stallMs: 100 });
-  const socket = await backupFrom(impatient.port);
+  const socket = await startBackup(impatient.port);
   await expect.poll(() => store.snapshotsOpen).toBe(0);
   let bytes = 0;
   socket.on('data', (chunk: Buffer) => {

@@ -8,37 +8,37 @@ import type { HttpRequest, HttpResponse } from './exchange.ts';
 const { createServer } = process.getBuiltinModule('node:http');
 
 /**
- * Proxies keep a connection for their next request, some for ten minutes. If this side closed it first, that request could
- * be lost.
+ * Proxies keep idle connections open, some for ten minutes. If this side closed one first, the proxy's next request
+ * could be lost.
  */
-const IDLE_MS = 24 * 3_600_000;
+const KEEP_ALIVE_MS = 24 * 3_600_000;
 /** Maximum number of pipelined requests on one connection. */
-const WAITING_REQUESTS = 1_000;
-const TOO_MANY = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
+const MAX_PIPELINED_REQUESTS = 1_000;
+const TOO_MANY_MESSAGE = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
 
 /** Returns a server that does not listen itself. Sockets are passed to it with the event `connection`. */
-export function http1Server(serve: (request: HttpRequest, response: HttpResponse) => void, stallMs: number): Server {
+export function createHttp1Server(serve: (request: HttpRequest, response: HttpResponse) => void, stallMs: number): Server {
   /** Pipelined requests by connection. They run one at a time; node:http would start them all concurrently. */
   const queues = new WeakMap<Socket, (() => void)[]>();
-  const continueWith = (socket: Socket, queue: (() => void)[]): void => {
+  const runNext = (socket: Socket, queue: (() => void)[]): void => {
     const next = socket.destroyed ? undefined : queue.shift();
     if (next === undefined) queues.delete(socket);
     // Yield to other connections before the next request.
     else setImmediate(next);
   };
-  const server = createServer({ keepAliveTimeout: IDLE_MS }, (request, response) => {
+  const server = createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
     toOriginForm(request);
     const { socket } = request;
     const begin = (): void => {
-      // An open stream may be idle. A client that does not read the data waiting for it is paused or gone.
+      // An idle stream is fine. Abort only if the client leaves output unread.
       response.setTimeout(stallMs, () => {
         if (response.writableLength > 0) response.destroy();
       });
       serve(request, response);
     };
     const queue = queues.get(socket) ?? [];
-    if (queue.length >= WAITING_REQUESTS) return send(response, 429, 'text/plain', TOO_MANY);
-    response.once('close', () => continueWith(socket, queue));
+    if (queue.length >= MAX_PIPELINED_REQUESTS) return send(response, 429, 'text/plain', TOO_MANY_MESSAGE);
+    response.once('close', () => runNext(socket, queue));
     if (queues.has(socket)) return void queue.push(begin);
     queues.set(socket, queue);
     begin();

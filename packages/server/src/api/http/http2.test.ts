@@ -48,14 +48,14 @@ async function stop(): Promise<void> {
   await listener.close();
 }
 
-interface Question {
+interface TestRequest {
   readonly method: string;
   readonly path: string;
   readonly headers?: Record<string, string>;
   readonly body?: string;
 }
 
-interface Answer {
+interface TestResponse {
   readonly status: unknown;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -69,41 +69,41 @@ async function open(): Promise<ClientHttp2Session> {
   return session;
 }
 
-function begin(session: ClientHttp2Session, { method, path, headers = {} }: Question): ClientHttp2Stream {
+function begin(session: ClientHttp2Session, { method, path, headers = {} }: TestRequest): ClientHttp2Stream {
   const stream = session.request({ ':method': method, ':path': path, ...headers }, { endStream: false });
   stream.on('error', () => undefined);
   return stream;
 }
 
-async function overHttp2(session: ClientHttp2Session, question: Question): Promise<Answer> {
-  const stream = begin(session, question);
-  stream.end(question.body);
+async function overHttp2(session: ClientHttp2Session, testRequest: TestRequest): Promise<TestResponse> {
+  const stream = begin(session, testRequest);
+  stream.end(testRequest.body);
   const [headers] = (await once(stream, 'response')) as [IncomingHttpHeaders];
-  return { status: headers[':status'], headers, body: await textOf(stream) };
+  return { status: headers[':status'], headers, body: await readText(stream) };
 }
 
-async function overHttp1({ method, path, headers = {}, body }: Question): Promise<Answer> {
+async function overHttp1({ method, path, headers = {}, body }: TestRequest): Promise<TestResponse> {
   const request = requestHttp1({ host: '127.0.0.1', port: listener.port, method, path, headers, agent: false });
   request.end(body);
   const [response] = await once(request, 'response');
-  return { status: response.statusCode, headers: response.headers, body: await textOf(response) };
+  return { status: response.statusCode, headers: response.headers, body: await readText(response) };
 }
 
-async function textOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+async function readText(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const all: Uint8Array[] = [];
   for await (const chunk of chunks) all.push(chunk);
   return Buffer.concat(all).toString();
 }
 
-const post = (path: string, body: unknown, headers = {}): Question => ({
+const post = (path: string, body: unknown, headers = {}): TestRequest => ({
   method: 'POST',
   path,
   headers: { ...JSON_TYPE, ...headers },
   body: typeof body === 'string' ? body : JSON.stringify(body),
 });
-const get = (path: string, headers = {}): Question => ({ method: 'GET', path, headers });
+const get = (path: string, headers = {}): TestRequest => ({ method: 'GET', path, headers });
 
-const QUESTIONS: readonly Question[] = [
+const REQUESTS: readonly TestRequest[] = [
   get('/health'),
   get('/livez?verbose'),
   get('/readyz'),
@@ -124,15 +124,15 @@ const QUESTIONS: readonly Question[] = [
   post('/polder/members', '[]', { 'content-type': 'text/plain' }),
   post('/polder/members', ' '.repeat(100_000)),
   post('/polder/registers/read', { key: 'a' }),
-  // Web pages: a stranger, one that is allowed, and the question of its browser.
+  // Cross-origin requests: from a foreign origin, from an allowed one, and a preflight.
   get('/health', { origin: 'https://stranger.example' }),
   post('/v3/kv/range', { key: base64('key') }, { origin: 'https://friend.example' }),
   { method: 'OPTIONS', path: '/v3/kv/range', headers: { origin: 'https://friend.example' } },
-  // A host name that may not be used.
+  // A host name that is not allowed.
   get('/health', { host: 'rebound.example' }),
 ];
 
-test('every path answers over HTTP/2 as over HTTP/1.1, with the same limits and refusals', async () => {
+test('every path behaves the same over HTTP/2 and HTTP/1.1, including limits and rejections', async () => {
   await stop();
   const origins = new Set(['https://friend.example']);
   await start({ pages: { origins, hosts: new Set(['127.0.0.1']) } });
@@ -141,16 +141,16 @@ test('every path answers over HTTP/2 as over HTTP/1.1, with the same limits and 
     await store.propose({ type: 'put', key: utf8(`many ${i}`), value: new Uint8Array(10_000) });
   }
   const session = await open();
-  const shown = ({ status, headers, body }: Answer): object => {
+  const normalize = ({ status, headers, body }: TestResponse): object => {
     const { date, connection: _, 'keep-alive': __, 'transfer-encoding': ___, ':status': ____, ...rest } = headers;
     expect(Date.parse(String(date))).toBeGreaterThan(0);
     return { status, body, headers: Object.fromEntries(Object.entries(rest)) };
   };
-  for (const question of QUESTIONS) {
-    const { host, ...headers } = question.headers ?? {};
-    const asked = host === undefined ? question : { ...question, headers: { ...headers, ':authority': host } };
-    const what = `${question.method} ${question.path} ${JSON.stringify(question.headers)}`;
-    expect([what, shown(await overHttp2(session, asked))]).toEqual([what, shown(await overHttp1(question))]);
+  for (const testRequest of REQUESTS) {
+    const { host, ...headers } = testRequest.headers ?? {};
+    const http2Request = host === undefined ? testRequest : { ...testRequest, headers: { ...headers, ':authority': host } };
+    const what = `${testRequest.method} ${testRequest.path} ${JSON.stringify(testRequest.headers)}`;
+    expect([what, normalize(await overHttp2(session, http2Request))]).toEqual([what, normalize(await overHttp1(testRequest))]);
   }
   expect((await overHttp2(session, get('/metrics'))).body).toContain('\netcd_server_has_leader 1\n');
 });
@@ -164,20 +164,20 @@ describe('over HTTP/2', () => {
 
   test('a watch as JSON gets its events as they happen, and ends with its client', async () => {
     const stream = begin(await open(), post('/v3/watch', ''));
-    const answers = stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
+    const responses = stream[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
     stream.write(JSON.stringify(WATCH));
-    expect(String((await answers.next()).value)).toContain('"created":true');
+    expect(String((await responses.next()).value)).toContain('"created":true');
     await store.propose({ type: 'put', key: utf8('key'), value: utf8('value') });
-    expect(String((await answers.next()).value)).toContain(`"value":"${base64('value')}"`);
-    // The client may go on sending.
+    expect(String((await responses.next()).value)).toContain(`"value":"${base64('value')}"`);
+    // The client can keep sending.
     stream.write(JSON.stringify({ cancel_request: { watch_id: 0 } }));
-    expect(String((await answers.next()).value)).toContain('"canceled":true');
+    expect(String((await responses.next()).value)).toContain('"canceled":true');
     expect(await streams()).toBe('1');
     stream.close();
     while ((await streams()) !== '0');
   });
 
-  test('a client that stops reading one answer loses only that one', async () => {
+  test('a client that stops reading one response loses only that stream', async () => {
     await stop();
     await start({ stallMs: 100 });
     for (let i = 0; i < 16; i++) {
@@ -204,7 +204,7 @@ describe('over HTTP/2', () => {
     expect(store.snapshotsOpen).toBe(0);
   });
 
-  test('a client that waits for permission to send a body gets it', async () => {
+  test('a client that sends Expect: 100-continue gets 100 Continue', async () => {
     const session = await open();
     const stream = begin(session, post('/v3/kv/range', '', { expect: '100-continue' }));
     await once(stream, 'continue');
@@ -214,15 +214,15 @@ describe('over HTTP/2', () => {
     expect(headers[':status']).toBe(200);
   });
 
-  test('a client beyond the limit of connections gets the reason, and supervisors their answer', async () => {
+  test('a client beyond the connection limit gets the reason, and health checks are still served', async () => {
     await stop();
     await start({ maxConnections: MAX_CONNECTIONS });
     for (let i = 0; i < MAX_CONNECTIONS; i++) await open();
-    const refused = await overHttp2(await open(), get('/polder/snapshot'));
-    expect([refused.status, refused.body]).toEqual([503, expect.stringContaining('has reached its maximum')]);
+    const rejected = await overHttp2(await open(), get('/polder/snapshot'));
+    expect([rejected.status, rejected.body]).toEqual([503, expect.stringContaining('has reached its maximum')]);
     const session = await open();
     expect((await overHttp2(session, get('/livez'))).status).toBe(200);
-    // Such a connection lives only for one request.
+    // A connection beyond the limit closes after one request.
     if (!session.closed) await once(session, 'close');
   });
 });
@@ -232,16 +232,16 @@ test('with TLS, a client that offers both protocols gets HTTP/2, and one that of
   const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
   await start({ certificates: new Certificates(await authority.issue('server'), logger) });
   const ca = readFileSync(authority.caFile);
-  const chosen = async (ALPNProtocols?: string[]): Promise<unknown> => {
+  const negotiate = async (ALPNProtocols?: string[]): Promise<unknown> => {
     const offer = ALPNProtocols === undefined ? {} : { ALPNProtocols };
     const socket = connectTls({ host: '127.0.0.1', port: listener.port, ca, ...offer });
     await once(socket, 'secureConnect');
     socket.destroy();
     return socket.alpnProtocol;
   };
-  expect(await chosen(['http/1.1', 'h2'])).toBe('h2');
-  expect(await chosen(['http/1.1'])).toBe('http/1.1');
-  expect(await chosen()).toBe(false);
+  expect(await negotiate(['http/1.1', 'h2'])).toBe('h2');
+  expect(await negotiate(['http/1.1'])).toBe('http/1.1');
+  expect(await negotiate()).toBe(false);
   const session = connect(`https://127.0.0.1:${listener.port}`, { ca });
   sessions.push(session);
   expect((await overHttp2(session, get('/version'))).body).toContain('etcdserver');

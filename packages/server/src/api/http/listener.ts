@@ -1,6 +1,6 @@
 /**
- * The client port: every connection of a client begins here. gRPC calls go on to `api/grpc`, plain HTTP requests to
- * `routes.ts`.
+ * The client port, which accepts all client connections. It dispatches gRPC calls to `api/grpc` and plain HTTP requests
+ * to `routes.ts`.
  */
 import type { Server as HttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
@@ -22,9 +22,9 @@ import { writeStoreMetrics } from '../store-metrics.ts';
 import { Clients } from './clients.ts';
 import { ConnectionLimit } from './connection-limit.ts';
 import { type CorsRules, NO_CORS, normalizeHosts } from './cors.ts';
-import { exchangeOf, type HttpRequest, type HttpResponse, pathOf } from './exchange.ts';
+import { adaptHttp2Stream, type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { HealthListeners } from './health-listeners.ts';
-import { http1Server } from './http1-server.ts';
+import { createHttp1Server } from './http1-server.ts';
 import { Http2Connections } from './http2-connections.ts';
 import { listen } from './listen.ts';
 import { grpcRequester, httpRequester } from './requester.ts';
@@ -32,16 +32,16 @@ import { OPEN_PATHS, serveHttp } from './routes.ts';
 import { sniff } from './sniff.ts';
 import { type Serve, tlsAcceptor } from './tls-acceptor.ts';
 
-/** Silence after which TCP checks whether a client is still there. HTTP/1.1 has no pings. */
+/** Idle time before TCP keep-alive probes start. HTTP/1.1 has no pings. */
 const TCP_KEEP_ALIVE_MS = 15_000;
 const STALL_MS = 60_000;
 const CLOSE_GRACE_MS = 1000;
 const SWEEP_MS = 20;
 const HEALTH_CHECK = '/grpc.health.v1.Health/Check';
 
-type Needed = Pick<Services, 'store' | 'faults'>;
+type RequiredServices = Pick<Services, 'store' | 'faults'>;
 
-export interface ClientListenerOptions extends Needed, Partial<Omit<Services, keyof Needed>> {
+export interface ClientListenerOptions extends RequiredServices, Partial<Omit<Services, keyof RequiredServices>> {
   readonly host: string;
   /** 0 lets the system choose a free port. */
   readonly port: number;
@@ -58,7 +58,7 @@ export interface ClientListenerOptions extends Needed, Partial<Omit<Services, ke
   readonly stallMs?: number;
   /** If null, the port does not use TLS. */
   readonly certificates?: Certificates | null;
-  /** Web pages that may send requests. Default: none. */
+  /** CORS rules: the web origins that may send requests. Default: none. */
   readonly pages?: CorsRules;
   /** How often idle watches report their progress. Default: 10 minutes. */
   readonly watchProgressMs?: number | undefined;
@@ -68,7 +68,7 @@ export interface ClientListenerOptions extends Needed, Partial<Omit<Services, ke
   readonly maxConnections?: number;
   /** Maximum number of concurrent gRPC calls and streams per connection. Default: no limit. */
   readonly maxConcurrentStreams?: number | undefined;
-  /** Called with a log message when a maximum is reached: of connections, or of waiting password checks. */
+  /** Called with a log message when the limit of connections or of queued password checks is reached. */
   readonly onFull?: (message: string) => void;
   /** Called with errors that no client can have caused. */
   readonly onBug: (error: unknown) => void;
@@ -84,10 +84,10 @@ export interface ClientListener {
 export async function startClientListener(options: ClientListenerOptions): Promise<ClientListener> {
   const { store, faults, membership = null, leases = null, registers = null, access = null } = options;
   const watches = new WatchService(options.watchProgressMs);
-  const leaders = new RequireLeaderGuard(() => store.status());
-  const methodsOf = (given: Services): GrpcMethods =>
-    new Map(allMethods(given, access, watches).map((method) => leaders.guard(method)));
-  const clients = new Clients(access, { store, faults, membership, leases, registers }, methodsOf);
+  const leaderGuard = new RequireLeaderGuard(() => store.status());
+  const createMethods = (given: Services): GrpcMethods =>
+    new Map(allMethods(given, access, watches).map((method) => leaderGuard.guard(method)));
+  const clients = new Clients(access, { store, faults, membership, leases, registers }, createMethods);
   const grpc = new GrpcMetrics(clients.nobody.methods);
   const metrics: MetricSource[] = [
     (out) => writeStoreMetrics(store, options.usage?.() ?? null, out),
@@ -99,27 +99,27 @@ export async function startClientListener(options: ClientListenerOptions): Promi
   ];
   const context = { ...options, metrics, health: { successes: 0, failures: 0 }, meter: grpc };
   const { onFull = () => undefined, stallMs = STALL_MS } = options;
-  const ownPages = normalizeHosts(options.pages ?? NO_CORS);
+  const corsRules = normalizeHosts(options.pages ?? NO_CORS);
   const limit = new ConnectionLimit(onFull, options.maxConnections);
   access?.reportTo(onFull);
-  const answer = (request: HttpRequest, response: HttpResponse, client = clients.nobody, pages = ownPages) =>
-    void serveHttp(request, response, { ...context, ...client, pages, maxMessageBytes: messageBytesOf(store) });
+  const respond = (request: HttpRequest, response: HttpResponse, client = clients.nobody, pages = corsRules) =>
+    void serveHttp(request, response, { ...context, ...client, pages, maxMessageBytes: currentMessageLimit(store) });
   const onRequest = (request: HttpRequest, response: HttpResponse): void => {
     if (limit.rejectIfBeyond(request, response)) return;
-    if (OPEN_PATHS.includes(pathOf(request))) answer(request, response);
-    else clients.of(httpRequester(request, options.certificates), (client) => answer(request, response, client));
+    if (OPEN_PATHS.includes(requestPath(request))) respond(request, response);
+    else clients.of(httpRequester(request, options.certificates), (client) => respond(request, response, client));
   };
-  const http = http1Server(onRequest, stallMs);
+  const http = createHttp1Server(onRequest, stallMs);
   // Health checks are served even beyond the limit. Other clients learn the reason, and connect to another member.
-  const methodsBeyond = clients.rejectingMethods(limit.refusal, [HEALTH_CHECK]);
+  const overLimitMethods = clients.rejectingMethods(limit.refusal, [HEALTH_CHECK]);
   const http2 = new Http2Connections((stream) => {
-    if (!isGrpc(stream)) return onRequest(...exchangeOf(stream, stallMs));
+    if (!isGrpc(stream)) return onRequest(...adaptHttp2Stream(stream, stallMs));
     if (limit.isBeyond(stream.connection.socket)) {
-      serveGrpcCall(stream, methodsBeyond, grpc, options.onBug);
+      serveGrpcCall(stream, overLimitMethods, grpc, options.onBug);
       return stream.connection.close();
     }
     clients.of(grpcRequester(stream, options.certificates), ({ methods }) => {
-      if (!stream.isClosed) serveGrpcCall(stream, methods, grpc, options.onBug, messageBytesOf(store));
+      if (!stream.isClosed) serveGrpcCall(stream, methods, grpc, options.onBug, currentMessageLimit(store));
     });
   }, options.maxConcurrentStreams);
   const serve: Serve = (socket, isHttp2) => {
@@ -128,14 +128,14 @@ export async function startClientListener(options: ClientListenerOptions): Promi
     http.emit('connection', socket);
     process.nextTick(() => socket.resume());
   };
-  const enter = connectionAcceptor(options, serve);
+  const accept = connectionAcceptor(options, serve);
   const server = createServer((socket) => {
     limit.add(socket);
-    prepare(socket);
-    enter(socket);
+    configureSocket(socket);
+    accept(socket);
   });
-  const anyHost = { ...ownPages, hosts: undefined };
-  const health = new HealthListeners((...exchange) => answer(...exchange, clients.nobody, anyHost), stallMs);
+  const anyHost = { ...corsRules, hosts: undefined };
+  const health = new HealthListeners((...exchange) => respond(...exchange, clients.nobody, anyHost), stallMs);
   await health.listen(options.healthUrls ?? [], () => listen(server, options.host, options.port));
   let closing: Promise<void> | null = null;
   const close = (): Promise<void> => {
@@ -156,14 +156,17 @@ function allMethods(services: Services, access: Access | null, watches: WatchSer
   ];
 }
 
-function prepare(socket: Socket): void {
+function configureSocket(socket: Socket): void {
   socket.on('error', () => socket.destroy());
   socket.setNoDelay(true);
   socket.setKeepAlive(true, TCP_KEEP_ALIVE_MS);
 }
 
-/** Read for each call, because the limit grows when the cluster agrees on rules that allow larger requests. */
-function messageBytesOf({ limits }: Needed['store']): number {
+/**
+ * Computed for each call, because the limit grows when the cluster upgrades to a state-machine version that allows
+ * larger requests.
+ */
+function currentMessageLimit({ limits }: RequiredServices['store']): number {
   return maxMessageBytes(limits.requestBytes);
 }
 

@@ -4,7 +4,7 @@ import { RegisterError, type RegisterErrorCode } from '../../registers/error.ts'
 import type { RegistersClient, RegisterWritten } from '../../registers/registers-client.ts';
 import type { Store } from '../../store/store.ts';
 import { isInStore } from '../registers/other-keyspace.ts';
-import { jsonBody, sendJson } from './bodies.ts';
+import { readJsonBody, sendJson } from './bodies.ts';
 import type { HttpRequest, HttpResponse } from './exchange.ts';
 
 /** The HTTP method of each path. */
@@ -19,8 +19,8 @@ export const REGISTERS_PATHS: ReadonlyMap<string, 'GET' | 'POST'> = new Map([
 
 /** Enough for a value of 1 MiB, in base64 or as an escaped string, and a token. */
 const MAX_BODY_BYTES = 3 * 1024 * 1024;
-/** Errors that the caller has to correct. */
-const CALLERS_FAULT: ReadonlySet<RegisterErrorCode> = new Set([
+/** Error codes that are the client's fault (HTTP 400). */
+const CLIENT_ERRORS: ReadonlySet<RegisterErrorCode> = new Set([
   'InvalidRequest',
   'MalformedToken',
   'ForeignToken',
@@ -31,7 +31,7 @@ const CALLERS_FAULT: ReadonlySet<RegisterErrorCode> = new Set([
   'MalformedContext',
 ]);
 
-interface Served {
+interface RegistersContext {
   readonly registers: RegistersClient | null;
   readonly store: Store;
 }
@@ -40,20 +40,20 @@ export async function serveRegisters(
   path: string,
   request: HttpRequest,
   response: HttpResponse,
-  { registers, store }: Served,
+  { registers, store }: RegistersContext,
 ): Promise<void> {
   try {
     if (registers === null) throw new RegisterError('NotServed', 'notApplied');
     if (path === '/polder/registers/status') return sendJson(response, 200, registers.status());
-    const json = await jsonBody(request, response, MAX_BODY_BYTES);
+    const json = await readJsonBody(request, response, MAX_BODY_BYTES);
     if (json === null) return;
-    const gone = new AbortController();
-    response.once('close', () => gone.abort());
-    sendJson(response, 200, await perform(path, parse(json), gone.signal, registers, store));
+    const disconnected = new AbortController();
+    response.once('close', () => disconnected.abort());
+    sendJson(response, 200, await perform(path, parse(json), disconnected.signal, registers, store));
   } catch (error) {
     if (!(error instanceof RegisterError)) throw error;
     const { code, outcome, message, reached, tag } = error;
-    const status = CALLERS_FAULT.has(code) ? 400 : outcome === 'unknown' ? 504 : 503;
+    const status = CLIENT_ERRORS.has(code) ? 400 : outcome === 'unknown' ? 504 : 503;
     sendJson(response, status, { error: { code, outcome, message, reached, tag } });
   }
 }
@@ -68,25 +68,25 @@ async function perform(
   store: Store,
 ): Promise<object> {
   // The replica itself rejects incompatible options.
-  const options = { ...optionsOf(fields), signal } as object;
+  const options = { ...parseOptions(fields), signal } as object;
   if (path.endsWith('/range')) {
-    const { entries, token, ...rest } = await registers.range(string(fields, 'prefix'), options);
-    const shown = entries.map(({ key, tag, value }) => ({ key, ...valueOf(value), tag }));
-    return { ...rest, ...tokenOf(token), entries: shown };
+    const { entries, token, ...rest } = await registers.range(requireString(fields, 'prefix'), options);
+    const items = entries.map(({ key, tag, value }) => ({ key, ...valueFields(value), tag }));
+    return { ...rest, ...tokenField(token), entries: items };
   }
-  const key = string(fields, 'key');
+  const key = requireString(fields, 'key');
   if (path.endsWith('/read')) {
     const { value, token, ...rest } = await registers.read(key, options);
-    const elsewhere = value === null && (await isInStore(store, key)) ? { isInStore: true } : {};
-    return { key, ...valueOf(value), ...rest, ...tokenOf(token), ...elsewhere };
+    const storeHint = value === null && (await isInStore(store, key)) ? { isInStore: true } : {};
+    return { key, ...valueFields(value), ...rest, ...tokenField(token), ...storeHint };
   }
   if (path.endsWith('/siblings')) {
     const { siblings, context, token, ...rest } = await registers.siblings(key, options);
-    const shown = siblings.map(({ value, tag }) => ({ ...valueOf(value), tag }));
-    return { key, siblings: shown, context: base64(context), ...rest, ...tokenOf(token) };
+    const items = siblings.map(({ value, tag }) => ({ ...valueFields(value), tag }));
+    return { key, siblings: items, context: base64(context), ...rest, ...tokenField(token) };
   }
   const { token, ...rest } = await writeOrDelete(path, key, fields, options, registers);
-  return { key, ...rest, ...tokenOf(token) };
+  return { key, ...rest, ...tokenField(token) };
 }
 
 function writeOrDelete(
@@ -100,7 +100,7 @@ function writeOrDelete(
   if (path.endsWith('/delete')) {
     return keepsSiblings ? registers.deleteSiblings(key, options) : registers.delete(key, options);
   }
-  const value = bytesOf(fields);
+  const value = parseValue(fields);
   return keepsSiblings ? registers.writeSibling(key, value, options) : registers.write(key, value, options);
 }
 
@@ -112,7 +112,7 @@ function parse(json: string): Fields {
   throw invalid('the body is not a JSON object');
 }
 
-function optionsOf(fields: Fields): object {
+function parseOptions(fields: Fields): object {
   const { level, degradeTo, timeoutMs, token, tag, limit, context } = fields;
   for (const each of [timeoutMs, limit]) {
     if (each !== undefined && typeof each !== 'number') throw invalid('timeoutMs and limit must be numbers');
@@ -123,20 +123,20 @@ function optionsOf(fields: Fields): object {
   }
   const given = { level, degradeTo, timeoutMs, tag, limit };
   const options = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));
-  return { ...options, ...decoded('token', token), ...decoded('context', context) };
+  return { ...options, ...decodeBase64Field('token', token), ...decodeBase64Field('context', context) };
 }
 
-function decoded(name: string, value: unknown): object {
+function decodeBase64Field(name: string, value: unknown): object {
   return typeof value === 'string' ? { [name]: new Uint8Array(Buffer.from(value, 'base64')) } : {};
 }
 
-function string(fields: Fields, name: string): string {
+function requireString(fields: Fields, name: string): string {
   const value = fields[name];
   if (typeof value === 'string') return value;
   throw invalid(`${name} must be a string`);
 }
 
-function bytesOf(fields: Fields): Uint8Array {
+function parseValue(fields: Fields): Uint8Array {
   const { value, valueBase64 } = fields;
   if (typeof value === 'string') return utf8(value);
   if (typeof valueBase64 === 'string') return new Uint8Array(Buffer.from(valueBase64, 'base64'));
@@ -145,7 +145,7 @@ function bytesOf(fields: Fields): Uint8Array {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-function valueOf(value: Uint8Array | null): object {
+function valueFields(value: Uint8Array | null): object {
   if (value === null) return { value };
   try {
     return { value: decoder.decode(value) };
@@ -154,7 +154,7 @@ function valueOf(value: Uint8Array | null): object {
   }
 }
 
-function tokenOf(token: Uint8Array | null): object {
+function tokenField(token: Uint8Array | null): object {
   return token === null ? {} : { token: base64(token) };
 }
 

@@ -7,8 +7,8 @@ import { isEncrypted } from '../../transport/tls/node-tls.ts';
 import type { Requester } from '../auth/access.ts';
 import type { ServerConnection } from '../grpc/http2/connection.ts';
 import type { ServerStream } from '../grpc/http2/stream.ts';
-import { type HttpRequest, pathOf } from './exchange.ts';
-import { methodAt } from './gateway/paths.ts';
+import { type HttpRequest, requestPath } from './exchange.ts';
+import { findMethod } from './gateway/paths.ts';
 
 /** Caches common names by connection, because reading a certificate takes as long as serving many requests. */
 const certificateNames = new WeakMap<ServerConnection, string | null>();
@@ -21,7 +21,7 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
     headers,
     path: String(headers[':path']),
     address: connection.socket.remoteAddress ?? '',
-    certificateName: users?.nameUsers === true ? certificateNameOf(connection) : null,
+    certificateName: users?.nameUsers === true ? cachedCommonName(connection) : null,
   };
 }
 
@@ -31,31 +31,31 @@ export function grpcRequester({ connection, headers }: ServerStream, users: Cert
  */
 export function httpRequester(request: HttpRequest, users: CertificateUsers): Requester {
   const { headers, socket } = request;
-  const path = pathOf(request);
+  const path = requestPath(request);
   return {
     headers,
-    path: methodAt(path) ?? path,
+    path: findMethod(path) ?? path,
     address: socket.remoteAddress ?? '',
-    certificateName: users?.nameUsers === true && isProven(headers[PROOF_HEADER], socket) ? nameShownBy(socket) : null,
+    certificateName: users?.nameUsers === true && isValidProof(headers[PROOF_HEADER], socket) ? readCommonName(socket) : null,
   };
 }
 
-function isProven(proof: unknown, socket: Socket): boolean {
+function isValidProof(proof: unknown, socket: Socket): boolean {
   if (typeof proof !== 'string' || !isEncrypted(socket)) return false;
-  const [given, wanted] = [Buffer.from(proof, 'base64'), certificateProof(socket)];
-  return given.length === wanted.length && timingSafeEqual(given, wanted);
+  const [given, expected] = [Buffer.from(proof, 'base64'), certificateProof(socket)];
+  return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-function certificateNameOf(connection: ServerConnection): string | null {
-  const known = certificateNames.get(connection);
-  if (known !== undefined) return known;
-  const name = nameShownBy(connection.socket);
+function cachedCommonName(connection: ServerConnection): string | null {
+  const cached = certificateNames.get(connection);
+  if (cached !== undefined) return cached;
+  const name = readCommonName(connection.socket);
   certificateNames.set(connection, name);
   return name;
 }
 
-function nameShownBy(socket: Socket): string | null {
+function readCommonName(socket: Socket): string | null {
   const name = isEncrypted(socket) ? (socket.getPeerCertificate().subject as { CN?: unknown } | undefined)?.CN : null;
-  // A certificate with several names would stand for several users.
+  // Ignore a certificate with several common names, because its user would be ambiguous.
   return typeof name === 'string' && name !== '' ? name : null;
 }

@@ -8,12 +8,12 @@ import { KvError } from '../../store/kv-errors.ts';
 import type { MembershipOperations } from '../../store/store.ts';
 import { ETCD_VERSION, etcdError } from '../etcd/errors.ts';
 import { STORE_DAMAGED } from '../grpc/final-status.ts';
-import { jsonBody, send, sendJson, waitForDrain } from './bodies.ts';
+import { readJsonBody, send, sendJson, waitForDrain } from './bodies.ts';
 import { type CorsRules, checkDnsRebinding, checkOrigin, handleCors, isHostAllowed, NO_CORS } from './cors.ts';
-import { type HttpRequest, type HttpResponse, pathOf } from './exchange.ts';
+import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
 import type { GatewayContext } from './gateway/index.ts';
-import { type HealthContext, health, PROBE_PATHS, probe, statusOf, writeHealth } from './health.ts';
+import { type HealthContext, health, PROBE_PATHS, probe, buildStatus, writeHealth } from './health.ts';
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =
@@ -23,7 +23,7 @@ export interface RouteContext extends GatewayContext, HealthContext {
   readonly metrics: readonly MetricSource[];
   /** Why this client cannot be served now, or null. */
   readonly refusal: GrpcError | null;
-  /** Web pages that may send requests. Default: none. */
+  /** CORS rules: the web origins that may send requests. Default: none. */
   readonly pages?: CorsRules;
   /** Membership changes, or null if the membership is fixed. */
   readonly membership: MembershipOperations | null;
@@ -76,10 +76,10 @@ function rejectClient(response: HttpResponse, error: GrpcError): void {
     return sendJson(response, 503, { error: { code: 'CorruptStore', outcome: 'notApplied', message: error.message } });
   }
   const [status, code] = HTTP_ERRORS.get(error.code) ?? [401, 'Unauthenticated'];
-  sendJson(response, status, { error: { code, outcome: 'notApplied', message: messageOf(error) } });
+  sendJson(response, status, { error: { code, outcome: 'notApplied', message: explainError(error) } });
 }
 
-function messageOf({ code, message }: GrpcError): string {
+function explainError({ code, message }: GrpcError): string {
   // A client that sent a password has no token that could be invalid.
   if (code === GrpcCode.unauthenticated) return `${message}, or a wrong name or password`;
   if (code !== GrpcCode.unavailable) return message;
@@ -87,7 +87,7 @@ function messageOf({ code, message }: GrpcError): string {
 }
 
 async function route(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
-  const path = pathOf(request);
+  const path = requestPath(request);
   if (/^\/v3(beta)?\//.test(path)) {
     const { serveGateway } = await import('./gateway/index.ts');
     return serveGateway(path, request, response, context);
@@ -124,13 +124,13 @@ async function route(request: HttpRequest, response: HttpResponse, context: Rout
     case '/version':
       return send(response, 200, 'application/json', VERSIONS);
     case '/polder/snapshot':
-      return snapshot(request, response, context);
+      return serveSnapshot(request, response, context);
     case '/polder/status':
-      return sendJson(response, 200, statusOf(context));
+      return sendJson(response, 200, buildStatus(context));
     case MEMBERSHIP_PATH:
-      return members(request, response, context);
+      return serveMembership(request, response, context);
     default:
-      return links(request, response, context);
+      return serveLinks(request, response, context);
   }
 }
 
@@ -153,7 +153,7 @@ const KNOWN_PATHS = new Set([
  * Streams a backup of this member's current state. The last bytes say whether it is complete. Backpressure keeps only a
  * small part in memory.
  */
-async function snapshot(request: HttpRequest, response: HttpResponse, { store }: RouteContext): Promise<void> {
+async function serveSnapshot(request: HttpRequest, response: HttpResponse, { store }: RouteContext): Promise<void> {
   const refusal = checkDnsRebinding(
     request,
     store.members().flatMap(({ clientUrls, peerUrls }) => [...clientUrls, ...peerUrls]),
@@ -175,7 +175,7 @@ async function snapshot(request: HttpRequest, response: HttpResponse, { store }:
   }
 }
 
-async function links(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
+async function serveLinks(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
   if (context.faults === null) {
     request.resume();
     return sendJson(response, 403, {
@@ -183,7 +183,7 @@ async function links(request: HttpRequest, response: HttpResponse, context: Rout
       breakable: false,
     });
   }
-  const body = await jsonBody(request, response);
+  const body = await readJsonBody(request, response);
   if (body === null) return;
   const self = context.store.status().member;
   const peers = context.store.members().filter((each) => each.number !== self);
@@ -201,8 +201,8 @@ async function links(request: HttpRequest, response: HttpResponse, context: Rout
   sendJson(response, 200, { faults: context.faults.list() });
 }
 
-async function members(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
-  const body = await jsonBody(request, response);
+async function serveMembership(request: HttpRequest, response: HttpResponse, context: RouteContext): Promise<void> {
+  const body = await readJsonBody(request, response);
   if (body === null) return;
   try {
     if (context.membership === null)

@@ -16,8 +16,8 @@ export type Serve = (socket: Socket, isHttp2: boolean) => void;
 const PROTOCOLS = ['h2', 'http/1.1'];
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** How long a client without TLS may take to read the explanation. */
-const CLEAR_TIMEOUT_MS = 5_000;
-const SPEAKS_TLS = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
+const PLAINTEXT_TIMEOUT_MS = 5_000;
+const TLS_REQUIRED = 'This member requires TLS: use https:// and the CA of its certificate (--cacert).';
 
 export function tlsAcceptor(certificates: Certificates, serve: Serve): (socket: Socket) => void {
   const server = createTlsServer(
@@ -32,31 +32,31 @@ export function tlsAcceptor(certificates: Certificates, serve: Serve): (socket: 
 }
 
 /** gRPC clients do not retry after this status, so they show its message. */
-const GRPC_REFUSAL = encodeHeaders({
+const GRPC_REJECTION = encodeHeaders({
   ':status': 200,
   'content-type': 'application/grpc',
   'grpc-status': GrpcCode.failedPrecondition,
-  'grpc-message': SPEAKS_TLS,
+  'grpc-message': TLS_REQUIRED,
 });
 
-const HTTP_REFUSAL = encodeHeaders({ ':status': 400, 'content-type': 'text/plain' });
+const HTTP_REJECTION = encodeHeaders({ ':status': 400, 'content-type': 'text/plain' });
 
 function rejectStream(stream: ServerStream): void {
-  if (isGrpc(stream)) return stream.end(GRPC_REFUSAL);
-  stream.respond(HTTP_REFUSAL);
-  stream.write(Buffer.from(`${SPEAKS_TLS}\n`));
+  if (isGrpc(stream)) return stream.end(GRPC_REJECTION);
+  stream.respond(HTTP_REJECTION);
+  stream.write(Buffer.from(`${TLS_REQUIRED}\n`));
   stream.end();
 }
 
 function rejectPlaintext(socket: Socket, protocol: Exclude<SniffedProtocol, 'tls'>): void {
-  const timer = setTimeout(() => socket.destroy(), CLEAR_TIMEOUT_MS);
+  const timer = setTimeout(() => socket.destroy(), PLAINTEXT_TIMEOUT_MS);
   socket.once('close', () => clearTimeout(timer));
   if (protocol === 'http2') {
     new ServerConnection(socket, { serve: rejectStream, maxStreams: 1 });
     return;
   }
   const head = `HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-type: text/plain\r\n`;
-  socket.end(`${head}content-length: ${SPEAKS_TLS.length + 1}\r\n\r\n${SPEAKS_TLS}\n`);
+  socket.end(`${head}content-length: ${TLS_REQUIRED.length + 1}\r\n\r\n${TLS_REQUIRED}\n`);
   // Drain the request. Otherwise closing would reset the connection, and the client might lose the response.
   socket.resume();
 }

@@ -18,18 +18,18 @@ const NOTHING = new Uint8Array(0);
 
 let directory: string;
 let authority: TestAuthority;
-let stranger: TestAuthority;
+let untrustedAuthority: TestAuthority;
 let server: IssuedFiles;
-let mine: IssuedFiles;
+let clientFiles: IssuedFiles;
 let warnings: string[] = [];
 const listeners: ClientListener[] = [];
 
 beforeAll(async () => {
   directory = temporaryDirectory();
   authority = await TestAuthority.create(directory);
-  stranger = await TestAuthority.create(directory, 'stranger');
+  untrustedAuthority = await TestAuthority.create(directory, 'stranger');
   server = await authority.issue('server', { hosts: ['127.0.0.1', 'localhost'] });
-  mine = await authority.issue('mine');
+  clientFiles = await authority.issue('mine');
 });
 
 afterEach(async () => {
@@ -61,11 +61,11 @@ async function listen(files: TlsFiles | null, healthUrls: readonly string[] = []
 
 const text = (path: string): string => readFileSync(path, 'utf8');
 
-function showing({ certFile, keyFile }: IssuedFiles): ClientCredentials {
+function credentialsFor({ certFile, keyFile }: IssuedFiles): ClientCredentials {
   return { ca: text(authority.caFile), cert: text(certFile), key: text(keyFile) };
 }
 
-async function ask(port: number, tls?: ClientCredentials, host = '127.0.0.1'): Promise<number> {
+async function callStatus(port: number, tls?: ClientCredentials, host = '127.0.0.1'): Promise<number> {
   const client = await GrpcClient.connect(host, port, 60_000, tls);
   try {
     return (await client.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length;
@@ -74,7 +74,7 @@ async function ask(port: number, tls?: ClientCredentials, host = '127.0.0.1'): P
   }
 }
 
-/** Over HTTP/1.1. */
+/** Fetches `/health` over HTTP/1.1. */
 function health(port: number, tls: ClientCredentials): Promise<string> {
   return new Promise((resolve, reject) => {
     const request = get({ ...tls, host: '127.0.0.1', port, path: '/health', agent: false }, (response) => {
@@ -84,10 +84,10 @@ function health(port: number, tls: ClientCredentials): Promise<string> {
   });
 }
 
-test('gRPC and HTTP share a port with TLS, also for clients that other people have written', async () => {
+test('gRPC and HTTP share a TLS port, also for third-party clients', async () => {
   const port = await listen(server);
   const tls = { ca: text(authority.caFile) };
-  expect(await ask(port, tls)).toBeGreaterThan(0);
+  expect(await callStatus(port, tls)).toBeGreaterThan(0);
   expect(await health(port, tls)).toContain('"health":"true"');
   const etcd = new Etcd3({ hosts: `https://localhost:${port}`, credentials: { rootCertificate: Buffer.from(tls.ca) } });
   await etcd.put('key').value('value');
@@ -97,16 +97,16 @@ test('gRPC and HTTP share a port with TLS, also for clients that other people ha
 
 test('with a trusted CA, only clients with a certificate from it are served', async () => {
   const port = await listen({ ...server, trustedCaFile: authority.caFile });
-  expect(await ask(port, showing(mine))).toBeGreaterThan(0);
-  await expect(ask(port, { ca: text(authority.caFile) })).rejects.toThrow('it asks for a certificate');
-  await expect(ask(port, showing(await stranger.issue('alien')))).rejects.toThrow('perhaps it does not trust');
+  expect(await callStatus(port, credentialsFor(clientFiles))).toBeGreaterThan(0);
+  await expect(callStatus(port, { ca: text(authority.caFile) })).rejects.toThrow('it asks for a certificate');
+  await expect(callStatus(port, credentialsFor(await untrustedAuthority.issue('alien')))).rejects.toThrow('perhaps it does not trust');
   expect(warnings[0]).toContain('it shows no certificate');
 });
 
 test('only certificates for the allowed host are accepted', async () => {
   const port = await listen({ ...server, trustedCaFile: authority.caFile, allowedHostname: 'app.example' });
-  expect(await ask(port, showing(await authority.issue('app', { hosts: ['app.example'] })))).toBeGreaterThan(0);
-  await expect(ask(port, showing(mine))).rejects.toThrow();
+  expect(await callStatus(port, credentialsFor(await authority.issue('app', { hosts: ['app.example'] })))).toBeGreaterThan(0);
+  await expect(callStatus(port, credentialsFor(clientFiles))).rejects.toThrow();
   expect(warnings[0]).toContain('its certificate does not have the allowed name');
 });
 
@@ -127,35 +127,35 @@ test('only the given cipher suites are used, and those of TLS 1.3', async () => 
   expect(await cipher({ minVersion: 'TLSv1.3' })).toMatch(/^TLS_/);
 });
 
-test('a revoked certificate is refused for new connections, and the log says why', async () => {
+test('a revoked certificate is rejected for new connections, and the log says why', async () => {
   const crlFile = join(directory, 'clients.crl');
   await authority.revoke(crlFile, []);
   const port = await listen({ ...server, trustedCaFile: authority.caFile, crlFile });
-  const before = await GrpcClient.connect('127.0.0.1', port, 60_000, showing(mine));
-  await authority.revoke(crlFile, [mine]);
-  await expect(ask(port, showing(mine))).rejects.toThrow('perhaps it does not trust');
+  const before = await GrpcClient.connect('127.0.0.1', port, 60_000, credentialsFor(clientFiles));
+  await authority.revoke(crlFile, [clientFiles]);
+  await expect(callStatus(port, credentialsFor(clientFiles))).rejects.toThrow('perhaps it does not trust');
   expect(warnings).toEqual(['a connection was rejected: its certificate was revoked: give it a new one']);
-  expect(await ask(port, showing(await authority.issue('other')))).toBeGreaterThan(0);
+  expect(await callStatus(port, credentialsFor(await authority.issue('other')))).toBeGreaterThan(0);
   expect((await before.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length, 'open ones stay').toBeGreaterThan(0);
   await before.close();
 });
 
-test('a client with TLS on a port without it gets an explanation, and the other way round', async () => {
+test('a TLS client on a plaintext port gets an explanation, and vice versa', async () => {
   const port = await listen(server);
-  await expect(ask(port)).rejects.toMatchObject({ code: 9, message: expect.stringContaining('use https://') });
+  await expect(callStatus(port)).rejects.toMatchObject({ code: 9, message: expect.stringContaining('use https://') });
   const response = await fetch(`http://127.0.0.1:${port}/health`);
   expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('use https://')]);
-  await expect(ask(await listen(null), {})).rejects.toThrow('it does not speak TLS');
+  await expect(callStatus(await listen(null), {})).rejects.toThrow('it does not speak TLS');
 });
 
 test('a client explains certificate problems: expired, from another CA, or for another host', async () => {
   const ca = text(authority.caFile);
   const port = await listen(await authority.issue('old', { expired: true }));
-  await expect(ask(port, { ca })).rejects.toThrow(`127.0.0.1:${port}: its certificate has expired`);
+  await expect(callStatus(port, { ca })).rejects.toThrow(`127.0.0.1:${port}: its certificate has expired`);
   expect(warnings).toEqual([expect.stringMatching(/old\.crt has expired/)]);
-  await expect(ask(await listen(server), {})).rejects.toThrow('of a CA that is not trusted here');
+  await expect(callStatus(await listen(server), {})).rejects.toThrow('of a CA that is not trusted here');
   const elsewhere = await listen(await authority.issue('elsewhere', { hosts: ['example.org'] }));
-  await expect(ask(elsewhere, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
+  await expect(callStatus(elsewhere, { ca })).rejects.toThrow('is for DNS:example.org, not for 127.0.0.1');
 });
 
 test('replaced certificates are used for new connections; broken ones are ignored and logged', async () => {
@@ -168,13 +168,13 @@ test('replaced certificates are used for new connections; broken ones are ignore
   const port = await listen(files);
   const ca = { ca: text(authority.caFile) };
   const before = await GrpcClient.connect('127.0.0.1', port, 60_000, ca);
-  put(await stranger.issue('next'));
-  expect(await ask(port, { ca: text(stranger.caFile) })).toBeGreaterThan(0);
-  await expect(ask(port, ca)).rejects.toThrow('not trusted');
+  put(await untrustedAuthority.issue('next'));
+  expect(await callStatus(port, { ca: text(untrustedAuthority.caFile) })).toBeGreaterThan(0);
+  await expect(callStatus(port, ca)).rejects.toThrow('not trusted');
   expect((await before.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length).toBeGreaterThan(0);
   await before.close();
   writeFileSync(files.certFile, 'half a certif');
-  for (let n = 0; n < 2; n++) expect(await ask(port, { ca: text(stranger.caFile) })).toBeGreaterThan(0);
+  for (let n = 0; n < 2; n++) expect(await callStatus(port, { ca: text(untrustedAuthority.caFile) })).toBeGreaterThan(0);
   const broken = warnings.filter((warning) => warning.includes('live.crt does not hold a certificate'));
   expect(broken, 'it is said once').toHaveLength(1);
 });
@@ -191,7 +191,7 @@ test('a client that stops sending or reading does not prevent the port from clos
   await closed;
 });
 
-test('supervisors ask about health without a certificate, on an address of their own that serves nothing else', async () => {
+test('the metrics port serves health checks without a certificate, and nothing else', async () => {
   const port = await freePort();
   await listen({ ...server, trustedCaFile: authority.caFile }, [`http://127.0.0.1:${port}`]);
   const status = async (path: string): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`)).status;

@@ -41,11 +41,11 @@ async function metric(name: string): Promise<number> {
   return Number(new RegExp(`^${name} (.*)$`, 'm').exec(metrics)?.[1]);
 }
 
-test('all answers are those of etcd 3.4.23', async () => {
+test('all responses match those of etcd 3.4.23', async () => {
   expect(await watchFacts(`127.0.0.1:${listener.port}`)).toEqual(ETCD_FACTS);
 });
 
-test.skipIf(!(await hasEtcd()))('etcd itself gives these answers', async () => {
+test.skipIf(!(await hasEtcd()))('etcd itself gives the recorded responses', async () => {
   expect(await askEtcd(watchFacts)).toEqual(ETCD_FACTS);
 });
 
@@ -69,7 +69,7 @@ describe('a slow client', () => {
     const value = new Uint8Array(100_000).fill(120);
     for (let i = 0; i < 80; i++) await put('k', value);
     while ((await metric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
-    // Of 16 MB only little has left the store.
+    // Only a small part of the 16 MB has been sent.
     expect(await metric('etcd_network_client_grpc_sent_bytes_total')).toBeLessThan(5_000_000);
     stream.resume();
     const events = await stream.events(80);
@@ -108,7 +108,7 @@ describe('a slow client', () => {
     const value = new Uint8Array(1_000_000);
     for (let i = 0; i < 3; i++) await put('k', value);
     while ((await metric('etcd_debugging_mvcc_slow_watcher_total')) !== 1);
-    // The server reads this only after the client has read its waiting answers.
+    // The server reads this request only after the client has read its pending responses.
     await new Promise((resolve) => stream.write(frameMessage(WATCH_ALL), resolve));
     expect(await metric('etcd_debugging_mvcc_watcher_total')).toBe(1);
     stream.close(constants.NGHTTP2_NO_ERROR);

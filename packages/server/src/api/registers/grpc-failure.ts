@@ -10,11 +10,11 @@ export async function withGrpcErrors<Response>(perform: () => Promise<Response>)
   try {
     return await perform();
   } catch (error) {
-    throw error instanceof RegisterError ? grpcErrorOf(error) : error;
+    throw error instanceof RegisterError ? toGrpcError(error) : error;
   }
 }
 
-function grpcErrorOf(error: RegisterError): GrpcError {
+function toGrpcError(error: RegisterError): GrpcError {
   const { outcome, code, reached, tag, message } = error;
   const value = Failure.encode({
     outcome: outcome === 'notApplied' ? Failure_Outcome.NOT_APPLIED : Failure_Outcome.UNKNOWN,
@@ -23,11 +23,11 @@ function grpcErrorOf(error: RegisterError): GrpcError {
     tag: tag ?? undefined,
   }).finish();
   const details = [{ type: 'polder.registers.v1.Failure', value }];
-  return new GrpcError(statusOf(error), message, { details, cause: error });
+  return new GrpcError(toGrpcCode(error), message, { details, cause: error });
 }
 
 /** gRPC clients retry calls that failed with UNAVAILABLE, so only errors without any effect get this status. */
-function statusOf({ code, outcome }: RegisterError): number {
+function toGrpcCode({ code, outcome }: RegisterError): number {
   switch (code) {
     case 'InvalidRequest':
     case 'MalformedContext':

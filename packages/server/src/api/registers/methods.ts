@@ -41,38 +41,38 @@ interface Call {
 
 /** If `registers` is null, every call fails with `NotServed`. */
 export function registersMethods(registers: RegistersClient | null, store: Store): [string, GrpcMethod][] {
-  const served = (): RegistersClient => {
+  const requireRegisters = (): RegistersClient => {
     if (registers === null) throw new RegisterError('NotServed', 'notApplied');
     return registers;
   };
   return [
     method('Read', ReadRequest, ReadResponse, async ({ key, terms }, call) => {
-      const { value, tag, ...rest } = await served().read(key, optionsOf(terms, call));
-      const elsewhere = value === null && (await isInStore(store, key));
-      return { served: servedOf(rest), value: value ?? undefined, tag: tag ?? undefined, isInStore: elsewhere };
+      const { value, tag, ...rest } = await requireRegisters().read(key, toOptions(terms, call));
+      const isStoreKey = value === null && (await isInStore(store, key));
+      return { served: servedToWire(rest), value: value ?? undefined, tag: tag ?? undefined, isInStore: isStoreKey };
     }),
     method('Write', WriteRequest, WriteResponse, async ({ key, value, terms, tag, context }, call) => {
-      const options = optionsOf(terms, call, { tag, context });
+      const options = toOptions(terms, call, { tag, context });
       const keepsSiblings = context !== undefined;
-      return writtenOf(
-        await (keepsSiblings ? served().writeSibling(key, value, options) : served().write(key, value, options)),
+      return writeResultToWire(
+        await (keepsSiblings ? requireRegisters().writeSibling(key, value, options) : requireRegisters().write(key, value, options)),
       );
     }),
     method('Delete', DeleteRequest, WriteResponse, async ({ key, terms, tag, context }, call) => {
-      const options = optionsOf(terms, call, { tag, context });
+      const options = toOptions(terms, call, { tag, context });
       const keepsSiblings = context !== undefined;
-      return writtenOf(await (keepsSiblings ? served().deleteSiblings(key, options) : served().delete(key, options)));
+      return writeResultToWire(await (keepsSiblings ? requireRegisters().deleteSiblings(key, options) : requireRegisters().delete(key, options)));
     }),
     method('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
-      const { siblings, context, ...rest } = await served().siblings(key, optionsOf(terms, call));
-      return { served: servedOf(rest), siblings: [...siblings], context };
+      const { siblings, context, ...rest } = await requireRegisters().siblings(key, toOptions(terms, call));
+      return { served: servedToWire(rest), siblings: [...siblings], context };
     }),
     method('Range', RangeRequest, RangeResponse, async ({ prefix, limit, terms }, call) => {
-      const options = optionsOf(terms, call, { limit: limit === 0 ? undefined : limit });
-      const { entries, more, ...rest } = await served().range(prefix, options);
-      return { served: servedOf(rest), entries: [...entries], more };
+      const options = toOptions(terms, call, { limit: limit === 0 ? undefined : limit });
+      const { entries, more, ...rest } = await requireRegisters().range(prefix, options);
+      return { served: servedToWire(rest), entries: [...entries], more };
     }),
-    method('Status', StatusRequest, StatusResponse, async () => statusOf(served())),
+    method('Status', StatusRequest, StatusResponse, async () => statusToWire(requireRegisters())),
   ];
 }
 
@@ -88,16 +88,16 @@ function method<Request, Response>(
 }
 
 /** The replica itself rejects incompatible options. */
-function optionsOf(
+function toOptions(
   terms: Terms | undefined,
   { signal, timeoutMs: deadlineMs }: Call,
   extra: Readonly<Record<string, unknown>> = {},
 ): object {
   const { level = 0, degradeTo = 0, timeoutMs = 0, token } = terms ?? {};
   const given = {
-    level: levelOf(level),
-    degradeTo: levelOf(degradeTo),
-    timeoutMs: timeLeft(timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs, deadlineMs),
+    level: levelFromWire(level),
+    degradeTo: levelFromWire(degradeTo),
+    timeoutMs: capTimeout(timeoutMs === 0 ? DEFAULT_TIMEOUT_MS : timeoutMs, deadlineMs),
     token,
     ...extra,
   };
@@ -108,18 +108,18 @@ function optionsOf(
  * Returns a timeout shorter than the client's deadline, so that the response arrives in time. It may contain a tag that
  * the client needs.
  */
-function timeLeft(timeoutMs: number, deadlineMs: number | null): number {
+function capTimeout(timeoutMs: number, deadlineMs: number | null): number {
   if (deadlineMs === null) return timeoutMs;
   return Math.min(timeoutMs, Math.max(1, deadlineMs - Math.min(MARGIN_MS, deadlineMs / 10)));
 }
 
-function levelOf(wire: number): Level | undefined {
+function levelFromWire(wire: number): Level | undefined {
   if (wire < 0 || wire >= LEVELS.length)
     throw invalidRequest(`unknown level ${wire}; the client may be of another version`);
   return LEVELS[wire];
 }
 
-function servedOf({ level, reached, stalenessMs, token }: Omit<RegisterWritten, 'tag'>): Served {
+function servedToWire({ level, reached, stalenessMs, token }: Omit<RegisterWritten, 'tag'>): Served {
   return {
     level: LEVELS.indexOf(level) as WireLevel,
     reached: reached.map(BigInt),
@@ -128,17 +128,17 @@ function servedOf({ level, reached, stalenessMs, token }: Omit<RegisterWritten, 
   };
 }
 
-function writtenOf({ tag, ...rest }: RegisterWritten): WriteResponse {
-  return { served: servedOf(rest), tag };
+function writeResultToWire({ tag, ...rest }: RegisterWritten): WriteResponse {
+  return { served: servedToWire(rest), tag };
 }
 
-function statusOf(registers: RegistersClient): StatusResponse {
+function statusToWire(registers: RegistersClient): StatusResponse {
   const { state, failure, peers, vector, stalenessMs, counters, ...rest } = registers.status();
   return {
     state,
     records: BigInt(rest.records),
     peers: peers.map(({ name, id, away }) => ({ name, id: BigInt(id), away })),
-    vector: bigints(vector),
+    vector: toBigInts(vector),
     hintBacklog: BigInt(rest.hintBacklog),
     uncovered: BigInt(rest.uncovered),
     underway: BigInt(rest.underway),
@@ -146,12 +146,12 @@ function statusOf(registers: RegistersClient): StatusResponse {
     collected: BigInt(rest.collected),
     stalenessMs: stalenessMs === null ? undefined : BigInt(stalenessMs),
     malformedFrames: BigInt(rest.malformedFrames),
-    counters: bigints(counters),
+    counters: toBigInts(counters),
     failure: failure ?? undefined,
     logBytes: BigInt(rest.logBytes),
   };
 }
 
-function bigints(counts: object): { [name: string]: bigint } {
+function toBigInts(counts: object): { [name: string]: bigint } {
   return Object.fromEntries(Object.entries(counts).map(([name, count]) => [name, BigInt(count as number)]));
 }

@@ -1,6 +1,6 @@
 import { HIGHEST_LIMITS } from '@polder/core/kv';
 import { parseDuration } from '@polder/resilience/duration';
-import { originOf } from '../../api/http/cors.ts';
+import { parseOrigin } from '../../api/http/cors.ts';
 import {
   ANYTHING,
   BYTE_COUNT,
@@ -25,7 +25,7 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
   maxConnections: positive('a number of connections'),
   cors: listOf(
     kind(
-      (value) => typeof value === 'string' && originOf(value) !== null,
+      (value) => typeof value === 'string' && parseOrigin(value) !== null,
       'an origin like https://console.example, or *',
     ),
   ),

@@ -15,7 +15,7 @@ import {
   startAutoCompaction,
 } from '../../api/etcd/auto-compaction.ts';
 import { raiseFailedStartAlarm } from '../../api/etcd/failed-start-alarm.ts';
-import { type CorsRules, originOf } from '../../api/http/cors.ts';
+import { type CorsRules, parseOrigin } from '../../api/http/cors.ts';
 import { startClientListener } from '../../api/http/listener.ts';
 import { writeOperationMetrics } from '../../api/store-metrics.ts';
 import type { MemberAddresses } from '../../base/member-addresses.ts';
@@ -341,7 +341,7 @@ function createStateMachine(
 }
 
 function corsRulesOf({ cors, hostWhitelist }: MemberOptions): CorsRules {
-  const origins = new Set(cors?.map((origin) => originOf(origin) ?? origin));
+  const origins = new Set(cors?.map((origin) => parseOrigin(origin) ?? origin));
   return { origins, hosts: hostWhitelist && new Set(hostWhitelist) };
 }
 

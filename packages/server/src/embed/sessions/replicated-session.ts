@@ -1,5 +1,5 @@
 import { PolderError } from '@polder/core';
-import { checkArgument, fields, WAITING } from '../../base/arguments.ts';
+import { checkArgument, fields, WAIT_OPTIONS } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions, WithPosition } from '../../host/calls.ts';
 import {
@@ -71,7 +71,7 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
 
   /** Ends the session, unless another holder has resumed it. An ended session rejects further commands. */
   async close(options: CallOptions = {}): Promise<void> {
-    checkArgument(fields<CallOptions>(WAITING), options, 'options', 'session.close({ timeoutMs: 1000 })');
+    checkArgument(fields<CallOptions>(WAIT_OPTIONS), options, 'options', 'session.close({ timeoutMs: 1000 })');
     return this.#sequence.end(() => {
       const end: Envelope = { type: 'end', session: this.#id, settled: this.token.settled };
       return retryUntilSettled((each) => this.#propose(end, each), options);

@@ -14,7 +14,7 @@ import {
   orNull,
   PROPOSING,
   TEXT,
-  WAITING,
+  WAIT_OPTIONS,
 } from '../../base/arguments.ts';
 import { asError, OperationError } from '../../base/errors.ts';
 import { type CallOptions, retryWhileRejected, type WithPosition } from '../../host/calls.ts';
@@ -164,7 +164,7 @@ export function withSnapshots(
   return { ...environment, sizes: { ...sizes, ...environment.sizes } };
 }
 
-const CALL_OPTIONS = fields<CallOptions>(WAITING);
+const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
 const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSING, waitForCapacity: FLAG, waitForRoom: FLAG });
 /** Default timeout and polling interval of `waitForCapacity`. */
 const CAPACITY_TIMEOUT_MS = 30_000;
@@ -199,7 +199,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
   async backup(file: string, given: CallOptions & { readonly local?: boolean } = {}): Promise<void> {
     const usage = "replicated.backup('counter.backup', { local: true })";
     checkArgument(TEXT, file, 'file', usage);
-    checkArgument(fields({ ...WAITING, local: FLAG }), given, 'options', usage);
+    checkArgument(fields({ ...WAIT_OPTIONS, local: FLAG }), given, 'options', usage);
     const { local = false, ...options } = given;
     const open = (): SnapshotEncoder => this.#host.snapshot();
     await writeBackup(local ? open() : (await this.#host.whenCurrent(open, options)).value, file);

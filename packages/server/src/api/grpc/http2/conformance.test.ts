@@ -12,7 +12,7 @@ import {
   PREFACE,
   RawClient,
   REQUEST,
-  readerOf,
+  createReader,
   settings,
   windowUpdate,
 } from './raw-client.test-support.ts';
@@ -47,8 +47,11 @@ const request = (fields: Fields, more: Fields = {}, stream = 1): Buffer =>
 
 const without = (name: string): Fields => Object.fromEntries(Object.entries(FIELDS).filter(([each]) => each !== name));
 
-/** What a client sends against which rule, and the error that it gets: for the whole connection, or for stream 1. */
-const BROKEN: readonly (readonly [rule: string, frames: Uint8Array[], scope: 'connection' | 'stream', code: number])[] =
+/**
+ * Protocol violations: the rule, the frames that break it, and the expected error, either for the connection or for
+ * stream 1.
+ */
+const VIOLATIONS: readonly (readonly [rule: string, frames: Uint8Array[], scope: 'connection' | 'stream', code: number])[] =
   [
     ['4.2: a frame is too large', [Buffer.from([1, 0, 0, 0, 0, 0, 0, 0, 1])], 'connection', frameSize],
     ['4.3: headers cannot be read', [headers(1, 4, Buffer.of(0x80))], 'connection', compression],
@@ -141,11 +144,11 @@ const BROKEN: readonly (readonly [rule: string, frames: Uint8Array[], scope: 'co
     ],
   ];
 
-/** Reads each request, and answers when it is complete, or never. */
+/** Two servers: one reads each request and responds when it is complete, the other never responds. */
 const SERVERS = {
   answers: (stream: ServerStream): void =>
     stream.read(
-      readerOf({
+      createReader({
         onEnd: () => {
           stream.respond(OK);
           stream.end();
@@ -158,7 +161,7 @@ const SERVERS = {
 describe.each(Object.entries(SERVERS))(
   'a client that breaks a rule of RFC 9113 gets its error from a server that %s',
   (_, handler) => {
-    test.each(BROKEN)('%s', async (_rule, frames, scope, code) => {
+    test.each(VIOLATIONS)('%s', async (_rule, frames, scope, code) => {
       serve = handler;
       client.send(PREFACE, settings(), ...frames);
       const isConnection = scope === 'connection';
@@ -170,7 +173,7 @@ describe.each(Object.entries(SERVERS))(
         isConnection ? [FrameType.goAway, 0, code] : [FrameType.resetStream, 1, code],
       );
       if (isConnection) return void (await once(client.socket, 'close'));
-      // Other requests on the connection notice nothing.
+      // Other requests on the connection are unaffected.
       serve = SERVERS.answers;
       client.send(request(FIELDS, {}, 3));
       await client.next(FrameType.headers, 3);

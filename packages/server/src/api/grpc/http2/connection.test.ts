@@ -12,8 +12,8 @@ import {
   PREFACE,
   RawClient,
   REQUEST,
-  type Received,
-  readerOf,
+  type ReceivedFrame,
+  createReader,
   settings,
   windowUpdate,
 } from './raw-client.test-support.ts';
@@ -45,7 +45,7 @@ afterEach(() => {
   server.close();
 });
 
-/** Answers with the request's data. */
+/** Echoes the request body. */
 function echo(stream: ServerStream): void {
   stream.respond(OK);
   stream.read({
@@ -56,7 +56,7 @@ function echo(stream: ServerStream): void {
   });
 }
 
-const text = ({ payload }: Received): string => Buffer.from(payload).toString();
+const text = ({ payload }: ReceivedFrame): string => Buffer.from(payload).toString();
 
 function dial(): RawClient {
   const client = new RawClient(port);
@@ -64,24 +64,24 @@ function dial(): RawClient {
   return client;
 }
 
-function hello(): RawClient {
+function dialWithPreface(): RawClient {
   const client = dial();
   client.send(PREFACE, settings());
   return client;
 }
 
-test('understands a request, wherever its bytes are split', async () => {
+test('parses a request wherever its bytes are split', async () => {
   const block = Buffer.concat([Buffer.from([2]), uint32(0), Buffer.from([16]), REQUEST, Buffer.alloc(2)]);
-  const said = Buffer.concat([
+  const requestBytes = Buffer.concat([
     PREFACE,
     settings(),
-    // Padded headers with a priority, which go on in a second frame; then padded data.
+    // Padded HEADERS with a priority and a CONTINUATION frame, then padded DATA.
     headers(1, Flag.padded | Flag.priority, block),
     frame(FrameType.continuation, Flag.endHeaders, 1, encodeHeaders({ more: 'x' })),
     data(1, Buffer.from('\x03hello\0\0\0'), Flag.padded),
     data(1, Buffer.from(' world')),
   ]);
-  for (const pieceBytes of [1, 2, 7, 10, said.length]) {
+  for (const pieceBytes of [1, 2, 7, 10, requestBytes.length]) {
     let seen: ServerStream['headers'] = {};
     serve = (stream) => {
       seen = stream.headers;
@@ -89,8 +89,8 @@ test('understands a request, wherever its bytes are split', async () => {
     };
     const client = dial();
     client.socket.setNoDelay(true);
-    for (let at = 0; at < said.length; at += pieceBytes) {
-      client.socket.write(said.subarray(at, at + pieceBytes));
+    for (let at = 0; at < requestBytes.length; at += pieceBytes) {
+      client.socket.write(requestBytes.subarray(at, at + pieceBytes));
       if (pieceBytes < 10) await new Promise(setImmediate);
     }
     expect(text(await client.next(FrameType.data, 1))[0]).toBe('h');
@@ -99,13 +99,13 @@ test('understands a request, wherever its bytes are split', async () => {
   }
 });
 
-test('sends a short answer in one piece', async () => {
+test('sends a short response in one write', async () => {
   serve = (stream) => {
     stream.respond(OK);
     stream.write(Buffer.from('answer'));
     stream.end(END);
   };
-  const client = hello();
+  const client = dialWithPreface();
   await client.next(FrameType.settings, 0);
   const chunk = once(client.socket, 'data');
   client.send(headers(1, Flag.endHeaders | Flag.endStream));
@@ -138,23 +138,23 @@ describe('a client’s windows', () => {
   });
 
   test('that grow too large end the connection', async () => {
-    const client = hello();
+    const client = dialWithPreface();
     client.send(windowUpdate(0, 2 ** 31 - 1));
     const { payload } = await client.next(FrameType.goAway, 0);
     expect(payload[7]).toBe(ErrorCode.flowControl);
   });
 });
 
-test('a client cannot send more than the server has allowed', async () => {
+test('a client cannot exceed the flow-control window', async () => {
   serve = () => undefined;
-  const client = hello();
+  const client = dialWithPreface();
   client.send(headers(1));
   for (let i = 0; i <= 64; i++) client.send(data(1, new Uint8Array(16_384), 0));
   const { payload } = await client.next(FrameType.goAway, 0);
   expect(payload[7]).toBe(ErrorCode.flowControl);
 });
 
-test('a long request arrives, because the window moves on as it is read', async () => {
+test('a long request arrives, because the window is replenished as it is read', async () => {
   const session = connectHttp2(`http://127.0.0.1:${port}`);
   const sent = Buffer.alloc(5_000_000, 'abcdefg');
   const stream = session.request({ ':method': 'POST', ':path': '/' });
@@ -165,7 +165,7 @@ test('a long request arrives, because the window moves on as it is read', async 
   session.destroy();
 });
 
-test('node:http2 gets every header back that it sends, also those that it names by number', async () => {
+test('decodes every header that node:http2 sends, including indexed ones', async () => {
   serve = (stream) => {
     const { value, ...rest } = stream.headers;
     stream.end(encodeHeaders({ ':status': 200, value: String(value), count: Object.keys(rest).length }));
@@ -176,23 +176,23 @@ test('node:http2 gets every header back that it sends, also those that it names 
       .repeat(1 + (i % 40))
       .trim();
     const stream = session.request({ ':path': '/', value, [`name-${i % 7}`]: `${i % 5}` });
-    const [answer] = await once(stream, 'response');
-    expect([i, answer.value, answer.count]).toEqual([i, value, '5']);
+    const [response] = await once(stream, 'response');
+    expect([i, response.value, response.count]).toEqual([i, value, '5']);
     stream.resume();
   }
   session.destroy();
 });
 
-test('rejects calls beyond the maximum, which may be tried again', async () => {
+test('rejects streams beyond the maximum with the retryable REFUSED_STREAM', async () => {
   serve = () => undefined;
-  const client = hello();
+  const client = dialWithPreface();
   for (let i = 0; i <= MAX_STREAMS; i++) client.send(headers(2 * i + 1));
   const { payload } = await client.next(FrameType.resetStream, 2 * MAX_STREAMS + 1);
   expect(payload[3]).toBe(ErrorCode.refusedStream);
 });
 
 test('a closing connection finishes its calls, refuses new ones, and ends', async () => {
-  const client = hello();
+  const client = dialWithPreface();
   client.send(headers(1), data(1, Buffer.from('before'), 0));
   await client.next(FrameType.data, 1);
   connections[0]?.close();
@@ -203,18 +203,18 @@ test('a closing connection finishes its calls, refuses new ones, and ends', asyn
   await once(client.socket, 'close');
 });
 
-describe('while one client sends a storm, another is answered before the end of', () => {
+describe('one client’s flood does not starve another client:', () => {
   const COUNT = 200;
   const GRANTED = 1_000_000;
-  /** Takes longer than the turn of one connection. */
+  /** Busy-waits for longer than one connection's time slice. */
   const work = (): void => {
     for (const endMs = performance.now() + 2 * TIME_SLICE_MS; performance.now() < endMs; );
   };
   const each = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
 
-  /** The storm of one client, and what the server does with it. Each `seen` takes some time. */
-  const STORMS: Readonly<
+  /** Each flood of frames, and how the server handles it. Every call of `onHandled` busy-waits. */
+  const FLOODS: Readonly<
     Record<
       string,
       { before?: Uint8Array[]; storm: Uint8Array[]; serve: (stream: ServerStream, seen: () => void) => void }
@@ -227,19 +227,19 @@ describe('while one client sends a storm, another is answered before the end of'
     'many cancellations': {
       before: each((stream) => [headers(stream)]),
       storm: each((stream) => [frame(FrameType.resetStream, 0, stream, uint32(ErrorCode.cancel))]),
-      serve: (stream, seen) => stream.read(readerOf({ onClose: seen })),
+      serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
     'the end of a connection with many requests': {
       before: each((stream) => [headers(stream)]),
       storm: [],
-      serve: (stream, seen) => stream.read(readerOf({ onClose: seen })),
+      serve: (stream, seen) => stream.read(createReader({ onClose: seen })),
     },
     'a window for many answers': {
       before: [settings([4, 0]), ...each((stream) => [headers(stream, 5)])],
       storm: [settings([4, GRANTED])],
       serve: (stream, seen) => {
         stream.respond(OK);
-        stream.read(readerOf({ onDrain: seen }));
+        stream.read(createReader({ onDrain: seen }));
         stream.write(Buffer.from('answer'));
       },
     },
@@ -251,23 +251,23 @@ describe('while one client sends a storm, another is answered before the end of'
         if (first !== undefined) return first.resume();
         paused.push(stream);
         stream.pause();
-        stream.read(readerOf({ onData: seen }));
+        stream.read(createReader({ onData: seen }));
       },
     },
   };
   const paused: ServerStream[] = [];
 
-  test.each(Object.entries(STORMS))('%s', async (_, { before = [], storm, serve: serveStorm }) => {
+  test.each(Object.entries(FLOODS))('%s', async (_, { before = [], storm, serve: serveFlood }) => {
     paused.length = 0;
-    const other = hello();
+    const other = dialWithPreface();
     await other.next(FrameType.settings, 0);
-    const [others] = connections;
+    const [otherConnection] = connections;
     let handled = 0;
     let handledBefore = Number.POSITIVE_INFINITY;
     serve = (stream) => {
-      if (stream.connection !== others) {
-        return serveStorm(stream, () => {
-          // The other client's request is on its way before the storm is over.
+      if (stream.connection !== otherConnection) {
+        return serveFlood(stream, () => {
+          // Send the other client's request while the flood is still being handled.
           if (handled++ === 0) other.send(headers(1, 5));
           work();
         });
@@ -275,7 +275,7 @@ describe('while one client sends a storm, another is answered before the end of'
       handledBefore = handled;
       stream.end(END);
     };
-    const client = hello();
+    const client = dialWithPreface();
     client.send(...before, frame(FrameType.ping, 0, 0, new Uint8Array(8)));
     await client.next(FrameType.ping, 0);
     if (storm.length > 0) client.send(...storm);
@@ -285,9 +285,9 @@ describe('while one client sends a storm, another is answered before the end of'
   });
 });
 
-test('a client that reads late gets every reply, and meanwhile the server does not read on', async () => {
+test('the server stops reading from a slow client, which still gets every reply', async () => {
   const COUNT = 700_000;
-  const client = hello();
+  const client = dialWithPreface();
   await client.next(FrameType.settings, 0);
   client.socket.pause();
   const pings = Buffer.alloc(17 * COUNT);
@@ -301,7 +301,7 @@ test('a client that reads late gets every reply, and meanwhile the server does n
   for (let i = 0; i < COUNT; i++) await client.next(FrameType.ping, 0);
 });
 
-test('a request arrives in order, although its reader pauses and goes on while it reads', async () => {
+test('a request arrives in order even if its reader pauses and resumes inside a callback', async () => {
   const seen: string[] = [];
   let ended = (): void => {};
   const done = new Promise<void>((resolve) => {
@@ -321,7 +321,7 @@ test('a request arrives in order, although its reader pauses and goes on while i
     });
     setImmediate(() => stream.resume());
   };
-  const client = hello();
+  const client = dialWithPreface();
   client.send(headers(1), ...['a', 'b', 'c'].map((each) => data(1, Buffer.from(each), each === 'c' ? 1 : 0)));
   await done;
   expect(seen.join('')).toBe('abc');

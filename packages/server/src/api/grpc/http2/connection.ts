@@ -16,14 +16,14 @@ import {
   type FrameHead,
   FrameSplitter,
   FrameType,
-  frameOf,
+  encodeFrame,
   Http2Error,
   MAX_FRAME_BYTES,
   MAX_WINDOW_BYTES,
   uint32,
   writeFrameHead,
 } from './frames.ts';
-import { HEADERS_BYTES, HeaderDecoder } from './hpack.ts';
+import { MAX_HEADER_LIST_BYTES, HeaderDecoder } from './hpack.ts';
 import { ServerStream, STREAM_WINDOW_BYTES } from './stream.ts';
 import { forEachTimeSliced, TIME_SLICE_MS } from './time-slice.ts';
 
@@ -33,22 +33,22 @@ const CONNECTION_WINDOW_BYTES = 16 * 1024 * 1024;
 /** The initial window size until SETTINGS change it. */
 const INITIAL_WINDOW_BYTES = 65_535;
 /** A larger header block is a connection error, because HPACK cannot skip a block. */
-const BLOCK_BYTES = 1024 * 1024;
+const MAX_HEADER_BLOCK_BYTES = 1024 * 1024;
 /** High-water mark of the send buffer. Above it, streams get backpressure. */
 const HIGH_WATER_BYTES = 256 * 1024;
 /** Up to this size, copying the frames of one tick into one buffer is cheaper than writing each. */
-const COPIED_BYTES = 64 * 1024;
-/** Larger DATA payloads are not copied behind their frame header. */
-const SMALL_BYTES = 4 * 1024;
+const MAX_COALESCE_BYTES = 64 * 1024;
+/** Larger DATA payloads are not copied into one buffer with their frame header. */
+const MAX_COPIED_PAYLOAD_BYTES = 4 * 1024;
 /**
  * Above this much unsent data, the server stops reading. Only control frames and headers can exceed the high-water
  * mark.
  */
-const UNREAD_BYTES = 1024 * 1024;
+const MAX_UNSENT_BYTES = 1024 * 1024;
 /** Number of reset streams to remember, because their clients may still be sending. */
-const ENDED_STREAMS = 1_000;
+const MAX_RESET_STREAMS = 1_000;
 /** Number of frames between two checks of the time budget. */
-const TIMED_FRAMES = 4;
+const FRAMES_PER_TIME_CHECK = 4;
 
 /** Time that a client gets to read the GOAWAY after a connection error. */
 const GOAWAY_LINGER_MS = 1_000;
@@ -57,9 +57,9 @@ const Setting = { push: 2, maxStreams: 3, windowBytes: 4, frameBytes: 5, headers
 /** Some clients parse SETTINGS_MAX_CONCURRENT_STREAMS as a signed integer. */
 const MAX_STREAMS = 2 ** 31 - 1;
 /** The largest valid SETTINGS_MAX_FRAME_SIZE. */
-const FRAME_BYTES = 2 ** 24 - 1;
+const MAX_FRAME_SIZE_LIMIT = 2 ** 24 - 1;
 /** Prefix of the first header block. It sets the size of this side's dynamic table to 0 (RFC 7541 §4.2). */
-const NO_TABLE = Uint8Array.of(0x20);
+const DISABLE_DYNAMIC_TABLE = Uint8Array.of(0x20);
 
 export interface ConnectionOptions {
   /** Called with each call, once its headers have arrived. */
@@ -87,7 +87,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #headers: { readonly stream: number; readonly isLast: boolean; readonly parts: Uint8Array[]; bytes: number } | null =
     null;
   /** Streams that this side reset before their requests were complete. */
-  readonly #ended = new Set<number>();
+  readonly #resetStreams = new Set<number>();
   #hasSettings = false;
   /** The highest stream id that the client has opened. */
   #newestStream = 0;
@@ -95,11 +95,11 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   #lastStream = 0;
   #isClosing = false;
   #receiveWindow = CONNECTION_WINDOW_BYTES;
-  #window = INITIAL_WINDOW_BYTES;
+  #sendWindow = INITIAL_WINDOW_BYTES;
   /** The client's SETTINGS_INITIAL_WINDOW_SIZE. */
   streamWindow = INITIAL_WINDOW_BYTES;
   /** Whether `streamWindow` has grown in this tick. */
-  #hasGrown = false;
+  #hasWindowGrown = false;
   #out: Uint8Array[] = [];
   #outBytes = 0;
   #hasSentHeaders = false;
@@ -125,15 +125,15 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   #sendPreface(): void {
     const settings = [
-      ...(this.#maxStreams > MAX_STREAMS ? [] : [settingOf(Setting.maxStreams, this.#maxStreams)]),
-      settingOf(Setting.windowBytes, STREAM_WINDOW_BYTES),
-      settingOf(Setting.headersBytes, HEADERS_BYTES),
+      ...(this.#maxStreams > MAX_STREAMS ? [] : [encodeSetting(Setting.maxStreams, this.#maxStreams)]),
+      encodeSetting(Setting.windowBytes, STREAM_WINDOW_BYTES),
+      encodeSetting(Setting.headersBytes, MAX_HEADER_LIST_BYTES),
     ];
-    this.#push(frameOf({ type: FrameType.settings, flags: 0, stream: 0 }, Buffer.concat(settings)));
+    this.#push(encodeFrame({ type: FrameType.settings, flags: 0, stream: 0 }, Buffer.concat(settings)));
     this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - INITIAL_WINDOW_BYTES);
   }
 
-  // ── what arrives ─────────────────────────────────────────────────────────────────────────────────────
+  // ── receiving ────────────────────────────────────────────────────────────────────────────────────────
 
   /** Reads frames until the time budget is used up. The rest waits in the socket. */
   #onData(chunk: Buffer): void {
@@ -144,15 +144,15 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       if (this.#prefaceLeft.length > 0) at = this.#readPreface(chunk);
       for (let frames = 1; at < chunk.length && this.#spentMs < TIME_SLICE_MS; frames++) {
         at = this.#splitter.take(chunk, at);
-        // Reading the clock takes as long as a small frame.
-        if (at === chunk.length || frames % TIMED_FRAMES === 0) this.#spentMs = performance.now() - startMs;
+        // Reading the clock costs as much as parsing a small frame.
+        if (at === chunk.length || frames % FRAMES_PER_TIME_CHECK === 0) this.#spentMs = performance.now() - startMs;
       }
     } catch (error) {
       if (!(error instanceof Http2Error)) throw error;
-      return this.#endWith(error);
+      return this.#failConnection(error);
     }
-    if (this.#hasGrown) this.#unblock();
-    if (this.#spentMs < TIME_SLICE_MS && this.#unreadBytes <= UNREAD_BYTES) return;
+    if (this.#hasWindowGrown) this.#unblock();
+    if (this.#spentMs < TIME_SLICE_MS && this.#unsentBytes <= MAX_UNSENT_BYTES) return;
     this.#isPaused = true;
     this.socket.pause();
     if (at < chunk.length) this.socket.unshift(chunk.subarray(at));
@@ -162,24 +162,24 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   /** Resumes reading, unless too much output is still unsent. */
   #resumeReading(): void {
     this.#spentMs = 0;
-    if (!this.#isPaused || this.#unreadBytes > UNREAD_BYTES) return;
+    if (!this.#isPaused || this.#unsentBytes > MAX_UNSENT_BYTES) return;
     this.#isPaused = false;
     this.socket.resume();
   }
 
-  get #unreadBytes(): number {
+  get #unsentBytes(): number {
     return this.#outBytes + this.socket.writableLength;
   }
 
-  #endWith({ code, message }: Http2Error): void {
-    this.#push(this.#goAway(code, message));
+  #failConnection({ code, message }: Http2Error): void {
+    this.#push(this.#goAwayFrame(code, message));
     this.#flush();
-    this.#abandon();
+    this.#closeAllStreams();
     this.socket.end();
     setTimeout(() => this.socket.destroy(), GOAWAY_LINGER_MS).unref();
   }
 
-  /** Returns where the first frame begins. */
+  /** Returns the offset of the first frame. */
   #readPreface(chunk: Buffer): number {
     const length = Math.min(chunk.length, this.#prefaceLeft.length);
     if (!chunk.subarray(0, length).equals(this.#prefaceLeft.subarray(0, length))) {
@@ -211,7 +211,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       case FrameType.continuation:
         return this.#onBlock(payload, flags);
       case FrameType.resetStream:
-        return this.#streamAt(stream)?.close();
+        return this.#getStream(stream)?.close();
       case FrameType.settings:
         return this.#onSettings(flags, payload);
       case FrameType.pushPromise:
@@ -225,7 +225,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   /** Returns undefined if the stream is closed. */
-  #streamAt(id: number): ServerStream | undefined {
+  #getStream(id: number): ServerStream | undefined {
     if (id > this.#newestStream) throw new Http2Error(ErrorCode.protocol, `stream ${id} is idle`);
     return this.#streams.get(id);
   }
@@ -239,14 +239,14 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
       this.sendWindowUpdate(0, CONNECTION_WINDOW_BYTES - this.#receiveWindow);
       this.#receiveWindow = CONNECTION_WINDOW_BYTES;
     }
-    const stream = this.#streamAt(head.stream);
+    const stream = this.#getStream(head.stream);
     if (stream === undefined) this.#onLateFrame(head.stream);
     else stream.onData(payload, frame.length, (head.flags & Flag.endStream) !== 0);
   }
 
   /** Frames may still arrive for a stream that this side has reset. On any other closed stream they are an error. */
   #onLateFrame(stream: number): void {
-    if (!this.#ended.has(stream)) this.reset(stream, ErrorCode.streamClosed);
+    if (!this.#resetStreams.has(stream)) this.reset(stream, ErrorCode.streamClosed);
   }
 
   #onBlock(part: Uint8Array, flags: number): void {
@@ -254,7 +254,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (headers === null) throw new Http2Error(ErrorCode.protocol, 'unexpected CONTINUATION frame');
     headers.parts.push(part);
     headers.bytes += part.length + FRAME_HEADER_BYTES;
-    if (headers.bytes > BLOCK_BYTES) throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
+    if (headers.bytes > MAX_HEADER_BLOCK_BYTES) throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
     if ((flags & Flag.endHeaders) === 0) return;
     this.#headers = null;
     this.#onHeaders(headers.stream, headers.parts.length === 1 ? part : Buffer.concat(headers.parts), headers.isLast);
@@ -285,58 +285,58 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #onSettings(flags: number, payload: Uint8Array): void {
-    const isReply = (flags & Flag.ack) !== 0;
-    if (payload.length % 6 !== 0 || (isReply && payload.length > 0)) {
+    const isAck = (flags & Flag.ack) !== 0;
+    if (payload.length % 6 !== 0 || (isAck && payload.length > 0)) {
       throw new Http2Error(ErrorCode.frameSize, 'settings have the wrong size');
     }
-    if (isReply) return;
+    if (isAck) return;
     const view = new DataView(payload.buffer, payload.byteOffset, payload.length);
     for (let at = 0; at < payload.length; at += 6) this.#onSetting(view.getUint16(at), view.getUint32(at + 2));
     this.#hasSettings = true;
-    // The client may count data in its new windows only from here on (§6.5.3).
-    this.#push(frameOf({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
+    // The client applies its new settings only after this acknowledgement (§6.5.3).
+    this.#push(encodeFrame({ type: FrameType.settings, flags: Flag.ack, stream: 0 }, new Uint8Array(0)));
   }
 
   /** Other settings need no action, because this side sends frames of the default size and uses no dynamic table. */
   #onSetting(setting: number, value: number): void {
     if (setting === Setting.windowBytes) {
       if (value > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
-      this.#hasGrown ||= value > this.streamWindow;
+      this.#hasWindowGrown ||= value > this.streamWindow;
       this.streamWindow = value;
     }
     const isValid =
       setting === Setting.push
         ? value <= 1
-        : setting !== Setting.frameBytes || (value >= MAX_FRAME_BYTES && value <= FRAME_BYTES);
+        : setting !== Setting.frameBytes || (value >= MAX_FRAME_BYTES && value <= MAX_FRAME_SIZE_LIMIT);
     if (!isValid) throw new Http2Error(ErrorCode.protocol, `setting ${setting} cannot be ${value}`);
   }
 
   #onPing(flags: number, payload: Uint8Array): void {
     if ((flags & Flag.ack) !== 0) this.#pings.shift()?.(null);
-    else this.#push(frameOf({ type: FrameType.ping, flags: Flag.ack, stream: 0 }, payload));
+    else this.#push(encodeFrame({ type: FrameType.ping, flags: Flag.ack, stream: 0 }, payload));
   }
 
   #onWindowUpdate(id: number, payload: Uint8Array): void {
     const bytes = new DataView(payload.buffer, payload.byteOffset).getUint32(0) & MAX_WINDOW_BYTES;
     if (id > 0) {
-      const stream = this.#streamAt(id);
+      const stream = this.#getStream(id);
       if (bytes > 0) stream?.onWindowUpdate(bytes);
       else if (stream === undefined) this.reset(id, ErrorCode.protocol);
       else stream.reset(ErrorCode.protocol);
       return;
     }
     if (bytes === 0) throw new Http2Error(ErrorCode.protocol, 'WINDOW_UPDATE has an increment of 0');
-    this.#window += bytes;
-    if (this.#window > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
+    this.#sendWindow += bytes;
+    if (this.#sendWindow > MAX_WINDOW_BYTES) throw new Http2Error(ErrorCode.flowControl, 'a window is too large');
     this.#sendWaiting();
   }
 
-  // ── what leaves ──────────────────────────────────────────────────────────────────────────────────────
+  // ── sending ──────────────────────────────────────────────────────────────────────────────────────────
 
   /** Number of DATA bytes that may be sent now, at most one frame. */
   get sendableBytes(): number {
     const isFull = this.#outBytes + this.socket.writableLength >= HIGH_WATER_BYTES;
-    return isFull || this.destroyed ? 0 : Math.min(this.#window, MAX_FRAME_BYTES);
+    return isFull || this.destroyed ? 0 : Math.min(this.#sendWindow, MAX_FRAME_BYTES);
   }
 
   /** Calls the stream's `continue` when it may send more. If it `hasWindow`, it waits only for the connection. */
@@ -356,7 +356,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   #unblock(): void {
-    this.#hasGrown = false;
+    this.#hasWindowGrown = false;
     for (const stream of this.#blocked) this.#waiting.add(stream);
     this.#blocked.clear();
     this.#sendWaiting();
@@ -365,24 +365,24 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   sendHeaders(stream: number, block: Uint8Array, isLast: boolean): void {
     if (!this.#hasSentHeaders) {
       this.#hasSentHeaders = true;
-      return this.sendHeaders(stream, Buffer.concat([NO_TABLE, block]), isLast);
+      return this.sendHeaders(stream, Buffer.concat([DISABLE_DYNAMIC_TABLE, block]), isLast);
     }
     const last = isLast ? Flag.endStream : 0;
     if (block.length <= MAX_FRAME_BYTES) {
-      return this.#push(frameOf({ type: FrameType.headers, flags: Flag.endHeaders | last, stream }, block));
+      return this.#push(encodeFrame({ type: FrameType.headers, flags: Flag.endHeaders | last, stream }, block));
     }
     for (let at = 0; at < block.length; at += MAX_FRAME_BYTES) {
       const type = at === 0 ? FrameType.headers : FrameType.continuation;
       const end = at + MAX_FRAME_BYTES;
       const flags = (at === 0 ? last : 0) | (end < block.length ? 0 : Flag.endHeaders);
-      this.#push(frameOf({ type, flags, stream }, block.subarray(at, end)));
+      this.#push(encodeFrame({ type, flags, stream }, block.subarray(at, end)));
     }
   }
 
   sendData(stream: number, bytes: Uint8Array, isLast = false): void {
-    this.#window -= bytes.length;
+    this.#sendWindow -= bytes.length;
     const head = { type: FrameType.data, flags: isLast ? Flag.endStream : 0, stream };
-    if (bytes.length <= SMALL_BYTES) return this.#push(frameOf(head, bytes));
+    if (bytes.length <= MAX_COPIED_PAYLOAD_BYTES) return this.#push(encodeFrame(head, bytes));
     const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
     writeFrameHead(header, 0, bytes.length, head);
     this.#push(header);
@@ -391,28 +391,28 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
 
   /** Sends a WINDOW_UPDATE for a stream, or for the connection if `stream` is 0. */
   sendWindowUpdate(stream: number, bytes: number): void {
-    this.#push(frameOf({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
+    this.#push(encodeFrame({ type: FrameType.windowUpdate, flags: 0, stream }, uint32(bytes)));
   }
 
   /** Sends RST_STREAM. */
   reset(stream: number, code: number): void {
-    this.#ended.add(stream);
-    if (this.#ended.size > ENDED_STREAMS) {
-      const [oldest] = this.#ended;
-      this.#ended.delete(oldest as number);
+    this.#resetStreams.add(stream);
+    if (this.#resetStreams.size > MAX_RESET_STREAMS) {
+      const [oldest] = this.#resetStreams;
+      this.#resetStreams.delete(oldest as number);
     }
-    this.#push(frameOf({ type: FrameType.resetStream, flags: 0, stream }, uint32(code)));
+    this.#push(encodeFrame({ type: FrameType.resetStream, flags: 0, stream }, uint32(code)));
   }
 
   /** Sends a PING, and calls back with null when it is acknowledged. */
   ping(callback: (error: Error | null) => void): void {
     this.#pings.push(callback);
-    this.#push(frameOf({ type: FrameType.ping, flags: 0, stream: 0 }, new Uint8Array(8)));
+    this.#push(encodeFrame({ type: FrameType.ping, flags: 0, stream: 0 }, new Uint8Array(8)));
   }
 
-  #goAway(code: number, reason = ''): Uint8Array {
+  #goAwayFrame(code: number, reason = ''): Uint8Array {
     const payload = Buffer.concat([uint32(this.#lastStream), uint32(code), Buffer.from(reason)]);
-    return frameOf({ type: FrameType.goAway, flags: 0, stream: 0 }, payload);
+    return encodeFrame({ type: FrameType.goAway, flags: 0, stream: 0 }, payload);
   }
 
   /** Buffers a frame, so that all frames of one tick leave in one write. */
@@ -428,7 +428,7 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     this.#out = [];
     this.#outBytes = 0;
     if (parts.length === 0 || this.socket.destroyed) return;
-    if (bytes <= COPIED_BYTES)
+    if (bytes <= MAX_COALESCE_BYTES)
       this.socket.write(parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts, bytes));
     else {
       this.socket.cork();
@@ -439,13 +439,13 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (this.#waiting.size > 0 && !this.socket.writableNeedDrain) setImmediate(() => this.#sendWaiting());
   }
 
-  // ── the end ──────────────────────────────────────────────────────────────────────────────────────────
+  // ── shutdown ─────────────────────────────────────────────────────────────────────────────────────────
 
   /** Sends GOAWAY, and closes the connection when the calls in flight have finished. */
   close(): void {
     if (this.#isClosing || this.destroyed) return;
     this.#isClosing = true;
-    this.#push(this.#goAway(ErrorCode.none));
+    this.#push(this.#goAwayFrame(ErrorCode.none));
     if (this.#streams.size === 0) this.#end();
   }
 
@@ -464,22 +464,22 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
   }
 
   destroy(): void {
-    this.#abandon();
+    this.#closeAllStreams();
     this.socket.destroy();
   }
 
   #onClose(): void {
-    this.#abandon();
+    this.#closeAllStreams();
     this.emit('close');
   }
 
-  #abandon(): void {
+  #closeAllStreams(): void {
     this.destroyed = true;
     forEachTimeSliced(this.#streams.entries(), ([, stream]) => stream.close());
   }
 }
 
-function settingOf(setting: number, value: number): Uint8Array {
+function encodeSetting(setting: number, value: number): Uint8Array {
   return Buffer.concat([Uint8Array.of(0, setting), uint32(value)]);
 }
 

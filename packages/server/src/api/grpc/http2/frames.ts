@@ -40,7 +40,7 @@ export class Http2Error extends Error {
 }
 
 export const FRAME_HEADER_BYTES = 9;
-/** Every endpoint accepts frames of this size. This one announces no other maximum. */
+/** The default SETTINGS_MAX_FRAME_SIZE, which this server does not raise. */
 export const MAX_FRAME_BYTES = 16_384;
 
 export const MAX_WINDOW_BYTES = 2 ** 31 - 1;
@@ -54,7 +54,7 @@ export interface FrameHead {
 export type OnFrame = (head: FrameHead, payload: Uint8Array) => void;
 
 interface FrameRule {
-  /** Whether the frame belongs to a stream or to the connection, or null if either is allowed. */
+  /** True if the frame belongs to a stream, false if it belongs to the connection, null if either is allowed. */
   readonly hasStream: boolean | null;
   /** Size of the payload, or null if it varies. */
   readonly bytes: number | null;
@@ -96,7 +96,7 @@ export function writeFrameHead(to: Buffer, at: number, length: number, { type, f
   to.writeUInt32BE(stream, at + 5);
 }
 
-export function frameOf(head: FrameHead, payload: Uint8Array): Buffer {
+export function encodeFrame(head: FrameHead, payload: Uint8Array): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.length);
   writeFrameHead(frame, 0, payload.length, head);
   frame.set(payload, FRAME_HEADER_BYTES);
@@ -123,16 +123,16 @@ export class FrameSplitter {
   }
 
   /**
-   * Consumes one frame of the chunk, or as much of it as there is, and returns where the next one begins. Throws an
+   * Consumes one frame from the chunk, or the available part of it, and returns the offset after it. Throws an
    * `Http2Error` if the frame is too large, and whatever `onFrame` throws.
    */
   take(chunk: Buffer, at: number): number {
     if (this.#headerFilled > 0) return this.#takePart(chunk, at);
     const start = at + FRAME_HEADER_BYTES;
     if (chunk.length < start) return this.#takePart(chunk, at);
-    const end = start + lengthOf(chunk, at);
+    const end = start + readLength(chunk, at);
     if (chunk.length < end) return this.#takePart(chunk, at);
-    this.#onFrame(headOf(chunk, at), chunk.subarray(start, end));
+    this.#onFrame(readFrameHead(chunk, at), chunk.subarray(start, end));
     return end;
   }
 
@@ -142,7 +142,7 @@ export class FrameSplitter {
       next += chunk.copy(this.#header, this.#headerFilled, at);
       this.#headerFilled += next - at;
       if (this.#headerFilled < FRAME_HEADER_BYTES) return next;
-      this.#payload = new Uint8Array(lengthOf(this.#header, 0));
+      this.#payload = new Uint8Array(readLength(this.#header, 0));
       this.#filled = 0;
     }
     const part = chunk.subarray(next, next + this.#payload.length - this.#filled);
@@ -152,20 +152,20 @@ export class FrameSplitter {
       const payload = this.#payload;
       this.#payload = null;
       this.#headerFilled = 0;
-      this.#onFrame(headOf(this.#header, 0), payload);
+      this.#onFrame(readFrameHead(this.#header, 0), payload);
     }
     return next + part.length;
   }
 }
 
-function lengthOf(header: Buffer, at: number): number {
+function readLength(header: Buffer, at: number): number {
   const length = ((header[at] as number) << 16) | header.readUInt16BE(at + 1);
   if (length > MAX_FRAME_BYTES) throw new Http2Error(ErrorCode.frameSize, `a frame has ${length} bytes`);
   return length;
 }
 
-function headOf(header: Buffer, at: number): FrameHead {
-  // The highest bit of the stream's number is reserved.
+function readFrameHead(header: Buffer, at: number): FrameHead {
+  // The highest bit of the stream id is reserved.
   const stream = header.readUInt32BE(at + 5) & 0x7fff_ffff;
   return { type: header[at + 3] as number, flags: header[at + 4] as number, stream };
 }

@@ -7,11 +7,11 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { ServerConnection } from './connection.ts';
 import { encodeHeaders } from './hpack.ts';
-import { readerOf } from './raw-client.test-support.ts';
+import { createReader } from './raw-client.test-support.ts';
 import type { ServerStream } from './stream.ts';
 
-/** Cases of h2spec that fail, and why that is right. */
-const ACCEPTED: Readonly<Record<string, string>> = {
+/** The h2spec cases that are expected to fail, and why. */
+const EXPECTED_FAILURES: Readonly<Record<string, string>> = {
   'http2/5.1/11': 'data after a finished request end only their stream, since others may use the connection',
   'http2/5.1/12': 'likewise headers after a finished request',
   'http2/5.1.1/2': 'likewise a request with an older number than the one before',
@@ -28,13 +28,13 @@ function h2spec(...options: string[]): Promise<boolean> {
   });
 }
 
-const isThere = await h2spec('--version');
-if (!isThere) console.warn('SKIPPED: no h2spec on PATH (github.com/summerwind/h2spec); its test did not run');
+const hasH2spec = await h2spec('--version');
+if (!hasH2spec) console.warn('SKIPPED: no h2spec on PATH (github.com/summerwind/h2spec); its test did not run');
 
-test.skipIf(!isThere)('h2spec finds no broken rule besides those that are accepted', async () => {
+test.skipIf(!hasH2spec)('h2spec reports only the expected failures', async () => {
   const serve = (stream: ServerStream): void =>
     stream.read(
-      readerOf({
+      createReader({
         onEnd: () => {
           stream.respond(OK);
           stream.write(Buffer.from('answer'));
@@ -49,7 +49,7 @@ test.skipIf(!isThere)('h2spec finds no broken rule besides those that are accept
     const report = join(directory, 'report.xml');
     await h2spec('--strict', '--port', `${(server.address() as AddressInfo).port}`, '--junit-report', report);
     const failed = failedCases(readFileSync(report, 'utf8'));
-    expect(failed.filter((id) => ACCEPTED[id] === undefined)).toEqual([]);
+    expect(failed.filter((id) => EXPECTED_FAILURES[id] === undefined)).toEqual([]);
   } finally {
     server.close();
   }

@@ -10,7 +10,7 @@ import { frame, headers, NOTHING, PREFACE, RawClient, settings } from './raw-cli
 const MAX_BLOCK_BYTES = 1024 * 1024;
 
 /** Sends a request whose header block continues with `field` up to `blockBytes`, and returns the server's reaction. */
-async function reactionTo(field: Uint8Array, blockBytes: number): Promise<{ type: number; code?: number }> {
+async function sendHeaderBlock(field: Uint8Array, blockBytes: number): Promise<{ type: number; code?: number }> {
   const server = createServer((socket) => {
     const connection = new ServerConnection(socket, {
       serve: (stream) => stream.respond(encodeHeaders({ ':status': 200 })),
@@ -38,14 +38,14 @@ test.each([
   ['large', LARGE_FIELD],
   ['empty', NOTHING],
 ])('a header block of %s frames that exceeds 1 MiB ends the connection', async (_, field) => {
-  expect(await reactionTo(field, MAX_BLOCK_BYTES)).toEqual({ type: FrameType.goAway, code: ErrorCode.enhanceYourCalm });
+  expect(await sendHeaderBlock(field, MAX_BLOCK_BYTES)).toEqual({ type: FrameType.goAway, code: ErrorCode.enhanceYourCalm });
 });
 
 test('a smaller block with too many headers ends only its stream', async () => {
-  const reaction = await reactionTo(LARGE_FIELD, MAX_BLOCK_BYTES / 2);
+  const reaction = await sendHeaderBlock(LARGE_FIELD, MAX_BLOCK_BYTES / 2);
   expect(reaction).toEqual({ type: FrameType.resetStream, code: ErrorCode.enhanceYourCalm });
 });
 
 test('a request with a few empty frames is served', async () => {
-  expect(await reactionTo(NOTHING, 100)).toEqual({ type: FrameType.headers });
+  expect(await sendHeaderBlock(NOTHING, 100)).toEqual({ type: FrameType.headers });
 });

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ErrorCode } from './frames.ts';
-import { encodeHeaders, HEADERS_BYTES, HeaderDecoder } from './hpack.ts';
+import { encodeHeaders, MAX_HEADER_LIST_BYTES, HeaderDecoder } from './hpack.ts';
 import { decodeHuffman } from './huffman.ts';
 
-/** Headers that must be readable. */
+/** Decodes a header block, and throws if it is rejected. */
 function read(decoder: HeaderDecoder, block: Uint8Array): Record<string, unknown> {
   const headers = decoder.decode(block);
   if (typeof headers === 'number') throw new Error(`refused with ${headers}`);
@@ -46,25 +46,25 @@ test('reads the headers that it encodes', () => {
   );
 });
 
-test('forgets the oldest fields when the table is full, or when the client makes it smaller', () => {
+test('evicts the oldest fields when the table is full, or when the client shrinks it', () => {
   const decoder = new HeaderDecoder();
-  // A literal that is added to the table: a name of one byte, and a value of 2,000.
-  const added = (name: string) =>
+  // A literal with incremental indexing: a 1-byte name and a 2,000-byte value.
+  const indexedLiteral = (name: string) =>
     Buffer.concat([hex('40 01'), Buffer.from(name), hex('7f d1 0e'), Buffer.alloc(2_000, name)]);
-  decoder.decode(Buffer.concat([added('a'), added('b')]));
+  decoder.decode(Buffer.concat([indexedLiteral('a'), indexedLiteral('b')]));
   expect(Object.keys(read(decoder, hex('bf be')))).toEqual(['a', 'b']);
-  decoder.decode(added('c'));
+  decoder.decode(indexedLiteral('c'));
   expect(Object.keys(read(decoder, hex('bf be')))).toEqual(['b', 'c']);
   expect(() => decoder.decode(hex('c0'))).toThrow('there is no field 64');
   expect(() => decoder.decode(hex('20 be'))).toThrow('there is no field 62');
 });
 
-test('a small block that stands for huge headers costs no memory, and later blocks are still read', () => {
+test('an HPACK bomb costs no memory, and later blocks are still decoded', () => {
   const decoder = new HeaderDecoder();
   const field = Buffer.concat([hex('40 01 61 7f a1 1e'), Buffer.alloc(4_000, 'x')]);
   expect(decoder.decode(Buffer.concat([field, Buffer.alloc(1_000_000, 0xbe)]))).toBe(ErrorCode.enhanceYourCalm);
   expect(read(decoder, hex('be')).a).toHaveLength(4_000);
-  expect(HEADERS_BYTES).toBeLessThan(4_000 * 1_000_000);
+  expect(MAX_HEADER_LIST_BYTES).toBeLessThan(4_000 * 1_000_000);
 });
 
 test.each([
@@ -77,7 +77,7 @@ test.each([
   expect(() => new HeaderDecoder().decode(hex(block))).toThrow('malformed');
 });
 
-test('rejects Huffman code with a wrong end, and the symbol that marks the end', () => {
+test('rejects Huffman code with invalid padding, and the EOS symbol', () => {
   expect(decodeHuffman(hex('1f'))).toBe('a');
   for (const code of ['18', 'ff', 'ff ff ff ff']) expect(() => decodeHuffman(hex(code))).toThrow('Huffman');
 });

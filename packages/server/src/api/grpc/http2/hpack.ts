@@ -21,13 +21,13 @@ const STATIC_TABLE = `
   .split(/\s+/)
   .map((field) => {
     const [name = '', value = ''] = field.replaceAll('_', ' ').split('=');
-    return fieldOf(name, value);
+    return createField(name, value);
   });
 
 /** Default size of the dynamic table. */
 const TABLE_BYTES = 4_096;
 /** Overhead per table entry (§4.1). */
-const FIELD_BYTES = 32;
+const FIELD_OVERHEAD_BYTES = 32;
 const INTEGER_MAX = 2 ** 28;
 
 interface Field {
@@ -36,8 +36,8 @@ interface Field {
   readonly type: 'pseudo' | 'regular' | 'malformed';
 }
 
-/** SETTINGS_MAX_HEADER_LIST_SIZE, which counts `FIELD_BYTES` for each field. */
-export const HEADERS_BYTES = 64 * 1024;
+/** SETTINGS_MAX_HEADER_LIST_SIZE, which counts `FIELD_OVERHEAD_BYTES` for each field. */
+export const MAX_HEADER_LIST_BYTES = 64 * 1024;
 
 /** Decodes all headers of one connection, in their order, because each block may refer to earlier ones. */
 export class HeaderDecoder {
@@ -46,7 +46,7 @@ export class HeaderDecoder {
   #fieldsBytes = 0;
   #maxBytes = TABLE_BYTES;
   #block: Uint8Array = new Uint8Array(0);
-  #at = 0;
+  #offset = 0;
 
   /**
    * Returns an `ErrorCode` for a stream error: the headers are too large or malformed. Throws an `Http2Error` if the
@@ -54,38 +54,38 @@ export class HeaderDecoder {
    */
   decode(block: Uint8Array): IncomingHttpHeaders | number {
     this.#block = block;
-    this.#at = 0;
+    this.#offset = 0;
     const headers: Record<string, string> = Object.create(null);
     let bytes = 0;
     let isMalformed = false;
     let hasRegular = false;
-    while (this.#at < block.length) {
-      const field = this.#next(bytes > 0);
+    while (this.#offset < block.length) {
+      const field = this.#readField(bytes > 0);
       if (field === null) continue;
-      bytes += sizeOf(field);
+      bytes += fieldSize(field);
       // A few bytes can refer to a large field many times. Beyond the limit, decode only to keep the table in sync.
-      if (bytes > HEADERS_BYTES) continue;
+      if (bytes > MAX_HEADER_LIST_BYTES) continue;
       const { name, value, type } = field;
       const earlier = headers[name];
       if (type === 'regular') hasRegular = true;
       else if (type === 'malformed' || hasRegular || earlier !== undefined) isMalformed = true;
       headers[name] = earlier === undefined ? value : `${earlier}, ${value}`;
     }
-    if (bytes > HEADERS_BYTES) return ErrorCode.enhanceYourCalm;
+    if (bytes > MAX_HEADER_LIST_BYTES) return ErrorCode.enhanceYourCalm;
     return isMalformed ? ErrorCode.protocol : headers;
   }
 
   /** Returns null for a dynamic table size update, which must precede all fields. */
-  #next(isAfterField: boolean): Field | null {
-    const first = this.#block[this.#at] as number;
-    if (first >= 0x80) return this.#fieldAt(this.#integer(7));
+  #readField(isAfterField: boolean): Field | null {
+    const first = this.#block[this.#offset] as number;
+    if (first >= 0x80) return this.#fieldAt(this.#readInteger(7));
     if (first >= 0x40) {
-      const field = this.#literal(6);
+      const field = this.#readLiteral(6);
       this.#add(field);
       return field;
     }
-    if (first < 0x20) return this.#literal(4);
-    const maxBytes = this.#integer(5);
+    if (first < 0x20) return this.#readLiteral(4);
+    const maxBytes = this.#readInteger(5);
     if (isAfterField) throw malformed('the table changes its size between two fields');
     if (maxBytes > TABLE_BYTES) throw malformed('the table is larger than allowed');
     this.#maxBytes = maxBytes;
@@ -93,13 +93,13 @@ export class HeaderDecoder {
     return null;
   }
 
-  #literal(prefixBits: number): Field {
-    const index = this.#integer(prefixBits);
-    if (index === 0) return fieldOf(this.#string(), this.#string());
+  #readLiteral(prefixBits: number): Field {
+    const index = this.#readInteger(prefixBits);
+    if (index === 0) return createField(this.#readString(), this.#readString());
     const { name, type } = this.#fieldAt(index);
-    const value = this.#string();
+    const value = this.#readString();
     // The name was validated when it entered the table.
-    return type === 'malformed' || name === 'te' || hasBreak(value) ? fieldOf(name, value) : { name, value, type };
+    return type === 'malformed' || name === 'te' || hasLineBreakOrNul(value) ? createField(name, value) : { name, value, type };
   }
 
   #fieldAt(index: number): Field {
@@ -111,52 +111,52 @@ export class HeaderDecoder {
 
   #add(field: Field): void {
     this.#fields.push(field);
-    this.#fieldsBytes += sizeOf(field);
+    this.#fieldsBytes += fieldSize(field);
     this.#evict();
   }
 
   #evict(): void {
     let dropped = 0;
-    while (this.#fieldsBytes > this.#maxBytes) this.#fieldsBytes -= sizeOf(this.#fields[dropped++] as Field);
+    while (this.#fieldsBytes > this.#maxBytes) this.#fieldsBytes -= fieldSize(this.#fields[dropped++] as Field);
     if (dropped > 0) this.#fields = this.#fields.slice(dropped);
   }
 
   /** Decodes an integer with an N-bit prefix (§5.1). */
-  #integer(prefixBits: number): number {
+  #readInteger(prefixBits: number): number {
     const prefixMax = 2 ** prefixBits - 1;
-    let value = this.#byte() & prefixMax;
+    let value = this.#readByte() & prefixMax;
     if (value < prefixMax) return value;
     for (let scale = 1; ; scale *= 128) {
-      const byte = this.#byte();
+      const byte = this.#readByte();
       value += (byte & 0x7f) * scale;
       if (value > INTEGER_MAX) throw malformed('a number is too large');
       if (byte < 0x80) return value;
     }
   }
 
-  #byte(): number {
-    const byte = this.#block[this.#at++];
+  #readByte(): number {
+    const byte = this.#block[this.#offset++];
     if (byte === undefined) throw malformed('it ends too early');
     return byte;
   }
 
-  #string(): string {
-    const isHuffman = ((this.#block[this.#at] ?? 0) & 0x80) !== 0;
-    const length = this.#integer(7);
-    const bytes = this.#block.subarray(this.#at, this.#at + length);
+  #readString(): string {
+    const isHuffman = ((this.#block[this.#offset] ?? 0) & 0x80) !== 0;
+    const length = this.#readInteger(7);
+    const bytes = this.#block.subarray(this.#offset, this.#offset + length);
     if (bytes.length < length) throw malformed('it ends too early');
-    this.#at += length;
+    this.#offset += length;
     return isHuffman ? decodeHuffman(bytes) : Buffer.from(bytes.buffer, bytes.byteOffset, length).toString('latin1');
   }
 }
 
-function fieldOf(name: string, value: string): Field {
-  return { name, value, type: typeOf(name, value) };
+function createField(name: string, value: string): Field {
+  return { name, value, type: classifyField(name, value) };
 }
 
 /** RFC 9113 §8.2. */
-function typeOf(name: string, value: string): Field['type'] {
-  if (hasBreak(value)) return 'malformed';
+function classifyField(name: string, value: string): Field['type'] {
+  if (hasLineBreakOrNul(value)) return 'malformed';
   if (name.startsWith(':')) return PSEUDO_FIELDS.has(name) ? 'pseudo' : 'malformed';
   const isAllowed = name === 'te' ? value === 'trailers' : !CONNECTION_FIELDS.has(name);
   return isAllowed && isFieldName(name) ? 'regular' : 'malformed';
@@ -174,12 +174,12 @@ function isFieldName(name: string): boolean {
   return name !== '';
 }
 
-function hasBreak(value: string): boolean {
+function hasLineBreakOrNul(value: string): boolean {
   return value.includes('\n') || value.includes('\r') || value.includes('\0');
 }
 
-function sizeOf({ name, value }: Field): number {
-  return name.length + value.length + FIELD_BYTES;
+function fieldSize({ name, value }: Field): number {
+  return name.length + value.length + FIELD_OVERHEAD_BYTES;
 }
 
 function malformed(why: string): Http2Error {
@@ -190,12 +190,12 @@ function malformed(why: string): Http2Error {
 export function encodeHeaders(headers: Readonly<Record<string, string | number>>): Uint8Array {
   const parts: Buffer[] = [];
   for (const [name, value] of Object.entries(headers)) {
-    parts.push(Buffer.from([0]), stringOf(name), stringOf(String(value)));
+    parts.push(Buffer.from([0]), encodeString(name), encodeString(String(value)));
   }
   return Buffer.concat(parts);
 }
 
-function stringOf(text: string): Buffer {
+function encodeString(text: string): Buffer {
   const bytes = Buffer.from(text, 'latin1');
   const length: number[] = [];
   if (bytes.length < 127) length.push(bytes.length);

@@ -9,7 +9,7 @@ const LENGTHS =
   'kmkkmmmnmnnnnnonoomnonnnnlmnmnnomlkmmnnlnmmolmnnllmlnmnnkmmmnmmn' +
   'qqkjmnmpqqqrrqopjlqrrqrollqqsrrrkoklmllnmmppooqnqrqqrrrrrsrrrrrq';
 
-/** Number of codes by length. */
+/** Number of codes of each length. */
 const COUNTS = new Uint32Array(MAX_BITS + 1);
 /** The lowest code of each length. */
 const FIRST_CODES = new Uint32Array(MAX_BITS + 1);
@@ -40,7 +40,7 @@ for (let bits = 1; bits <= 8; bits++) {
 }
 const SHORTEST_BITS = 5;
 
-/** Throws an `Http2Error` if the bytes are no valid code. */
+/** Throws an `Http2Error` if the bytes are not valid Huffman code. */
 export function decodeHuffman(bytes: Uint8Array): string {
   const end = bytes.length * 8;
   const text = Buffer.allocUnsafe(Math.floor(end / SHORTEST_BITS));
@@ -48,25 +48,25 @@ export function decodeHuffman(bytes: Uint8Array): string {
   for (let at = 0; at < end; ) {
     // The last byte is padded with ones, a prefix of the EOS code.
     const next = (at >> 3) + 1;
-    const two = ((bytes[next - 1] as number) << 8) | (next < bytes.length ? (bytes[next] as number) : 0xff);
-    const short = SHORT_CODES[(two >> (8 - (at & 7))) & 0xff] as number;
-    const found = short === 0 ? longCodeAt(bytes, at) : short;
+    const twoBytes = ((bytes[next - 1] as number) << 8) | (next < bytes.length ? (bytes[next] as number) : 0xff);
+    const short = SHORT_CODES[(twoBytes >> (8 - (at & 7))) & 0xff] as number;
+    const found = short === 0 ? decodeLongCode(bytes, at) : short;
     if (found === 0) break;
     at += found >> 8;
-    if (at > end) throw invalid();
+    if (at > end) throw invalidCodeError();
     text[length++] = found & 0xff;
   }
   return text.toString('latin1', 0, length);
 }
 
-/** Returns the same as `SHORT_CODES`, or 0 at the end. */
-function longCodeAt(bytes: Uint8Array, start: number): number {
+/** Decodes a code of more than 8 bits. Returns it in the format of `SHORT_CODES`, or 0 at the end of the input. */
+function decodeLongCode(bytes: Uint8Array, start: number): number {
   let code = 0;
   for (let bits = 1; bits <= MAX_BITS; bits++) {
     const at = start + bits - 1;
     const byte = bytes[at >> 3];
     if (byte === undefined) {
-      if (bits > 8 || code !== 2 ** (bits - 1) - 1) throw invalid();
+      if (bits > 8 || code !== 2 ** (bits - 1) - 1) throw invalidCodeError();
       return 0;
     }
     code = code * 2 + ((byte >> (7 - (at & 7))) & 1);
@@ -75,9 +75,9 @@ function longCodeAt(bytes: Uint8Array, start: number): number {
       return (bits << 8) | (SYMBOLS[(FIRST_SYMBOLS[bits] as number) + offset] as number);
     }
   }
-  throw invalid();
+  throw invalidCodeError();
 }
 
-function invalid(): Http2Error {
+function invalidCodeError(): Http2Error {
   return new Http2Error(ErrorCode.compression, 'a header has invalid Huffman code');
 }

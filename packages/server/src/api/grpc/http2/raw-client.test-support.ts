@@ -1,6 +1,6 @@
-/** A client that sends HTTP/2's frames as they are given, also wrong ones. */
+/** A test client that sends raw HTTP/2 frames, including invalid ones. */
 import { connect, type Socket } from 'node:net';
-import { Flag, type FrameHead, FrameSplitter, FrameType, frameOf, uint32 } from './frames.ts';
+import { Flag, type FrameHead, FrameSplitter, FrameType, encodeFrame, uint32 } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import type { StreamReader } from './stream.ts';
 
@@ -9,7 +9,7 @@ export const NOTHING = new Uint8Array(0);
 export const REQUEST = encodeHeaders({ ':method': 'POST', ':path': '/', ':scheme': 'http', ':authority': 'a' });
 
 export const frame = (type: number, flags: number, stream: number, payload: Uint8Array = NOTHING): Buffer =>
-  frameOf({ type, flags, stream }, payload);
+  encodeFrame({ type, flags, stream }, payload);
 export const headers = (stream: number, flags: number = Flag.endHeaders, block: Uint8Array = REQUEST): Buffer =>
   frame(FrameType.headers, flags, stream, block);
 export const data = (stream: number, payload: Uint8Array, flags: number = Flag.endStream): Buffer =>
@@ -24,23 +24,23 @@ export const settings = (...pairs: [number, number][]): Buffer =>
 export const windowUpdate = (stream: number, bytes: number): Buffer =>
   frame(FrameType.windowUpdate, 0, stream, uint32(bytes));
 
-/** A reader that ignores everything else. */
-export const readerOf = (act: Partial<StreamReader>): StreamReader => ({
+/** Creates a reader whose other callbacks do nothing. */
+export const createReader = (callbacks: Partial<StreamReader>): StreamReader => ({
   onData: () => undefined,
   onEnd: () => undefined,
   onDrain: () => undefined,
   onClose: () => undefined,
-  ...act,
+  ...callbacks,
 });
 
-export interface Received extends FrameHead {
+export interface ReceivedFrame extends FrameHead {
   readonly payload: Uint8Array;
 }
 
 export class RawClient {
   readonly socket: Socket;
-  readonly frames: Received[] = [];
-  #changed: () => void = () => undefined;
+  readonly frames: ReceivedFrame[] = [];
+  #onChange: () => void = () => undefined;
 
   constructor(port: number) {
     this.socket = connect(port, '127.0.0.1');
@@ -48,27 +48,27 @@ export class RawClient {
     this.socket.on('error', () => undefined);
     this.socket.on('data', (chunk: Buffer) => {
       for (let at = 0; at < chunk.length; ) at = splitter.take(chunk, at);
-      this.#changed();
+      this.#onChange();
     });
-    this.socket.on('close', () => this.#changed());
+    this.socket.on('close', () => this.#onChange());
   }
 
   send(...frames: Uint8Array[]): void {
     this.socket.write(Buffer.concat(frames));
   }
 
-  /** Waits for a frame and removes it, with all before it. */
-  next(type: number, stream: number): Promise<Received> {
+  /** Waits for a frame, and removes it and all earlier frames from `frames`. */
+  next(type: number, stream: number): Promise<ReceivedFrame> {
     return this.first((frame) => frame.type === type && frame.stream === stream);
   }
 
-  async first(isWanted: (frame: Received) => boolean): Promise<Received> {
+  async first(isWanted: (frame: ReceivedFrame) => boolean): Promise<ReceivedFrame> {
     for (;;) {
       const at = this.frames.findIndex(isWanted);
-      if (at !== -1) return this.frames.splice(0, at + 1)[at] as Received;
+      if (at !== -1) return this.frames.splice(0, at + 1)[at] as ReceivedFrame;
       if (this.socket.closed) throw new Error('the connection was closed without the frame that was expected');
       await new Promise<void>((resolve) => {
-        this.#changed = resolve;
+        this.#onChange = resolve;
       });
     }
   }

@@ -17,11 +17,11 @@ export interface StreamReader {
   onClose(): void;
 }
 
-const NOTHING: Uint8Array = new Uint8Array(0);
+const EMPTY: Uint8Array = new Uint8Array(0);
 
 /** Buffers received bytes for the reader. They are copied, because a client may send each byte in its own frame. */
 class ReceiveBuffer {
-  #bytes = NOTHING;
+  #bytes = EMPTY;
   #start = 0;
   #end = 0;
 
@@ -48,7 +48,7 @@ class ReceiveBuffer {
   }
 
   clear(): void {
-    [this.#bytes, this.#start, this.#end] = [NOTHING, 0, 0];
+    [this.#bytes, this.#start, this.#end] = [EMPTY, 0, 0];
   }
 }
 
@@ -67,13 +67,13 @@ export class ServerStream {
   isComplete = false;
   /** Remaining bytes according to `content-length`, or null without that header. */
   #bytesLeft: number | null;
-  /** Whether the reader knows that the request is complete. */
-  #isRead = false;
+  /** Whether the reader's `onEnd` has been called. */
+  #hasDeliveredEnd = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
   /** Consumed bytes that no WINDOW_UPDATE has returned to the client yet. */
   #consumedBytes = 0;
   /** The send window, relative to the client's initial window size. */
-  #window = 0;
+  #sendWindow = 0;
   #unsent: Uint8Array[] = [];
   /** The trailers, or null until the response has been ended. */
   #trailers: Uint8Array | null = null;
@@ -89,14 +89,14 @@ export class ServerStream {
 
   // ── the request ──────────────────────────────────────────────────────────────────────────────────────
 
-  /** Begins to read. What has arrived already is delivered before this returns. */
+  /** Starts reading. Buffered data is delivered before this returns. */
   read(reader: StreamReader): void {
     this.#reader = reader;
     if (this.isClosed) return reader.onClose();
     this.#deliver();
   }
 
-  /** Buffers what arrives from now on, which the window limits. */
+  /** Buffers incoming data until `resume`. The flow-control window bounds the buffer. */
   pause(): void {
     this.#isPaused = true;
   }
@@ -124,7 +124,7 @@ export class ServerStream {
 
   onEnd(): void {
     this.isComplete = true;
-    // The rest may be missing because a proxy lost its client.
+    // The body may be truncated, for example because a proxy lost its client.
     if (this.#bytesLeft !== null && this.#bytesLeft !== 0) this.reset(ErrorCode.protocol);
     else this.#deliver();
   }
@@ -145,8 +145,8 @@ export class ServerStream {
       this.#reader.onData(part);
     }
     this.#isDelivering = false;
-    if (!this.isComplete || this.#buffered.length > 0 || this.#isRead || this.#isPaused || this.isClosed) return;
-    this.#isRead = true;
+    if (!this.isComplete || this.#buffered.length > 0 || this.#hasDeliveredEnd || this.#isPaused || this.isClosed) return;
+    this.#hasDeliveredEnd = true;
     this.#reader.onEnd();
   }
 
@@ -159,7 +159,7 @@ export class ServerStream {
     this.#consumedBytes = 0;
   }
 
-  // ── the answer ───────────────────────────────────────────────────────────────────────────────────────
+  // ── the response ─────────────────────────────────────────────────────────────────────────────────────
 
   /** `headers` is the result of `encodeHeaders`. */
   respond(headers: Uint8Array): void {
@@ -180,7 +180,7 @@ export class ServerStream {
    * Ends the response once flow control has let all of it through. Without `respond`, the trailers are its only
    * headers. Plain HTTP has no trailers.
    */
-  end(trailers = NOTHING): void {
+  end(trailers = EMPTY): void {
     if (this.isClosed) return;
     this.#trailers = trailers;
     if (this.#send()) this.#finish(trailers);
@@ -195,8 +195,8 @@ export class ServerStream {
 
   /** Handles a WINDOW_UPDATE for this stream. */
   onWindowUpdate(bytes: number): void {
-    this.#window += bytes;
-    if (this.#window + this.connection.streamWindow > MAX_WINDOW_BYTES) this.reset(ErrorCode.flowControl);
+    this.#sendWindow += bytes;
+    if (this.#sendWindow + this.connection.streamWindow > MAX_WINDOW_BYTES) this.reset(ErrorCode.flowControl);
     else this.continue();
   }
 
@@ -214,13 +214,13 @@ export class ServerStream {
     const { connection } = this;
     while (this.#unsent.length > 0) {
       const first = this.#unsent[0] as Uint8Array;
-      const window = this.#window + connection.streamWindow;
+      const window = this.#sendWindow + connection.streamWindow;
       const bytes = Math.min(first.length, window, connection.sendableBytes);
       if (bytes <= 0) {
         connection.wait(this, window > 0);
         return false;
       }
-      this.#window -= bytes;
+      this.#sendWindow -= bytes;
       connection.sendData(this.id, first.subarray(0, bytes));
       if (bytes === first.length) this.#unsent.shift();
       else this.#unsent[0] = first.subarray(bytes);
@@ -236,7 +236,7 @@ export class ServerStream {
     this.close();
   }
 
-  /** Called when the call is over, also by the client or with its connection. */
+  /** Called when the stream ends for any reason, including a reset by the client or a closed connection. */
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;

@@ -5,13 +5,14 @@ import { performance } from 'node:perf_hooks';
 export const TIME_SLICE_MS = 5;
 
 /**
- * Calls `act` for each item, and yields to the event loop after each time slice. Stops early if `act` returns false.
+ * Calls `action` for each item, and yields to the event loop after each time slice. Stops early if `action` returns
+ * false.
  */
-export function forEachTimeSliced<Each>(all: Iterator<Each>, act: (each: Each) => boolean | void): void {
+export function forEachTimeSliced<Item>(items: Iterator<Item>, action: (each: Item) => boolean | void): void {
   const endMs = performance.now() + TIME_SLICE_MS;
   do {
-    const { value, done } = all.next();
-    if (done === true || act(value) === false) return;
+    const { value, done } = items.next();
+    if (done === true || action(value) === false) return;
   } while (performance.now() < endMs);
-  setImmediate(() => forEachTimeSliced(all, act));
+  setImmediate(() => forEachTimeSliced(items, action));
 }

@@ -9,14 +9,14 @@ import type { LongResponse } from '../../grpc/long-response.ts';
 import type { CallMeter, GrpcMethod } from '../../grpc/server.ts';
 import { send, waitForDrain } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
-import { jsonObjects } from './json-objects.ts';
+import { readJsonObjects } from './json-objects.ts';
 import type { JsonMessages } from './messages.ts';
 
 /** See `http1-server.ts` for why this is not an import. */
 const { STATUS_CODES } = process.getBuiltinModule('node:http');
 
-/** JSON may be this many times the size of a gRPC message: base64 adds a third, and field names add a little. */
-const JSON_SHARE = 2;
+/** Size limit of a JSON request, as a multiple of the gRPC limit: base64 adds a third, and field names add a little. */
+const JSON_SIZE_FACTOR = 2;
 /** HTTP statuses by gRPC code, as in grpc-gateway. */
 const HTTP_STATUS = [200, 408, 500, 400, 504, 404, 409, 403, 429, 412, 409, 400, 501, 500, 503, 500, 401];
 
@@ -81,30 +81,30 @@ export class JsonCall {
     const message = this.#encodeRequest(await this.#readSingleRequest());
     const { signal } = this.#abort;
     const { headers } = this.#request;
-    const answer = await withCallerContext(headers, () =>
-      handle(message, signal, this.#timeoutMs, metadataOf(headers)),
+    const result = await withCallerContext(headers, () =>
+      handle(message, signal, this.#timeoutMs, toMetadata(headers)),
     );
-    if (!(answer instanceof Uint8Array)) return this.#sendPieces(answer);
+    if (!(result instanceof Uint8Array)) return this.#sendPieces(result);
     if (this.#ended) return;
-    this.#meter.onSent(answer.length);
+    this.#meter.onSent(result.length);
     this.#settle(GrpcCode.ok);
-    send(this.#response, 200, 'application/json', this.#messages.response(answer));
+    send(this.#response, 200, 'application/json', this.#messages.response(result));
   }
 
   /**
    * Converts a long response in chunks. After a failure in the middle, the only way to signal it is to break the
    * connection.
    */
-  async #sendPieces(answer: LongResponse): Promise<void> {
-    this.#onEnded = () => answer.close();
-    if (this.#ended) return answer.close();
+  async #sendPieces(result: LongResponse): Promise<void> {
+    this.#onEnded = () => result.close();
+    if (this.#ended) return result.close();
     const response = this.#response;
-    this.#meter.onSent(answer.length);
+    this.#meter.onSent(result.length);
     try {
       const text = this.#messages.pieces();
-      for (let piece = await nextOf(answer); piece !== null; piece = await nextOf(answer)) {
+      for (let piece = await nextWholeMessage(result); piece !== null; piece = await nextWholeMessage(result)) {
         if (this.#ended) break;
-        this.#begin();
+        this.#writeHeadOnce();
         if (!response.write(text.next(piece))) await waitForDrain(response);
         // Converting a piece takes several milliseconds.
         await nextTurn();
@@ -120,7 +120,7 @@ export class JsonCall {
 
   /** An empty body is a request with default values. */
   async #readSingleRequest(): Promise<string> {
-    for await (const json of jsonObjects(this.#request, JSON_SHARE * this.#maxMessageBytes)) return json;
+    for await (const json of readJsonObjects(this.#request, JSON_SIZE_FACTOR * this.#maxMessageBytes)) return json;
     return '{}';
   }
 
@@ -129,10 +129,10 @@ export class JsonCall {
     const end = (): void => {
       if (this.#ended) return;
       this.#settle(GrpcCode.ok);
-      this.#begin();
+      this.#writeHeadOnce();
       response.end();
     };
-    const metadata = metadataOf(this.#request.headers);
+    const metadata = toMetadata(this.#request.headers);
     const send = (message: Uint8Array, rest?: Uint8Array): boolean =>
       this.#send(rest === undefined ? message : Buffer.concat([message, rest]));
     const handler = open({ metadata, send, fail: (error) => this.#fail(error), end });
@@ -144,7 +144,7 @@ export class JsonCall {
         this.#fail(error);
       }
     });
-    for await (const json of jsonObjects(this.#request, JSON_SHARE * this.#maxMessageBytes)) {
+    for await (const json of readJsonObjects(this.#request, JSON_SIZE_FACTOR * this.#maxMessageBytes)) {
       if (this.#ended) return;
       handler.onMessage(this.#encodeRequest(json));
       // Backpressure: stop reading requests while the client does not read its responses.
@@ -166,15 +166,15 @@ export class JsonCall {
     return message;
   }
 
-  /** Returns false if the client is slow. */
+  /** Returns false to signal backpressure. */
   #send(message: Uint8Array): boolean {
     if (this.#ended) return false;
     this.#meter.onSent(message.length);
-    this.#begin();
+    this.#writeHeadOnce();
     return this.#response.write(`{"result":${this.#messages.response(message)}}\n`);
   }
 
-  #begin(): void {
+  #writeHeadOnce(): void {
     if (!this.#response.headersSent) this.#response.writeHead(200, { 'content-type': 'application/json' });
   }
 
@@ -183,10 +183,10 @@ export class JsonCall {
     if (this.#ended) return;
     // The client disconnected before its request was complete, so no response can be sent.
     if (error === this.#request.errored) return this.#settle(GrpcCode.cancelled);
-    const known = finalStatus(this.#path, error);
-    const { code, message } = known ?? new GrpcError(GrpcCode.internal, 'internal error');
+    const knownStatus = finalStatus(this.#path, error);
+    const { code, message } = knownStatus ?? new GrpcError(GrpcCode.internal, 'internal error');
     this.#settle(code);
-    if (known === null) this.#onBug(error);
+    if (knownStatus === null) this.#onBug(error);
     if (this.#response.destroyed) return;
     const status = HTTP_STATUS[code] ?? 500;
     if (this.#response.headersSent) {
@@ -202,11 +202,11 @@ export class JsonCall {
     if (timeout === undefined) return;
     this.#timeoutMs = parseGrpcTimeout(String(timeout));
     if (this.#timeoutMs === null) throw new GrpcError(GrpcCode.invalidArgument, `invalid grpc-timeout: ${timeout}`);
-    const onLate = (): void => {
+    const onDeadline = (): void => {
       this.#fail(DEADLINE_EXCEEDED);
       this.#abort.abort();
     };
-    this.#timer = setTimeout(onLate, serverTimeoutMs(this.#path, this.#timeoutMs));
+    this.#timer = setTimeout(onDeadline, serverTimeoutMs(this.#path, this.#timeoutMs));
   }
 
   #settle(code: number): void {
@@ -219,16 +219,16 @@ export class JsonCall {
 }
 
 /** Resolves with the next chunk that is a valid message on its own. */
-async function nextOf(answer: LongResponse): Promise<Uint8Array | null> {
-  const first = await answer.next();
-  if (answer.hasWholeFields || first === null) return first;
+async function nextWholeMessage(result: LongResponse): Promise<Uint8Array | null> {
+  const first = await result.next();
+  if (result.hasWholeFields || first === null) return first;
   const parts = [first];
-  for (let part = await answer.next(); part !== null; part = await answer.next()) parts.push(part);
+  for (let part = await result.next(); part !== null; part = await result.next()) parts.push(part);
   return new Uint8Array(Buffer.concat(parts));
 }
 
-/** For example, the header `Grpc-Metadata-Hasleader: true` becomes gRPC's `hasleader`. */
-function metadataOf(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+/** Converts HTTP headers to gRPC metadata. For example, `Grpc-Metadata-Hasleader` becomes `hasleader`. */
+function toMetadata(headers: IncomingHttpHeaders): IncomingHttpHeaders {
   const given = Object.entries(headers).map(([name, value]) => [name.replace(/^grpc-metadata-/, ''), value]);
   return Object.fromEntries(given) as IncomingHttpHeaders;
 }

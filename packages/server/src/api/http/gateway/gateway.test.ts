@@ -10,13 +10,13 @@ import { MemoryStore } from '../../../testing/memory-store.ts';
 import { etcdMethods } from '../../etcd/service.ts';
 import { type ClientListener, startClientListener } from '../listener.ts';
 import { gatewayMethods } from './index.ts';
-import { messagesOf } from './messages.ts';
+import { createJsonMessages } from './messages.ts';
 
-const isThere = await hasEtcd();
+const isEtcdInstalled = await hasEtcd();
 const ALL = { key: 'AA==', range_end: 'AA==' };
 
 describe('the JSON gateway', () => {
-  test('gives the same answers as etcd 3.4.23, byte for byte', async () => {
+  test('gives the same responses as etcd 3.4.23, byte for byte', async () => {
     const member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }] });
     try {
       expect(await gatewayFacts(new URL(member.clientUrl ?? '').host)).toEqual(ETCD_GATEWAY_FACTS);
@@ -25,7 +25,7 @@ describe('the JSON gateway', () => {
     }
   });
 
-  test.skipIf(!isThere)('is compared with the answers of a real etcd', async () => {
+  test.skipIf(!isEtcdInstalled)('is compared with responses that a real etcd gives', async () => {
     expect(await askEtcd(gatewayFacts)).toEqual(ETCD_GATEWAY_FACTS);
   });
 
@@ -37,8 +37,8 @@ describe('the JSON gateway', () => {
   });
 
   test('escapes text as Go does, so that it is harmless inside HTML', () => {
-    const answer = { ...WatchResponse.decode(new Uint8Array(0)), cancelReason: '</script>\u2028&' };
-    const json = messagesOf('/etcdserverpb.Watch/Watch').response(WatchResponse.encode(answer).finish());
+    const response = { ...WatchResponse.decode(new Uint8Array(0)), cancelReason: '</script>\u2028&' };
+    const json = createJsonMessages('/etcdserverpb.Watch/Watch').response(WatchResponse.encode(response).finish());
     expect(json).toBe('{"cancel_reason":"\\u003c/script\\u003e\\u2028\\u0026"}');
   });
 });
@@ -93,7 +93,7 @@ describe('a client that', () => {
     expect(store.status().revision).toBe(1);
   });
 
-  test('sends too much is refused as with gRPC, and keeps its connection', async () => {
+  test('sends too much is rejected as with gRPC, and keeps its connection', async () => {
     const value = (bytes: number): string => Buffer.alloc(bytes).toString('base64');
     const large = await post('/v3/kv/put', { key: 'Zg==', value: value(1.6 * 1024 * 1024) });
     expect(await large.json()).toMatchObject({ code: 3, error: 'etcdserver: request is too large' });
@@ -105,9 +105,9 @@ describe('a client that', () => {
     const head = (length: number): string =>
       `POST /v3/kv/range HTTP/1.1\r\nhost: a\r\ncontent-length: ${length}\r\n\r\n`;
     socket.write(`${head(1_000_000)}${'{'.repeat(1_000_000)}${head(14)}{"key":"Zg=="}`);
-    let heard = '';
-    while (!heard.includes('200 OK')) heard += String((await once(socket, 'data'))[0]);
-    expect(heard).toContain('429 Too Many Requests');
+    let received = '';
+    while (!received.includes('200 OK')) received += String((await once(socket, 'data'))[0]);
+    expect(received).toContain('429 Too Many Requests');
     socket.destroy();
   });
 

@@ -7,8 +7,8 @@ import type { GrpcMeter, GrpcMethods } from '../../grpc/server.ts';
 import { send } from '../bodies.ts';
 import type { HttpRequest, HttpResponse } from '../exchange.ts';
 import { JsonCall } from './call.ts';
-import { messagesOf } from './messages.ts';
-import { methodAt } from './paths.ts';
+import { createJsonMessages } from './messages.ts';
+import { findMethod } from './paths.ts';
 
 export { gatewayMethods } from './paths.ts';
 
@@ -27,14 +27,14 @@ export async function serveGateway(
   response: HttpResponse,
   { methods, meter, onBug, maxMessageBytes }: GatewayContext,
 ): Promise<void> {
-  const name = methodAt(path);
+  const name = findMethod(path);
   if (name === undefined) return send(response, 404, 'text/plain', 'Not Found\n');
   if (request.method !== 'POST') return send(response, 405, 'text/plain', 'Method Not Allowed\n');
   const method = methods.get(name);
   if (method === undefined) return sendError(response, 501, GrpcCode.unimplemented, `unknown method ${name}`);
   await new JsonCall(request, response, {
     path: name,
-    messages: messagesOf(name),
+    messages: createJsonMessages(name),
     meter: meter.of(name),
     onBug,
     maxMessageBytes,

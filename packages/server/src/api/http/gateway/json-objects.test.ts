@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { JsonSplitter } from './json-objects.ts';
 
-const refusal = (text: string, maxBytes = 100): unknown => {
+const splitError = (text: string, maxBytes = 100): unknown => {
   try {
     const splitter = new JsonSplitter(maxBytes);
     Array.from(splitter.push(Buffer.from(text)));
@@ -29,16 +29,16 @@ describe('a stream of JSON objects', () => {
     );
   });
 
-  it('is rejected if a part is no object, incomplete or too large', () => {
+  it('is rejected if a value is not an object, is incomplete or is too large', () => {
     for (const text of ['[]', 'null', '"a"', '}', '{} x', '{', '{"a":"}', '{"a":{}']) {
-      expect(refusal(text)).toMatchObject({ code: 3 });
+      expect(splitError(text)).toMatchObject({ code: 3 });
     }
-    expect(refusal('{"a":1}', 7)).toBeNull();
-    expect(refusal('{"a":1}', 6)).toMatchObject({ code: 8 });
+    expect(splitError('{"a":1}', 7)).toBeNull();
+    expect(splitError('{"a":1}', 6)).toMatchObject({ code: 8 });
     const many = (text: string, count: number): string => `{"a":[${Array.from({ length: count }).fill(text).join()}]}`;
-    expect(refusal(many('0', 49_000), 1_000_000)).toBeNull();
+    expect(splitError(many('0', 49_000), 1_000_000)).toBeNull();
     for (const text of ['0', '""', '{}', '[]'])
-      expect(refusal(many(text, 50_000), 1_000_000)).toMatchObject({ code: 8 });
-    expect(refusal(`{"a":1} ${'{'.repeat(7)}`, 6)).toMatchObject({ code: 8 });
+      expect(splitError(many(text, 50_000), 1_000_000)).toMatchObject({ code: 8 });
+    expect(splitError(`{"a":1} ${'{'.repeat(7)}`, 6)).toMatchObject({ code: 8 });
   });
 });

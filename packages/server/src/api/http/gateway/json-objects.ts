@@ -6,7 +6,7 @@ import { malformed } from './json-request.ts';
 const [QUOTE, BACKSLASH, OPEN, CLOSE] = [0x22, 0x5c, 0x7b, 0x7d];
 const SPACES = [0x20, 0x09, 0x0a, 0x0d];
 /** Bytes that start a value or precede the next one: `{`, `[` and `,`. */
-const BEGINNINGS = [OPEN, 0x5b, 0x2c];
+const VALUE_DELIMITERS = [OPEN, 0x5b, 0x2c];
 /**
  * Maximum number of values in one object. Millions of tiny values would keep the member busy for seconds; useful
  * requests have less than a tenth of this.
@@ -19,8 +19,8 @@ const MAX_VALUES = 50_000;
  */
 export class JsonSplitter {
   readonly #maxBytes: number;
-  #kept: Uint8Array[] = [];
-  #keptBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #depth = 0;
   #values = 0;
   #inString = false;
@@ -37,21 +37,21 @@ export class JsonSplitter {
       const byte = chunk[at] as number;
       if (this.#depth === 0 && SPACES.includes(byte)) {
         start = at + 1;
-      } else if (this.#endsWith(byte)) {
-        this.#keep(chunk.subarray(start, at + 1));
+      } else if (this.#consumeByte(byte)) {
+        this.#buffer(chunk.subarray(start, at + 1));
         start = at + 1;
-        yield this.#take();
+        yield this.#takeObject();
       }
     }
-    this.#keep(chunk.subarray(start));
+    this.#buffer(chunk.subarray(start));
   }
 
   end(): void {
-    if (this.#keptBytes > 0) throw malformed('unexpected EOF');
+    if (this.#bufferedBytes > 0) throw malformed('unexpected EOF');
   }
 
-  /** Returns whether this byte ends an object. */
-  #endsWith(byte: number): boolean {
+  /** Advances the parser by one byte. Returns whether that byte ends an object. */
+  #consumeByte(byte: number): boolean {
     if (this.#inString) {
       if (byte === QUOTE && !this.#isEscaped) this.#inString = false;
       this.#isEscaped = byte === BACKSLASH && !this.#isEscaped;
@@ -59,24 +59,24 @@ export class JsonSplitter {
     }
     if (this.#depth === 0 && byte !== OPEN) throw malformed('a request must be a JSON object');
     if (byte === QUOTE) this.#inString = true;
-    if (BEGINNINGS.includes(byte) && ++this.#values > MAX_VALUES) throw tooLarge(`${MAX_VALUES} values`);
+    if (VALUE_DELIMITERS.includes(byte) && ++this.#values > MAX_VALUES) throw tooLarge(`${MAX_VALUES} values`);
     if (byte === OPEN) this.#depth++;
     if (byte !== CLOSE) return false;
     this.#depth--;
     return this.#depth === 0;
   }
 
-  #keep(bytes: Uint8Array): void {
+  #buffer(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
-    this.#keptBytes += bytes.length;
-    if (this.#keptBytes > this.#maxBytes) throw tooLarge(`${this.#maxBytes} bytes`);
-    this.#kept.push(bytes);
+    this.#bufferedBytes += bytes.length;
+    if (this.#bufferedBytes > this.#maxBytes) throw tooLarge(`${this.#maxBytes} bytes`);
+    this.#buffered.push(bytes);
   }
 
-  #take(): string {
-    const json = decodeStrictUtf8(Buffer.concat(this.#kept));
-    this.#kept = [];
-    this.#keptBytes = 0;
+  #takeObject(): string {
+    const json = decodeStrictUtf8(Buffer.concat(this.#buffered));
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     this.#values = 0;
     if (json === null) throw malformed('the request is not valid UTF-8');
     return json;
@@ -87,7 +87,7 @@ export class JsonSplitter {
  * Yields the JSON objects of a request. It leaves the connection open when the reader stops, because a response
  * follows.
  */
-export async function* jsonObjects(request: HttpRequest, maxBytes: number): AsyncGenerator<string, void, void> {
+export async function* readJsonObjects(request: HttpRequest, maxBytes: number): AsyncGenerator<string, void, void> {
   const splitter = new JsonSplitter(maxBytes);
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>) {
     yield* splitter.push(chunk);

@@ -1,10 +1,10 @@
-/** The rules of ProtoJSON for values. */
+/** Tests the ProtoJSON rules for values. */
 import { PutRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode } from '@polder/client/grpc/status';
 import { expect, test } from 'vitest';
-import { messagesOf } from './messages.ts';
+import { createJsonMessages } from './messages.ts';
 
-const parsePut = (json: string): PutRequest => PutRequest.decode(messagesOf('/etcdserverpb.KV/Put').request(json));
+const parsePut = (json: string): PutRequest => PutRequest.decode(createJsonMessages('/etcdserverpb.KV/Put').request(json));
 const INVALID = expect.objectContaining({ code: GrpcCode.invalidArgument });
 
 test.each([
@@ -46,7 +46,7 @@ test.each([
 });
 
 test('the rules hold in nested messages, and unknown fields may occur twice', () => {
-  const txn = messagesOf('/etcdserverpb.KV/Txn');
+  const txn = createJsonMessages('/etcdserverpb.KV/Txn');
   expect(() => txn.request('{"success":[{"request_put":{"key":"YQ="}}]}')).toThrow(INVALID);
   expect(() => txn.request('{"compare":[{"version":1,"version":2}]}')).toThrow(INVALID);
   expect(parsePut('{"x":"\\":","x":{"a":1},"lease" : 5}').lease).toBe(5n);

@@ -6,7 +6,7 @@ import { type DescField, type DescMessage, type JsonValue, ScalarType } from '@b
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { isWellFormed } from '../../../base/unicode.ts';
 
-/** A JSON string, and the colon that follows it if it is a name. */
+/** Matches a JSON string, and the colon after it if it is a field name. */
 const STRING = /"([^"\\]*(?:\\.[^"\\]*)*")(\s*:)?/gs;
 const NUMBER = /^(-?)(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 /** Digits of the largest 64-bit integer. */
@@ -75,7 +75,7 @@ function canonicalMessage(type: DescMessage, json: unknown): JsonValue {
     const name = numbered.slice(numbered.indexOf(':') + 1);
     const field = type.fields.find((each) => each.name === name || each.jsonName === name);
     if (field === undefined) continue;
-    if (fields.has(field.name)) throw malformed(`${nameOf(field)} occurs twice`);
+    if (fields.has(field.name)) throw malformed(`${qualifiedName(field)} occurs twice`);
     const convert = (each: unknown): JsonValue => canonicalValue(field, each);
     fields.set(field.name, Array.isArray(value) ? value.map(convert) : convert(value));
   }
@@ -105,8 +105,8 @@ function canonicalInteger(field: DescField, text: string): string {
 }
 
 /**
- * Accepts one of the two alphabets, with all of its padding or none. As in Go, line breaks are skipped, but count for the
- * length, which decides whether there must be padding.
+ * Accepts the standard or the URL-safe alphabet, with full padding or none. As in Go, line breaks are skipped, but
+ * count towards the length that decides whether padding is required.
  */
 function canonicalBase64(field: DescField, text: string): string {
   const joined = text.replace(/[\r\n]/g, '');
@@ -124,9 +124,9 @@ function paddingLength(base64: string): number {
 
 /** The message never quotes the value, which may be a password. */
 function wrongType(field: DescField): GrpcError {
-  return malformed(`${nameOf(field)} has a value of the wrong type`);
+  return malformed(`${qualifiedName(field)} has a value of the wrong type`);
 }
 
-function nameOf({ parent, name }: DescField): string {
+function qualifiedName({ parent, name }: DescField): string {
   return `${parent.typeName}.${name}`;
 }

@@ -12,19 +12,19 @@ export interface JsonMessages {
   /** Encodes a JSON request. Throws a GrpcError. */
   request(json: string): Uint8Array;
   response(message: Uint8Array): string;
-  /** Converts a long response of which each piece consists of whole fields. */
+  /** Returns an incremental converter for a long response whose pieces consist of whole fields. */
   pieces(): JsonPieces;
 }
 
 export interface JsonPieces {
-  /** Returns the text that follows the earlier pieces. */
+  /** Returns the JSON fragment for the next piece. */
   next(message: Uint8Array): string;
-  /** Returns the end of the text. */
+  /** Returns the closing JSON fragment. */
   end(): string;
 }
 
 /** `path` names a method, such as `/etcdserverpb.KV/Range`. */
-export function messagesOf(path: string): JsonMessages {
+export function createJsonMessages(path: string): JsonMessages {
   const [, service = '', name = ''] = path.split('/');
   const method = registry.getService(service)?.methods.find((each) => each.name === name);
   const { input, output } = defined(method, 'what is served has a descriptor');
@@ -34,19 +34,19 @@ export function messagesOf(path: string): JsonMessages {
       try {
         return toBinary(input, fromJson(input, value));
       } catch (cause) {
-        throw malformed(whereOf(cause));
+        throw malformed(describeDecodeError(cause));
       }
     },
     response: (message) => stringify(toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
-    pieces: () => new ObjectText((message) => toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
+    pieces: () => new JsonObjectWriter((message) => toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
   };
 }
 
 /** Writes an object whose fields arrive in pieces. A list can continue in the next piece. */
-class ObjectText implements JsonPieces {
+class JsonObjectWriter implements JsonPieces {
   readonly #parse: (message: Uint8Array) => JsonValue;
-  /** The name of the list that may continue. */
-  #list: string | null = null;
+  /** Name of the list field that is still open, or null. */
+  #openList: string | null = null;
   #isEmpty = true;
 
   constructor(parse: (message: Uint8Array) => JsonValue) {
@@ -56,23 +56,23 @@ class ObjectText implements JsonPieces {
   next(message: Uint8Array): string {
     let text = '';
     for (const [name, value] of Object.entries(this.#parse(message) as Record<string, JsonValue>)) {
-      if (name === this.#list) {
+      if (name === this.#openList) {
         text += `,${stringify(value).slice(1, -1)}`;
         continue;
       }
       text += `${this.#separator()}${stringify(name)}:`;
-      this.#list = Array.isArray(value) ? name : null;
-      text += this.#list === null ? stringify(value) : stringify(value).slice(0, -1);
+      this.#openList = Array.isArray(value) ? name : null;
+      text += this.#openList === null ? stringify(value) : stringify(value).slice(0, -1);
     }
     return text;
   }
 
   end(): string {
-    return `${this.#isEmpty ? '{' : this.#list === null ? '' : ']'}}`;
+    return `${this.#isEmpty ? '{' : this.#openList === null ? '' : ']'}}`;
   }
 
   #separator(): string {
-    const separator = this.#isEmpty ? '{' : this.#list === null ? ',' : '],';
+    const separator = this.#isEmpty ? '{' : this.#openList === null ? ',' : '],';
     this.#isEmpty = false;
     return separator;
   }
@@ -82,7 +82,7 @@ class ObjectText implements JsonPieces {
  * Returns only the position of a JSON error. The parser's message quotes the input, which may be a password, and
  * clients log messages.
  */
-function whereOf(cause: unknown): string {
+function describeDecodeError(cause: unknown): string {
   const [, field] =
     /^cannot decode (?:field|message) ([\w.]+) from JSON/.exec(cause instanceof Error ? cause.message : '') ?? [];
   return field === undefined ? 'the request does not match its message type' : `${field} has a value of the wrong type`;

@@ -41,7 +41,7 @@ const PATHS: Readonly<Record<string, readonly (readonly [path: string, method: s
     ['maintenance/status', 'Status'],
     ['maintenance/defragment', 'Defragment'],
     ['maintenance/hash', 'Hash'],
-    // etcd before 3.6 does not serve this method, because it has the path of the previous one.
+    // etcd before 3.6 does not serve this method, because its path collides with that of Hash.
     ['maintenance/hashkv', 'HashKV'],
     ['maintenance/snapshot', 'Snapshot'],
     ['maintenance/transfer-leadership', 'MoveLeader'],
@@ -75,7 +75,7 @@ const METHODS: ReadonlyMap<string, string> = new Map(
 );
 
 /** Returns a method such as `/etcdserverpb.KV/Range`. Clients of etcd 3.3 use `/v3beta/`. */
-export function methodAt(path: string): string | undefined {
+export function findMethod(path: string): string | undefined {
   return METHODS.get(path.replace(/^\/v3beta\//, '/v3/'));
 }
 
