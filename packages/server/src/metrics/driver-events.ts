@@ -64,16 +64,16 @@ export class DriverEvents {
         return this.#onChunkReceived(event);
       case 'snapshotInstalled':
         this.#counts.installed++;
-        this.#logger.info(summaryOf(this.#receiving ?? newTransfer(event.index)), 'installed a snapshot');
+        this.#logger.info(summarize(this.#receiving ?? newTransfer(event.index)), 'installed a snapshot');
         this.#receiving = null;
     }
   }
 
-  #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
+  #onDamageFound({ code, message, repairs: willRepair }: EventOf<'damageFound'>): void {
     this.#counts.damages++;
-    // Without a repair the member stops and logs the error then. Messages of the other codes are omitted, because their
-    // advice does not apply during a repair.
-    if (repairs)
+    // Without a repair, the member stops and logs the error itself. Only the message of `CorruptStore` is logged here,
+    // because the advice in the others does not apply during a repair.
+    if (willRepair)
       this.#logger.error(
         { code, ...(code === 'CorruptStore' && { cause: message }) },
         'the data is damaged; this member serves nobody until it has repaired it from the leader',
@@ -98,7 +98,7 @@ export class DriverEvents {
     this.#sending.delete(to);
     this.#counts[transfer.isComplete ? 'sent' : 'abandoned']++;
     this.#logger.info(
-      { peer: nameOf(to), ...summaryOf(transfer) },
+      { peer: nameOf(to), ...summarize(transfer) },
       transfer.isComplete ? 'sent a snapshot' : 'abandoned a snapshot',
     );
   }
@@ -113,12 +113,12 @@ export class DriverEvents {
   }
 
   write(out: Exposition, { isDiskStalled, isRepairing }: DriverStatus): void {
-    const { stalls, damages, repairs, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
+    const { stalls, damages, repairs: willRepair, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
     out.gauge('polder_disk_stalled', 'Whether a write to the log or the store is overdue.', isDiskStalled ? 1 : 0);
     out.counter('polder_disk_stalls_total', 'Times that the disk has stalled.', stalls);
     out.gauge('polder_store_repairing', 'Whether this member is replacing its damaged data.', isRepairing ? 1 : 0);
     out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', damages);
-    out.counter('polder_store_repairs_total', 'Completed repairs.', repairs);
+    out.counter('polder_store_repairs_total', 'Completed repairs.', willRepair);
     out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#sending.size);
     out.counter('polder_snapshots_sent_total', 'Snapshots that were sent to their end.', sent);
     out.counter('polder_snapshots_abandoned_total', 'Transfers that ended before the last chunk.', abandoned);
@@ -132,6 +132,6 @@ function newTransfer(index: number): Transfer {
   return { index, startedMs: performance.now(), bytes: 0, isComplete: false };
 }
 
-function summaryOf({ index, bytes, startedMs }: Transfer): { index: number; bytes: number; ms: number } {
+function summarize({ index, bytes, startedMs }: Transfer): { index: number; bytes: number; ms: number } {
   return { index, bytes, ms: Math.round(performance.now() - startedMs) };
 }

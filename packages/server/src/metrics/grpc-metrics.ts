@@ -57,8 +57,8 @@ export class MethodMetrics {
   }
 
   onEnded(code: number, seconds: number): void {
-    const known = code < CODES.length ? code : 2;
-    this.endedByCode[known] = (this.endedByCode[known] as number) + 1;
+    const index = code < CODES.length ? code : 2;
+    this.endedByCode[index] = (this.endedByCode[index] as number) + 1;
     this.seconds.observe(seconds);
   }
 }
@@ -77,7 +77,7 @@ export class GrpcMetrics {
   }
 
   write(out: Exposition): void {
-    const methods = [...this.#methods].map(([path, method]) => ({ labels: labelsOf(path, method), method }));
+    const methods = [...this.#methods].map(([path, method]) => ({ labels: methodLabels(path, method), method }));
     const each = (value: (method: MethodMetrics) => number) =>
       methods.map(({ labels, method }) => [labels, value(method)] as const);
     out.counter(
@@ -122,7 +122,7 @@ export class GrpcMetrics {
   }
 }
 
-function labelsOf(path: string, { type }: MethodMetrics): Labels {
+function methodLabels(path: string, { type }: MethodMetrics): Labels {
   const [, service = '', method = ''] = path.split('/');
   const streamType = SERVER_STREAMS.includes(path) ? 'server_stream' : 'bidi_stream';
   return {

@@ -19,7 +19,7 @@ import { type Metric, parsePrometheus, total } from '../testing/prometheus-text.
 type StatusPage = Readonly<Record<string, number | string | null>>;
 
 const PUTS = 40;
-const STORED = [
+const STORE_METRICS = [
   'etcd_disk_backend_commit_duration_seconds',
   'etcd_mvcc_db_total_size_in_bytes',
   'etcd_mvcc_db_total_size_in_use_in_bytes',
@@ -50,10 +50,10 @@ async function load({ leader: member }: Cluster) {
   for (let i = 0; i < PUTS; i++) await client.put(`key ${keys++}`, { value: utf8('x'.repeat(2_000)) });
   for (let i = 0; i < 20; i++) await client.get('key 1');
   await fetch(`${member.clientUrl}/health`);
-  // The store is written from time to time, after the puts were answered.
+  // The store is flushed periodically, after the puts were acknowledged.
   const last = await waitFor('the store to be written', async () => {
     const now = await scrape(member);
-    return STORED.every((name) => total(metric(name, now), name) > total(metric(name, first), name)) && now;
+    return STORE_METRICS.every((name) => total(metric(name, now), name) > total(metric(name, first), name)) && now;
   });
   const page = (await (await fetch(`${member.clientUrl}/polder/status`)).json()) as StatusPage;
   await client.close();
@@ -86,14 +86,14 @@ describe('after a little load, the metrics that etcd’s dashboard and alerts re
 
 describe('a member’s metrics', () => {
   it('count calls, messages and syncs', () => {
-    const ofPut = { grpc_service: 'etcdserverpb.KV', grpc_method: 'Put', grpc_type: 'unary' };
+    const putLabels = { grpc_service: 'etcdserverpb.KV', grpc_method: 'Put', grpc_type: 'unary' };
     const puts = (at: ReadonlyMap<string, Metric>): number =>
       metric('grpc_server_handled_total', at)
         .samples.filter(({ labels }) => labels['grpc_method'] === 'Put' && labels['grpc_code'] === 'OK')
         .reduce((sum, { value }) => sum + value, 0);
     expect(puts(after) - puts(before)).toBe(PUTS);
-    expect(sample('grpc_server_started_total', ofPut)).toBe(puts(after));
-    expect(sample('grpc_server_msg_received_total', ofPut)).toBe(puts(after));
+    expect(sample('grpc_server_started_total', putLabels)).toBe(puts(after));
+    expect(sample('grpc_server_msg_received_total', putLabels)).toBe(puts(after));
     expect(sample('etcd_mvcc_put_total') - total(metric('etcd_mvcc_put_total', before), 'etcd_mvcc_put_total')).toBe(
       PUTS,
     );

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { Histogram, ROUND_TRIP_SECONDS } from './histogram.ts';
 
-/** The same interval as etcd's. */
+/** Probe interval, the same as etcd's. */
 const INTERVAL_MS = 4_000;
 const TIMEOUT_MS = 3_000;
 
@@ -28,7 +28,7 @@ export class PeerProbe {
     this.#timer = setInterval(() => this.probe(), INTERVAL_MS).unref();
   }
 
-  /** Round trips by peer. */
+  /** Histograms of round-trip times, by peer id. */
   get seconds(): readonly (readonly [number, Histogram])[] {
     return [...this.#seconds];
   }

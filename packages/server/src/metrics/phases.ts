@@ -23,8 +23,8 @@ export interface ProposalTimes {
  * Returns the times of a proposal's phases in order. `durable` and `replicated` may come in either order, because a
  * leader writes to its disk and to the network in parallel (dissertation §10.2.1).
  */
-export function phaseTimesOf(life: ProposalTimes, progress: Progress): PhaseTime[] {
-  const { id, index, receivedUs, appliedUs, answeredUs } = life;
+export function computePhaseTimes(proposal: ProposalTimes, progress: Progress): PhaseTime[] {
+  const { id, index, receivedUs, appliedUs, answeredUs } = proposal;
   const times: Record<Phase, number | null> = {
     received: receivedUs,
     proposed: progress.proposed.timeOf(id),
@@ -44,7 +44,7 @@ export function phaseTimesOf(life: ProposalTimes, progress: Progress): PhaseTime
 }
 
 /** Returns how long each phase took after the previous one, in milliseconds. The sum is the total time. */
-export function phaseDurationsOf(moments: readonly PhaseTime[]): Partial<Record<Phase, number>> {
+export function computePhaseDurations(moments: readonly PhaseTime[]): Partial<Record<Phase, number>> {
   const parts: Partial<Record<Phase, number>> = {};
   let beforeUs = moments[0]?.timeUs ?? 0;
   for (const { phase, timeUs } of moments.slice(1)) {

@@ -1,7 +1,7 @@
 import type { Configuration, DriverObserver, PaxosMessage, RaftMessage } from '@polder/core';
 import { Watermark } from './watermark.ts';
 
-/** etcd warns about and counts entries that take longer to apply. */
+/** Threshold for a slow apply, as in etcd. */
 const SLOW_APPLY_US = 100_000;
 
 export interface ProgressOptions {
@@ -12,7 +12,7 @@ export interface ProgressOptions {
 
 /** Records when this member's log reached each position, for each phase. */
 export class Progress implements DriverObserver<RaftMessage | PaxosMessage> {
-  /** Proposals by the driver's id. The other phases use the log index. */
+  /** Keyed by the driver's proposal id. The other phases use the log index. */
   readonly proposed = new Watermark();
   readonly durable = new Watermark();
   /** On the leader, the index that a quorum has stored. Its own copy counts even before it is durable. */

@@ -33,8 +33,8 @@ function member(slowRequestMs = 500) {
     logger: { warn: (line: unknown) => void lines.push(line as Line) } as never,
     slowRequestMs,
   });
-  const passMs = (ms: number): void => void (clock.us += ms * 1_000);
-  return { progress, requests, lines, passMs };
+  const advanceMs = (ms: number): void => void (clock.us += ms * 1_000);
+  return { progress, requests, lines, passMs: advanceMs };
 }
 
 const microtasks = (): Promise<void> => Promise.resolve();
@@ -42,21 +42,21 @@ const appended = (matchIndex: number) => ({ type: 'appended', term: 7, round: 1,
 
 describe('the log of slow requests', () => {
   it('shows how long each phase of a proposal took; the sum is the total', async () => {
-    const { progress, requests, lines, passMs } = member();
+    const { progress, requests, lines, passMs: advanceMs } = member();
     requests.asked(1, 'proposal');
-    passMs(10);
+    advanceMs(10);
     progress.onProposed(1);
     progress.onAppended(42);
     progress.onWriting();
-    passMs(30);
+    advanceMs(30);
     progress.onMessage(2, appended(42));
-    passMs(500);
+    advanceMs(500);
     progress.onDurable();
-    passMs(1);
+    advanceMs(1);
     progress.onCommitted(42);
-    passMs(4);
+    advanceMs(4);
     requests.done(1, 42);
-    passMs(2);
+    advanceMs(2);
     await microtasks();
     expect(lines).toEqual([
       {
@@ -75,9 +75,9 @@ describe('the log of slow requests', () => {
   });
 
   it('omits requests below the threshold, and all requests if there is no threshold', async () => {
-    const { requests, lines, passMs } = member();
+    const { requests, lines, passMs: advanceMs } = member();
     requests.asked(1, 'proposal');
-    passMs(499);
+    advanceMs(499);
     requests.done(1, 1);
     const silent = member(Number.POSITIVE_INFINITY);
     silent.requests.asked(1, 'proposal');
@@ -87,12 +87,12 @@ describe('the log of slow requests', () => {
     expect(lines.concat(silent.lines)).toEqual([]);
   });
 
-  it('contains requests without an answer, with the member’s progress', async () => {
-    const { progress, requests, lines, passMs } = member();
+  it('logs requests that got no response, with the member’s progress', async () => {
+    const { progress, requests, lines, passMs: advanceMs } = member();
     requests.asked(1, 'proposal');
     progress.onProposed(1);
     progress.onAppended(9);
-    passMs(5_000);
+    advanceMs(5_000);
     requests.failedWith(1, 'Timeout');
     await microtasks();
     expect(lines[0]).toMatchObject({ outcome: 'Timeout', totalMs: 5_000, durableIndex: 0, committedIndex: 0 });
@@ -103,16 +103,16 @@ describe('the log of slow requests', () => {
   });
 
   it('writes at most ten lines per second, and counts the rest', async () => {
-    const { requests, lines, passMs } = member();
+    const { requests, lines, passMs: advanceMs } = member();
     const slow = async (first: number, count: number): Promise<void> => {
       for (let id = first; id < first + count; id++) requests.asked(id, 'read');
-      passMs(600);
+      advanceMs(600);
       for (let id = first; id < first + count; id++) requests.done(id, 1);
       await microtasks();
     };
     await slow(1, 25);
     expect(lines.length).toBe(10);
-    passMs(1_000);
+    advanceMs(1_000);
     await slow(100, 1);
     expect(lines.at(-1)?.suppressed).toBe(15);
   });
@@ -120,11 +120,11 @@ describe('the log of slow requests', () => {
 
 describe('the progress of a leader’s log', () => {
   it('counts an entry as replicated once a majority has it, including the leader’s own copy before it is durable', () => {
-    const { progress, passMs } = member();
+    const { progress, passMs: advanceMs } = member();
     progress.onAppended(5);
     progress.onMessage(2, { type: 'appended', term: 7, round: 1, matchIndex: 3 });
     expect(progress.replicated.position).toBe(3);
-    passMs(1);
+    advanceMs(1);
     progress.onMessage(3, appended(5));
     expect(progress.replicated.position).toBe(5);
     expect(progress.durable.position).toBe(0);
@@ -141,35 +141,35 @@ describe('the progress of a leader’s log', () => {
   });
 
   it('does not count an entry as durable if it was replaced while it was written', () => {
-    const { progress, passMs } = member();
+    const { progress, passMs: advanceMs } = member();
     progress.onAppended(5);
     progress.onWriting();
     progress.onAppended(4);
-    passMs(1);
+    advanceMs(1);
     progress.onDurable();
     expect(progress.durable.position).toBe(3);
     progress.onWriting();
-    passMs(1);
+    advanceMs(1);
     progress.onDurable();
     expect(progress.durable.position).toBe(4);
   });
 
   it('does not count an entry as durable because it replaced a durable one', () => {
-    const { progress, passMs } = member();
+    const { progress, passMs: advanceMs } = member();
     progress.onAppended(5);
     progress.onWriting();
-    passMs(1);
+    advanceMs(1);
     progress.onDurable();
     progress.onAppended(4);
     expect(progress.durable.position).toBe(3);
     expect(progress.durable.timeOf(4)).toBeNull();
   });
 
-  it('counts runs of entries that took over 100 ms to apply', () => {
-    const { progress, passMs } = member();
+  it('counts batches of entries that took over 100 ms to apply', () => {
+    const { progress, passMs: advanceMs } = member();
     for (const ms of [5, 150, 100]) {
       progress.onApplying();
-      passMs(ms);
+      advanceMs(ms);
       progress.onApplied(ms);
     }
     expect(progress.slowApplies).toBe(1);

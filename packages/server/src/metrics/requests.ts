@@ -2,12 +2,12 @@ import type { Logger } from 'pino';
 import { PendingMap } from '../base/pending-map.ts';
 
 import { Histogram, REQUEST_SECONDS } from './histogram.ts';
-import { phaseDurationsOf, phaseTimesOf } from './phases.ts';
+import { computePhaseDurations, computePhaseTimes } from './phases.ts';
 import type { Progress } from './progress.ts';
 import { SlowLog } from './slow-log.ts';
 import { endProposalSpan, type ProposalSpan, startProposalSpan } from './tracing.ts';
 
-/** Notified when a call begins and when it ends. */
+/** Notified when a call starts (`asked`) and when it ends. */
 export interface CallObserver<Value> {
   asked(id: number): void;
   done(id: number, value: Value): void;
@@ -67,8 +67,8 @@ export class RequestMetrics {
   }
 
   /**
-   * Called right after the request was passed to the driver, in the caller's async context. `id` is the driver's
-   * request id.
+   * Records the start of a request. Called right after the request was passed to the driver, in the caller's async
+   * context. `id` is the driver's request id.
    */
   asked(id: number, kind: RequestKind): void {
     const span = kind === 'proposal' ? startProposalSpan(this.#options.wallMs) : null;
@@ -76,7 +76,7 @@ export class RequestMetrics {
     this.waiting[kind]++;
   }
 
-  /** Called when a proposal was applied at `index`, or a read was answered there. */
+  /** Called when a proposal was applied at `index`, or a read was served at that index. */
   done(id: number, index: number): void {
     this.#end(id, { index, reason: null });
   }
@@ -107,14 +107,14 @@ export class RequestMetrics {
     const { term, role } = status();
     const isProposal = kind === 'proposal';
     const times = { id, index: isProposal ? index : 0, receivedUs, appliedUs: endedUs, answeredUs };
-    const moments = phaseTimesOf(times, progress);
+    const moments = computePhaseTimes(times, progress);
     if (span !== null) endProposalSpan(span, { member, index, term, leads: role === 'leader', reason, moments });
     if (answeredUs - receivedUs < this.#slowUs) return;
     this.#slowLog.write({
       kind,
       outcome: reason ?? 'done',
       totalMs: (answeredUs - receivedUs) / 1_000,
-      ...(isProposal ? { partsMs: phaseDurationsOf(moments) } : {}),
+      ...(isProposal ? { partsMs: computePhaseDurations(moments) } : {}),
       ...(index > 0 ? { index } : {}),
       term,
       role,

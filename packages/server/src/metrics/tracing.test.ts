@@ -43,8 +43,8 @@ function registerSdk(): InMemorySpanExporter {
   return exporter;
 }
 
-async function spanOf(exporter: InMemorySpanExporter): Promise<ReadableSpan> {
-  for (let turn = 0; turn < 100 && exporter.getFinishedSpans().length === 0; turn++) {
+async function waitForSpan(exporter: InMemorySpanExporter): Promise<ReadableSpan> {
+  for (let tick = 0; tick < 100 && exporter.getFinishedSpans().length === 0; tick++) {
     await new Promise((resolve) => setImmediate(resolve));
   }
   const [span, ...others] = exporter.getFinishedSpans();
@@ -66,7 +66,7 @@ function spanOfPut(
       const client = await Client.of(member);
       await client.withMetadata(metadata).put('key');
       await client.close();
-      const span = await spanOf(exporter);
+      const span = await waitForSpan(exporter);
       unregisterSdk();
       return { span, member };
     },
@@ -74,38 +74,38 @@ function spanOfPut(
 }
 
 const microseconds = ([seconds, nanoseconds]: readonly [number, number]): number => seconds * 1e6 + nanoseconds / 1_000;
-const eventsOf = (span: ReadableSpan): string[] => span.events.map(({ name }) => name);
-const timeOf = (span: ReadableSpan, name: string): number =>
+const eventNames = (span: ReadableSpan): string[] => span.events.map(({ name }) => name);
+const eventTime = (span: ReadableSpan, name: string): number =>
   microseconds(span.events.find((event) => event.name === name)?.time ?? [0, 0]);
 
 describe('with OpenTelemetry’s SDK, a put', () => {
   it('has a span with seven events in order on the leader', async () => {
     const { span, member } = await spanOfPut('leader');
     expect(span.name).toBe('polder.propose');
-    expect([...eventsOf(span)].sort()).toEqual(
+    expect([...eventNames(span)].sort()).toEqual(
       ['received', 'proposed', 'durable', 'replicated', 'committed', 'applied', 'answered'].sort(),
     );
     // The leader writes to its disk and to the network in parallel, so these two may be in either order.
-    const ordered = eventsOf(span).filter((name) => name !== 'durable' && name !== 'replicated');
+    const ordered = eventNames(span).filter((name) => name !== 'durable' && name !== 'replicated');
     expect(ordered).toEqual(['received', 'proposed', 'committed', 'applied', 'answered']);
     for (const name of ['durable', 'replicated']) {
-      expect(timeOf(span, name)).toBeGreaterThan(timeOf(span, 'proposed'));
-      expect(timeOf(span, name)).toBeLessThanOrEqual(timeOf(span, 'applied'));
+      expect(eventTime(span, name)).toBeGreaterThan(eventTime(span, 'proposed'));
+      expect(eventTime(span, name)).toBeLessThanOrEqual(eventTime(span, 'applied'));
     }
     const times = span.events.map(({ time }) => microseconds(time));
     expect(times).toEqual([...times].sort((a, b) => a - b));
-    expect(timeOf(span, 'answered')).toBeGreaterThan(timeOf(span, 'received'));
-    expect(microseconds(span.endTime)).toBeCloseTo(timeOf(span, 'answered'), 0);
+    expect(eventTime(span, 'answered')).toBeGreaterThan(eventTime(span, 'received'));
+    expect(microseconds(span.endTime)).toBeCloseTo(eventTime(span, 'answered'), 0);
     expect(span.attributes).toMatchObject({ 'polder.member': member.name, 'polder.leads': true });
     expect(span.attributes['polder.index']).toBeGreaterThan(0);
   });
 
-  it('has a span without the leader’s own event on a follower that forwards it', async () => {
+  it('has a span without the `replicated` event on a follower that forwards it', async () => {
     const { span, member } = await spanOfPut('follower');
-    expect([...eventsOf(span)].sort()).toEqual(
+    expect([...eventNames(span)].sort()).toEqual(
       ['received', 'proposed', 'durable', 'committed', 'applied', 'answered'].sort(),
     );
-    expect(timeOf(span, 'durable')).toBeGreaterThan(timeOf(span, 'proposed'));
+    expect(eventTime(span, 'durable')).toBeGreaterThan(eventTime(span, 'proposed'));
     expect(span.attributes).toMatchObject({ 'polder.member': member.name, 'polder.leads': false });
   });
 
@@ -129,9 +129,9 @@ describe('with OpenTelemetry’s SDK, a put of an embedding process', () => {
     const exporter = registerSdk();
     const caller = trace.getTracer('test').startSpan('caller');
     await contexts.with(trace.setSpan(contexts.active(), caller), () => alone.put('key', 'value'));
-    const span = await spanOf(exporter);
+    const span = await waitForSpan(exporter);
     expect(span.parentSpanContext?.spanId).toBe(caller.spanContext().spanId);
-    expect(eventsOf(span)).toContain('replicated');
+    expect(eventNames(span)).toContain('replicated');
   });
 
   it('records its error code if it fails', async () => {
@@ -139,7 +139,7 @@ describe('with OpenTelemetry’s SDK, a put of an embedding process', () => {
     const exporter = registerSdk();
     const put = alone.put('key', 'value');
     await Promise.all([expect(put).rejects.toMatchObject({ code: 'Unknown' }), alone.close()]);
-    const span = await spanOf(exporter);
+    const span = await waitForSpan(exporter);
     expect(span.status.code).toBe(SpanStatusCode.ERROR);
     expect(span.attributes['error.type']).toBe('Unknown');
   });

@@ -18,13 +18,13 @@ const SCOPE = '@polder/server';
 const API = Symbol.for('opentelemetry.js.api.1');
 const ERROR: SpanStatusCode.ERROR = 2;
 
-interface Registered {
+interface GlobalApi {
   readonly trace?: MaybeProxy;
   readonly context?: ContextManager;
   readonly propagation?: TextMapPropagator<IncomingHttpHeaders>;
 }
 
-/** The API registers a provider that passes calls on to the SDK's. Its types do not include this method. */
+/** The API registers a proxy provider that delegates to the SDK's. Its types do not include this method. */
 interface MaybeProxy extends TracerProvider {
   getDelegateTracer?(name: string): Tracer | undefined;
 }
@@ -34,13 +34,13 @@ const HEADERS = {
   keys: (headers: IncomingHttpHeaders): string[] => Object.keys(headers),
 };
 
-function registered(): Registered {
-  return (globalThis as { readonly [API]?: Registered })[API] ?? {};
+function globalApi(): GlobalApi {
+  return (globalThis as { readonly [API]?: GlobalApi })[API] ?? {};
 }
 
 /** Returns null if no SDK is registered. */
 export function activeTracer(): Tracer | null {
-  const { trace } = registered();
+  const { trace } = globalApi();
   if (trace?.getDelegateTracer === undefined) return trace?.getTracer(SCOPE) ?? null;
   return trace.getDelegateTracer(SCOPE) ?? null;
 }
@@ -48,7 +48,7 @@ export function activeTracer(): Tracer | null {
 /** Runs a call within the trace of the caller's `traceparent`, if there is one. */
 export function withCallerContext<Result>(headers: IncomingHttpHeaders, run: () => Result): Result {
   if (headers['traceparent'] === undefined || activeTracer() === null) return run();
-  const { context, propagation } = registered();
+  const { context, propagation } = globalApi();
   if (context === undefined || propagation === undefined) return run();
   return context.with(propagation.extract(context.active(), headers, HEADERS), run);
 }
@@ -86,13 +86,13 @@ export interface ProposalEnd {
 export function endProposalSpan({ span, startMs }: ProposalSpan, end: ProposalEnd): void {
   const { member, index, term, leads, reason, moments } = end;
   const receivedUs = moments[0]?.timeUs ?? 0;
-  const wallMsOf = (timeUs: number): number => startMs + (timeUs - receivedUs) / 1_000;
+  const toWallMs = (timeUs: number): number => startMs + (timeUs - receivedUs) / 1_000;
   span.setAttributes({ 'polder.member': member, 'polder.leads': leads, 'polder.term': term });
   if (index > 0) span.setAttribute('polder.index', index);
-  for (const { phase, timeUs } of moments) span.addEvent(phase, undefined, wallMsOf(timeUs));
+  for (const { phase, timeUs } of moments) span.addEvent(phase, undefined, toWallMs(timeUs));
   if (reason !== null) {
     span.setAttribute('error.type', reason);
     span.setStatus({ code: ERROR });
   }
-  span.end(wallMsOf(moments.at(-1)?.timeUs ?? receivedUs));
+  span.end(toWallMs(moments.at(-1)?.timeUs ?? receivedUs));
 }

@@ -24,7 +24,7 @@ describe('a watermark', () => {
     );
   });
 
-  it('merges steps of one turn, with the time of the first', () => {
+  it('merges the steps of one tick, with the time of the first', () => {
     const watermark = new Watermark();
     watermark.reach(1, 100);
     watermark.reach(2, 110);
@@ -33,7 +33,7 @@ describe('a watermark', () => {
     expect([1, 2, 3, 4].map((position) => watermark.timeOf(position))).toEqual([100, 100, 100, 120]);
   });
 
-  it('forgets withdrawn positions until they are reached again', () => {
+  it('forgets rewound positions until they are reached again', () => {
     const watermark = new Watermark();
     for (let position = 1; position <= 5; position++) watermark.reach(position, position * 100);
     watermark.rewind(2);
@@ -42,7 +42,7 @@ describe('a watermark', () => {
     expect([2, 3, 4, 5].map((position) => watermark.timeOf(position))).toEqual([200, 900, 900, null]);
   });
 
-  it('keeps the rest of a partly withdrawn step', () => {
+  it('keeps the rest of a partly rewound step', () => {
     const watermark = new Watermark();
     watermark.reach(5, 100);
     watermark.rewind(3);

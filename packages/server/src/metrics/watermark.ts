@@ -1,7 +1,7 @@
 /** Size of the ring buffer of steps. */
 const CAPACITY = 8192;
 /** Steps that are closer together than this belong to the same tick and are merged. */
-const MERGED_US = 20;
+const MERGE_WINDOW_US = 20;
 
 /**
  * Records when a growing position reached each value. It keeps one record per step, however many requests the step
@@ -10,7 +10,7 @@ const MERGED_US = 20;
 export class Watermark {
   readonly #positions = new Float64Array(CAPACITY);
   readonly #timesUs = new Float64Array(CAPACITY);
-  /** Records are numbered from 0. Those in [oldest, next) are remembered. */
+  /** Records are numbered from 0. The ring buffer holds those in [oldest, next). */
   #oldest = 0;
   #next = 0;
 
@@ -22,7 +22,7 @@ export class Watermark {
     if (this.#next > this.#oldest) {
       const last = (this.#next - 1) % CAPACITY;
       if (position <= (this.#positions[last] as number)) return;
-      if (nowUs - (this.#timesUs[last] as number) < MERGED_US) {
+      if (nowUs - (this.#timesUs[last] as number) < MERGE_WINDOW_US) {
         this.#positions[last] = position;
         return;
       }

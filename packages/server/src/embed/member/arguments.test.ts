@@ -8,7 +8,7 @@ import {
   writeEtcdFile,
 } from '../../index.ts';
 
-/** An argument that only a program without types can pass. */
+/** Casts an argument that only an untyped caller could pass. */
 const wrong = (value?: unknown) => value as never;
 
 class Counter {

@@ -13,15 +13,15 @@ test('metrics show when the current certificate expires, even if nobody has conn
   const files = await authority.issue('m1', { expired: true });
   const logger = { debug: () => undefined, info: () => undefined, warn: () => undefined };
   const peers = new Certificates(files, logger);
-  const leftSeconds = (): number => {
+  const remainingSeconds = (): number => {
     const page = formatMetrics([(out) => writeCertificateMetrics({ clients: null, peers }, out)]);
     const [, expires = ''] = /^polder_certificate_expires_seconds\{port="peers"\} (\d+)$/m.exec(page) ?? [];
     return Number(expires) - Date.now() / 1_000;
   };
-  expect(leftSeconds()).toBeLessThan(0);
+  expect(remainingSeconds()).toBeLessThan(0);
   const next = await authority.issue('next');
   copyFileSync(next.certFile, files.certFile);
   copyFileSync(next.keyFile, files.keyFile);
-  expect(leftSeconds()).toBeGreaterThan(0);
+  expect(remainingSeconds()).toBeGreaterThan(0);
   expect(formatMetrics([(out) => writeCertificateMetrics({ clients: null, peers: null }, out)]).trim()).toBe('');
 });

@@ -40,7 +40,7 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
     (value) => typeof value === 'string' && parseDuration(value) >= 100,
     'a duration such as 1m, at least 100ms',
   ),
-  // `readAuthToken` checks it.
+  // Validated by `readAuthToken`.
   authToken: TEXT,
   authTokenTtl: positive('a number of seconds'),
   maxConcurrentStreams: kind(
@@ -54,9 +54,9 @@ export const MEMBER_OPTIONS: KindsOf<Omit<MemberOptions, keyof (EmbeddedOptions 
     `a number of bytes up to ${HIGHEST_LIMITS.requestBytes}`,
   ),
   autoCompactionMode: oneOf('periodic', 'revision'),
-  // `checkAutoCompaction` checks it.
+  // Validated by `checkAutoCompaction`.
   autoCompactionRetention: ANYTHING,
-  // `checkRegistersSettings` checks them.
+  // Validated by `checkRegistersSettings`.
   registers: ANYTHING,
 };
 

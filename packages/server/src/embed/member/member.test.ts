@@ -16,7 +16,7 @@ import { LmdbStorage, type LmdbStorageOptions } from '../../storage/lmdb-storage
 import { startReplicated } from '../state-machine/replicated.ts';
 import { type Member, startMember } from './member.ts';
 
-const QUICK = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
+const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 30_000_000 };
 
 let directory = '';
 let running: Member[] = [];
@@ -34,7 +34,7 @@ afterEach(async () => {
 });
 
 async function start(members: MemberAddresses[], name: string, environment?: MemberEnvironment): Promise<Member> {
-  const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: QUICK };
+  const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: FAST_TIMING };
   const member = await startMember({ ...config, dataDirectory: join(directory, name) }, environment);
   running.push(member);
   return member;
@@ -63,13 +63,13 @@ async function put(client: GrpcClient, key: string, value: string): Promise<void
 
 async function get(client: GrpcClient, key: string): Promise<string | undefined> {
   const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), key: utf8(key) }).finish();
-  const answer = await client.call('/etcdserverpb.KV/Range', request, { timeoutMs: 40_000 });
-  const [found] = RangeResponse.decode(answer).kvs;
+  const response = await client.call('/etcdserverpb.KV/Range', request, { timeoutMs: 40_000 });
+  const [found] = RangeResponse.decode(response).kvs;
   return found === undefined ? undefined : Buffer.from(found.value).toString();
 }
 
 /** A file system whose fdatasync can be delayed. */
-function gated(): { fileSystem: FileSystem; hold: () => Promise<() => void> } {
+function createGatedFileSystem(): { fileSystem: FileSystem; hold: () => Promise<() => void> } {
   let onSync: ((release: () => void) => void) | null = null;
   const fileSystem: FileSystem = {
     ...realFileSystem,
@@ -79,9 +79,9 @@ function gated(): { fileSystem: FileSystem; hold: () => Promise<() => void> } {
         write: (...write) => file.write(...write),
         read: (...read) => file.read(...read),
         datasync: async () => {
-          const heard = onSync;
+          const listener = onSync;
           onSync = null;
-          if (heard !== null) await new Promise<void>((resolve) => heard(resolve));
+          if (listener !== null) await new Promise<void>((resolve) => listener(resolve));
           await file.datasync();
         },
         sync: () => file.sync(),
@@ -99,25 +99,25 @@ function gated(): { fileSystem: FileSystem; hold: () => Promise<() => void> } {
 }
 
 describe('a member', () => {
-  it('confirms no write before its fdatasync has finished (R2, R28)', async () => {
-    const { fileSystem, hold } = gated();
+  it('acknowledges no write before its fdatasync has finished (R2, R28)', async () => {
+    const { fileSystem, hold } = createGatedFileSystem();
     const member = await start(await loopbackMembers(1), 'm1', { fileSystem });
     const client = await connect(member);
     await put(client, 'before', '1');
     const held = hold();
-    let answered = false;
+    let isAcknowledged = false;
     const write = put(client, 'key', 'value').then(() => {
-      answered = true;
+      isAcknowledged = true;
     });
     const release = await held;
-    for (let turn = 0; turn < 200; turn++) await new Promise((resolve) => setImmediate(resolve));
-    expect(answered).toBe(false);
+    for (let tick = 0; tick < 200; tick++) await new Promise((resolve) => setImmediate(resolve));
+    expect(isAcknowledged).toBe(false);
     release();
     await write;
     expect(await get(client, 'key')).toBe('value');
   });
 
-  it('keeps all confirmed writes over a restart', async () => {
+  it('keeps all acknowledged writes across a restart', async () => {
     const members = await loopbackMembers(1);
     const first = await start(members, 'm1');
     await put(await connect(first), 'key', 'value');
@@ -131,11 +131,11 @@ describe('a member', () => {
     if (one === undefined || two === undefined || three === undefined) throw new Error('three members were started');
     const client = await connect(one);
     await put(client, 'key', 'value');
-    // Each member must have taken part before one may be missing.
+    // Each member must have joined before one of them may stop.
     for (const other of [two, three]) expect(await get(await connect(other), 'key')).toBe('value');
     await stop(three);
     await rm(join(directory, 'm3'), { recursive: true });
-    // The member may learn this before it has started.
+    // The member may detect the replacement before its start completes.
     const why = await start(members, 'm3').then(
       (wiped) => wiped.stopped,
       (error: unknown) => error,
@@ -169,12 +169,12 @@ describe('a member', () => {
   it('leaves no lock and no timer behind if it cannot start', async () => {
     const members = await loopbackMembers(1);
     await start(members, 'm1');
-    const [made, cleared] = [vi.spyOn(globalThis, 'setInterval'), vi.spyOn(globalThis, 'clearInterval')];
-    const left = () => made.mock.results.filter(({ value }) => !cleared.mock.calls.some(([timer]) => timer === value));
+    const [created, cleared] = [vi.spyOn(globalThis, 'setInterval'), vi.spyOn(globalThis, 'clearInterval')];
+    const leakedTimers = () => created.mock.results.filter(({ value }) => !cleared.mock.calls.some(([timer]) => timer === value));
     await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'DirectoryLocked' });
-    expect(made).toHaveBeenCalled();
-    expect(left()).toEqual([]);
-    const unmade = startMember(
+    expect(created).toHaveBeenCalled();
+    expect(leakedTimers()).toEqual([]);
+    const failedStart = startMember(
       { dataDirectory: join(directory, 'unmade') },
       {
         createStorage: () => {
@@ -182,8 +182,8 @@ describe('a member', () => {
         },
       },
     );
-    await expect(unmade).rejects.toThrow('as the test asked');
-    expect(left()).toEqual([]);
+    await expect(failedStart).rejects.toThrow('as the test asked');
+    expect(leakedTimers()).toEqual([]);
     vi.restoreAllMocks();
     await (await startMember({ dataDirectory: join(directory, 'unmade') })).close();
   });
@@ -213,8 +213,8 @@ describe('a member', () => {
   });
 });
 
-describe('a member that listens on another address than it announces, as behind NAT', () => {
-  it('is reached by members and clients at the announced one', async () => {
+describe('a member whose listen address differs from its advertised one, as behind NAT', () => {
+  it('is reached by members and clients at the advertised address', async () => {
     const inside = await Promise.all(Array.from({ length: 4 }, () => freePort()));
     const members = await loopbackMembers(2);
     const outside = members.flatMap(({ peerPort, clientPort }) => [peerPort, clientPort]);
@@ -244,7 +244,7 @@ describe('a member that listens on another address than it announces, as behind 
     for (const forwarder of forwarders) forwarder.close();
   });
 
-  it('is refused if the scheme does not say whether the port uses TLS', async () => {
+  it('is rejected if the URL scheme does not match the port’s TLS setting', async () => {
     const [member] = await loopbackMembers(1);
     const listenClientUrls = ['https://0.0.0.0:2379'];
     await expect(
@@ -259,7 +259,7 @@ describe('a member that listens on another address than it announces, as behind 
 describe('certificates for clients', () => {
   const clientTls = { certFile: 'none.pem', keyFile: 'none.key' };
 
-  it('are refused by a member that opens no port for them', async () => {
+  it('are rejected by a member without a client port', async () => {
     await expect(startMember({ clientTls })).rejects.toMatchObject({
       code: 'InvalidOptions',
       message: expect.stringContaining('member m1 has none'),

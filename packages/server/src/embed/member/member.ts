@@ -131,7 +131,7 @@ export const PBFT_QUOTA_BYTES = 32 * 1024 * 1024;
 /** A member of a replicated store. Created by `startMember`. */
 export class Member extends StoreClient {
   readonly #host: KvHost;
-  /** URL for etcd's clients and browsers; null: the member serves only its own process. */
+  /** URL for etcd's clients and browsers, or null if the member serves only its own process. */
   readonly clientUrl: string | null;
   /** A separate keyspace without a leader, in which each request chooses its consistency (docs/REGISTERS.md). */
   readonly registers: RegistersClient;
@@ -234,7 +234,7 @@ async function startOnce(options: MemberOptions, environment: MemberEnvironment)
       listenClientUrls: options.listenClientUrls,
       healthUrls: options.listenMetricsUrls ?? [],
       watchProgressMs: Math.round(parseDuration(options.watchProgressNotifyInterval ?? '')) || undefined,
-      pages: corsRulesOf(options),
+      pages: toCorsRules(options),
     });
     await finishStart(host, clientUrl, environment.signal);
     return new Member(host, store, leases, registers, clientUrl);
@@ -279,8 +279,8 @@ async function startRegisters(
   { fileSystem }: MemberEnvironment,
 ): Promise<RegistersService> {
   const first = firstMembers(host);
-  const watched = fileSystem === undefined ? {} : { fileSystem };
-  const service = await RegistersService.start(host, { ...registers, ...watched, first, isFull: () => space.isFull });
+  const fileSystemOption = fileSystem === undefined ? {} : { fileSystem };
+  const service = await RegistersService.start(host, { ...registers, ...fileSystemOption, first, isFull: () => space.isFull });
   host.changes.guardWith((next) => service.whyRemovalMustWait(next));
   host.replacement.watchRegisters(() => service.failure);
   return service;
@@ -316,7 +316,7 @@ function createSpaceMonitor(
     onDisk: (isShort) => {
       if (!isShort) return logger.info('the disk has free space again');
       logger.warn('the disk is nearly full; this member rejects writes until there is free space');
-      // Another member may have space, and all members must write what a leader accepts.
+      // Hand over leadership: another member may have space, and all members must write whatever a leader accepts.
       if (host.status().role === 'leader') host.transferLeadership().catch(() => undefined);
     },
     ...given,
@@ -340,13 +340,13 @@ function createStateMachine(
   return { machine: durable, durable, revision, usage: () => store.usage(), close: () => store.close() };
 }
 
-function corsRulesOf({ cors, hostWhitelist }: MemberOptions): CorsRules {
+function toCorsRules({ cors, hostWhitelist }: MemberOptions): CorsRules {
   const origins = new Set(cors?.map((origin) => parseOrigin(origin) ?? origin));
   return { origins, hosts: hostWhitelist && new Set(hostWhitelist) };
 }
 
-/** What the client port serves. */
-interface Served {
+/** The services and settings of the client port. */
+interface ClientPortConfig {
   readonly store: MemberStore;
   readonly leases: LeaseKeeper;
   readonly registers: RegistersClient;
@@ -376,7 +376,7 @@ async function listen(
     watchProgressMs,
     pages,
     ...served
-  }: Served,
+  }: ClientPortConfig,
 ): Promise<string | null> {
   const { self, logger, certificates } = host.options;
   if (breakable && (host.tcp === null || self.clientPort === undefined)) {
@@ -390,7 +390,7 @@ async function listen(
     );
   }
   const address = clientHost(self);
-  const on = listenOn('listenClientUrls', listenClientUrls, certificates.clients) ?? {
+  const bindAddress = listenOn('listenClientUrls', listenClientUrls, certificates.clients) ?? {
     host: address,
     port: self.clientPort,
   };
@@ -399,8 +399,8 @@ async function listen(
   const services: MemberServices = { ...served, membership: host.changes, faults };
   const listener = await startClientListener({
     ...services,
-    host: on.host,
-    port: on.port,
+    host: bindAddress.host,
+    port: bindAddress.port,
     access: new Access(host, services, tokens, webTokens),
     certificates: certificates.clients,
     healthUrls,

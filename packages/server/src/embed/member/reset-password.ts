@@ -34,7 +34,7 @@ export async function resetPassword(
   if (added.type === 'error') {
     if (added.code !== 'userExists') throw toGrpcError(added.code);
     const found = await execute(member, { do: 'getUser', user }, signal);
-    if (found.type === 'names' && found.hasPassword === false) throw hasNoPassword(user);
+    if (found.type === 'names' && found.hasPassword === false) throw noPasswordError(user);
     await execute(member, { do: 'changePassword', user, password: hash }, signal);
   }
   await execute(member, { do: 'grantRole', user, role: ROOT }, signal);
@@ -67,8 +67,8 @@ function toGrpcError(code: KvErrorCode): GrpcError {
   return new GrpcError(grpc, text);
 }
 
-/** As in etcd, such a user logs in only by certificate, and the store ignores a new password. */
-function hasNoPassword(user: string): OperationError {
+/** As in etcd, a user without a password logs in only by certificate, and the store ignores a new password. */
+function noPasswordError(user: string): OperationError {
   const message = `The user "${user}" was created without a password and cannot get one, so nothing was changed. Name a new user (--user), who gets the role root.`;
   return new OperationError('InvalidRequest', 'notApplied', message);
 }

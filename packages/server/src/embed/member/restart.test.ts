@@ -1,4 +1,4 @@
-/** What callers see right after a member's restart, whichever way they ask it. */
+/** Tests what callers see right after a member's restart, through each API. */
 import { join } from 'node:path';
 import { text, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -10,9 +10,9 @@ import { Client } from '../../testing/client.ts';
 import { NAMES, optionsOf } from '../../testing/pbft.test-support.ts';
 import { type Member, type MemberOptions, startMember } from './member.ts';
 
-const QUICK = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
-/** Never looks for a leader itself, so a test decides when the member has one. */
-const PATIENT = { ...QUICK, electionTimeoutUs: 600_000_000 };
+const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000, proposalTimeoutUs: 30_000_000 };
+/** Timing with which a member never starts an election, so the test decides when it gets a leader. */
+const NO_ELECTIONS = { ...FAST_TIMING, electionTimeoutUs: 600_000_000 };
 
 let directory = '';
 let network: LocalNetwork;
@@ -32,7 +32,7 @@ afterEach(async () => {
 
 async function start(options: Partial<MemberOptions> & { readonly name: string }): Promise<Member> {
   const member = await startMember({
-    timing: QUICK,
+    timing: FAST_TIMING,
     dataDirectory: join(directory, options.name),
     ...options,
   } as MemberOptions);
@@ -40,7 +40,7 @@ async function start(options: Partial<MemberOptions> & { readonly name: string }
   return member;
 }
 
-async function clientOf(member: Member): Promise<Client> {
+async function connect(member: Member): Promise<Client> {
   const client = await Client.of(member);
   clients.push(client);
   return client;
@@ -57,9 +57,9 @@ describe.each([
   { consensus: 'raft', storage: 'memory' },
   { consensus: 'paxos', storage: 'lmdb' },
 ] as const)('a member of a cluster with $consensus and its storage in $storage', (kind) => {
-  it('answers nobody from the state in which it stopped, once there is a newer one', async () => {
+  it('serves nobody from its stale state once a newer one exists', async () => {
     const members = await threeMembers();
-    const startC = () => start({ name: 'c', members, network, timing: PATIENT, ...kind });
+    const startC = () => start({ name: 'c', members, network, timing: NO_ELECTIONS, ...kind });
     const others = ['a', 'b'].map((name) => start({ name, members, network, ...kind }));
     const [c, a] = await Promise.all([startC(), ...others]);
     await a?.put('job', 'old');
@@ -69,10 +69,10 @@ describe.each([
 
     network.cut('c');
     const again = await startC();
-    const client = await clientOf(again);
+    const client = await connect(again);
     const watched = client.watch('job');
     const created = watched.next();
-    const answers = Promise.all([
+    const responses = Promise.all([
       again.get('job', { local: true }).then((found) => text(found?.value ?? utf8(''))),
       client.get('job', { serializable: true }).then(String),
       client.http('/v3/kv/range', { key: 'am9i', serializable: true }).then(([, json]) => json),
@@ -85,7 +85,7 @@ describe.each([
     network.heal('c');
 
     const revision = a?.status().revision;
-    expect(await answers).toEqual([
+    expect(await responses).toEqual([
       'new',
       'new',
       expect.stringContaining(Buffer.from('new').toString('base64')),
@@ -96,12 +96,12 @@ describe.each([
     expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'done', revision });
     expect((await created).value).toMatchObject({ created: true, events: [] });
     await a?.put('job', 'newest');
-    const { value: news } = await watched.next();
-    expect(news).toMatchObject({ events: [{ kv: { value: utf8('newest') } }] });
+    const { value: update } = await watched.next();
+    expect(update).toMatchObject({ events: [{ kv: { value: utf8('newest') } }] });
     await watched.return(undefined);
   });
 
-  it('answers weak reads from its own state if it finds no leader', async () => {
+  it('serves weak reads from its own state if it finds no leader', async () => {
     const members = await threeMembers();
     const startC = () => start({ name: 'c', members, network, ...kind });
     const [c, a] = await Promise.all([
@@ -114,14 +114,14 @@ describe.each([
     await Promise.all(running.splice(0).map((member) => member.close({ handOver: false })));
 
     const alone = await startC();
-    const client = await clientOf(alone);
+    const client = await connect(alone);
     expect(text((await alone.get('job', { local: true }))?.value ?? utf8(''))).toBe('two');
     expect(await client.get('job', { serializable: true })).toEqual(['two']);
     expect(JSON.parse((await client.http('/polder/status'))[1])).toMatchObject({ catchUp: 'alone', leader: null });
     await expect(alone.get('job', { timeoutMs: 100 })).rejects.toThrow();
   });
 
-  it('tells a watch that began without a leader only what changes once it has one', async () => {
+  it('sends a watch that started without a leader only the changes after a leader is found', async () => {
     const members = await threeMembers();
     const [c, a, b] = await Promise.all(['c', 'a', 'b'].map((name) => start({ name, members, network, ...kind })));
     await b?.put('job', 'seen');
@@ -141,7 +141,7 @@ describe.each([
   });
 });
 
-it('a member with PBFT answers no weak read from the state in which it stopped', async () => {
+it('a member with PBFT serves no weak read from its stale state', async () => {
   const start = async (name: string): Promise<Member> => {
     const dataDirectory = join(directory, name);
     const member = await startMember({ ...optionsOf(name), network, dataDirectory });
@@ -156,7 +156,7 @@ it('a member with PBFT answers no weak read from the state in which it stopped',
   expect(text((await again.get('job', { local: true }))?.value ?? utf8(''))).toBe('new');
 });
 
-it('a member that waits to be added does not say that a key does not exist', async () => {
+it('a member that waits to be added does not report keys as missing', async () => {
   const only = [{ name: 'a', id: 1 }];
   const a = await start({ name: 'a', members: only, network });
   await a.put('job', 'here');
@@ -186,10 +186,10 @@ class List {
   }
 }
 
-describe.each([1, 3])('a program that starts all %i members again', (count) => {
+describe.each([1, 3])('a program that restarts all %i members', (count) => {
   const members = ['a', 'b', 'c'].slice(0, count).map((name, at) => ({ name, id: at + 1 }));
 
-  it('finds all keys at once, and watches only what changes from then on', async () => {
+  it('sees all keys immediately, and watches only later changes', async () => {
     const startAll = () => Promise.all(members.map(({ name }) => start({ name, members, network })));
     const before = await startAll();
     for (const member of before) await member.put('job', member.name);
@@ -204,9 +204,9 @@ describe.each([1, 3])('a program that starts all %i members again', (count) => {
     }
   });
 
-  it('finds the whole state of its own machine at once', async () => {
+  it('sees the whole state of its state machine immediately', async () => {
     const startAll = async (): Promise<Replicated<string, number, readonly string[]>[]> => {
-      const machine = { stateMachine: () => new List(), network, timing: QUICK, members };
+      const machine = { stateMachine: () => new List(), network, timing: FAST_TIMING, members };
       const all = await Promise.all(
         members.map(({ name }) => startReplicated({ ...machine, name, dataDirectory: join(directory, name) })),
       );

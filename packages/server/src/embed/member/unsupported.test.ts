@@ -30,7 +30,7 @@ test('a directory whose log relies on LMDB does not start in memory, and keeps i
   const sizes = { snapshotEntries: 2, trailingEntries: 0, segmentBytes: 100, checkpoints: { checkpointUs: 0 } };
   const first = await startMember({ dataDirectory }, { sizes });
   let keys = 0;
-  // The first segment is removed once the log names the store.
+  // The first segment is removed once the log refers to the LMDB store.
   do await first.put(`k${keys++}`, '');
   while (existsSync(join(dataDirectory, 'log-1.wal')));
   await first.close();

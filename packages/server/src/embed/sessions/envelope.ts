@@ -6,7 +6,10 @@ export type Envelope =
   | { readonly type: 'once'; readonly session: number; readonly sequence: number; readonly command: Uint8Array }
   /** Opens a session, whose id is this entry's index. */
   | { readonly type: 'open' }
-  /** `settled` is the last command whose outcome the holder knows. Without it, the session ends whoever holds it. */
+  /**
+   * `settled` is the last sequence number whose outcome the holder knows. If it is omitted, the session ends regardless
+   * of who holds it.
+   */
   | { readonly type: 'end'; readonly session: number; readonly settled?: number };
 
 const TYPES = ['plain', 'once', 'open', 'end'] as const;

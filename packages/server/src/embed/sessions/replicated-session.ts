@@ -34,14 +34,14 @@ export async function openSession(propose: Propose, options: CallOptions): Promi
 /** Executes one command at a time, each exactly once. Retries are deduplicated, whichever member receives them. */
 export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   readonly #propose: Propose;
-  readonly #translation: CommandCodec<Command, Result>;
+  readonly #codec: CommandCodec<Command, Result>;
   readonly #sequence: Sequence;
 
-  /** `opened` is true for a new session, and false for one that is resumed from another holder. */
-  constructor(propose: Propose, translation: CommandCodec<Command, Result>, token: SessionToken, opened: boolean) {
+  /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
+  constructor(propose: Propose, codec: CommandCodec<Command, Result>, token: SessionToken, isNew: boolean) {
     this.#propose = propose;
-    this.#translation = translation;
-    this.#sequence = new Sequence(token, opened);
+    this.#codec = codec;
+    this.#sequence = new Sequence(token, isNew);
   }
 
   get #id(): number {
@@ -60,12 +60,12 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
    */
   async propose(command: Command, options?: SessionOptions): Promise<Result> {
     // Encode the command now, because its caller may change it while it waits for earlier ones.
-    const bytes = unwrapPlain(this.#translation.encode(command));
-    return this.#sequence.run(async (sequence, each, claim) => {
+    const bytes = unwrapPlain(this.#codec.encode(command));
+    return this.#sequence.run(async (sequence, each, accepted) => {
       const once: Envelope = { type: 'once', session: this.#id, sequence, command: bytes };
       const { value } = await this.#propose(once, each);
-      if ('repeats' in value && !isMine(value.repeats, claim)) throw sequenceReusedError();
-      return this.#translation.decode(resultOf(value));
+      if ('repeats' in value && !isAcceptedDuplicate(value.repeats, accepted)) throw sequenceReusedError();
+      return this.#codec.decode(unwrapResult(value));
     }, options);
   }
 
@@ -88,11 +88,11 @@ export class ReplicatedSession<Command, Result> implements AsyncDisposable {
   }
 }
 
-function isMine(by: 'this process' | 'another' | undefined, claim: AcceptedDuplicates): boolean {
-  return by === undefined || claim === 'any' || (claim === 'own' && by === 'this process');
+function isAcceptedDuplicate(by: 'this process' | 'another' | undefined, accepted: AcceptedDuplicates): boolean {
+  return by === undefined || accepted === 'any' || (accepted === 'own' && by === 'this process');
 }
 
-function resultOf(applied: Applied): Uint8Array {
+function unwrapResult(applied: Applied): Uint8Array {
   switch (applied.type) {
     case 'result':
       return applied.result;

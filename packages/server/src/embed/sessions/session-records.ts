@@ -4,15 +4,15 @@
  */
 import type { ByteReader, ByteWriter, Entry } from '@polder/core';
 
-/** Identifies a process by its member and its incarnation. */
+/** Identifies a process by its member id and its incarnation. */
 export type Origin = Pick<NonNullable<Entry['origin']>, 'member' | 'boot'>;
 
 /** Above this count, the least recently used session is evicted. Recency is by log order. */
 export const MAX_SESSIONS = 4096;
 /** Larger results are not cached. A retry then learns only that the command was executed. */
-export const MAX_KEPT_RESULT_BYTES = 64 * 1024;
+export const MAX_CACHED_RESULT_BYTES = 64 * 1024;
 /** Above this total, the results of the least recently used sessions are dropped. */
-const MAX_KEPT_BYTES = 32 * 1024 * 1024;
+const MAX_CACHED_BYTES = 32 * 1024 * 1024;
 
 interface SessionRecord {
   readonly sequence: number;
@@ -24,7 +24,7 @@ interface SessionRecord {
   readonly by: Origin | null;
   /**
    * Whether `by` is part of the replicated state, and so the same on all members. That is true for commands executed
-   * after the cluster agreed on a rules version.
+   * after the cluster agreed on a state-machine version.
    */
   readonly isByState: boolean;
 }
@@ -45,7 +45,7 @@ export type DedupVerdict =
 export class SessionRecords {
   /** Sessions in the order of their last use, oldest first. */
   #records = new Map<number, SessionRecord>();
-  #keptBytes = 0;
+  #cachedBytes = 0;
 
   open(id: number): void {
     this.#records.set(id, { sequence: 0, checksum: 0, result: null, by: null, isByState: false });
@@ -54,7 +54,7 @@ export class SessionRecords {
   }
 
   end(id: number): void {
-    this.#keptBytes -= this.#records.get(id)?.result?.length ?? 0;
+    this.#cachedBytes -= this.#records.get(id)?.result?.length ?? 0;
     this.#records.delete(id);
   }
 
@@ -79,18 +79,20 @@ export class SessionRecords {
 
   keep(id: number, done: Pick<SessionRecord, 'sequence' | 'checksum' | 'by' | 'isByState'>, result: Uint8Array): void {
     this.end(id);
-    const kept = result.length <= MAX_KEPT_RESULT_BYTES ? result : null;
-    this.#records.set(id, { ...done, result: kept });
-    this.#keptBytes += kept?.length ?? 0;
+    const cached = result.length <= MAX_CACHED_RESULT_BYTES ? result : null;
+    this.#records.set(id, { ...done, result: cached });
+    this.#cachedBytes += cached?.length ?? 0;
     for (const [oldest, record] of this.#records) {
-      if (this.#keptBytes <= MAX_KEPT_BYTES) break;
+      if (this.#cachedBytes <= MAX_CACHED_BYTES) break;
       if (record.result === null) continue;
-      this.#keptBytes -= record.result.length;
+      this.#cachedBytes -= record.result.length;
       this.#records.set(oldest, { ...record, result: null });
     }
   }
 
-  /** `withHolders` is true once the cluster has agreed on a rules version, which adds the holders to the state. */
+  /**
+   * `withHolders` is true once the cluster has agreed on a state-machine version, which adds the holders to the state.
+   */
   save(writer: ByteWriter, withHolders: boolean): void {
     writer.varint(this.#records.size);
     for (const [id, { sequence, checksum, result, by, isByState }] of this.#records) {
@@ -114,7 +116,7 @@ export class SessionRecords {
       records.set(id, { sequence, checksum, result, by, isByState: by !== null });
     }
     this.#records = records;
-    this.#keptBytes = [...records.values()].reduce((sum, { result }) => sum + (result?.length ?? 0), 0);
+    this.#cachedBytes = [...records.values()].reduce((sum, { result }) => sum + (result?.length ?? 0), 0);
   }
 }
 

@@ -55,9 +55,9 @@ const OPTIONS = fields<RestoreReplicatedOptions>(
 export async function writeBackup(snapshot: Sealer, path: string): Promise<void> {
   const backup = new Backup(snapshot);
   // Concurrent backups to one path must not share a temporary file.
-  const draft = `${path}.${randomBytes(4).toString('hex')}.part`;
+  const tempPath = `${path}.${randomBytes(4).toString('hex')}.part`;
   try {
-    const file = await open(draft, 'wx', 0o600);
+    const file = await open(tempPath, 'wx', 0o600);
     try {
       while (!snapshot.prepare()) await yieldToEventLoop();
       while (!backup.isWhole) await file.writeFile(await backup.read());
@@ -65,11 +65,11 @@ export async function writeBackup(snapshot: Sealer, path: string): Promise<void>
     } finally {
       await file.close();
     }
-    await rename(draft, path);
+    await rename(tempPath, path);
     await syncDirectory(dirname(path));
   } finally {
     backup.close();
-    await rm(draft, { force: true });
+    await rm(tempPath, { force: true });
   }
 }
 
@@ -86,32 +86,32 @@ export async function restoreReplicated(options: RestoreReplicatedOptions): Prom
     owner,
     () => checksumOfBackup(file),
     async (directory, term) => {
-      const named = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStore(term);
-      const path = join(directory, named);
+      const stateFile = stateMachine === undefined ? snapshotFile(FIRST_INDEX) : firstStore(term);
+      const path = join(directory, stateFile);
       if (stateMachine === undefined) await restoreInMemory(file, path, term);
       else await restoreOnDisk(stateMachine(), file, path, term);
-      return named;
+      return stateFile;
     },
   );
 }
 
 /**
- * Creates a member's data directory. `sum` returns a checksum of the source. `fill` writes the state and returns its
- * file name; if it fails, everything is removed again. Throws `NotEmpty` and the errors of `FileDisk.open`.
+ * Creates a member's data directory. `computeChecksum` returns a checksum of the source. `fill` writes the state and
+ * returns its file name; if it fails, everything is removed again. Throws `NotEmpty` and the errors of `FileDisk.open`.
  */
 export async function createDataDirectory(
   path: string,
   owner: Owner,
-  sum: () => Promise<number>,
+  computeChecksum: () => Promise<number>,
   fill: (directory: string, term: number) => Promise<string>,
 ): Promise<void> {
   const isNew = !existsSync(path);
-  // ext4 creates that directory on each new disk.
+  // Ignore lost+found, which ext4 creates on each new disk.
   const contents = async () => (await readdir(path).catch(() => [])).filter((name) => name !== 'lost+found');
   if ((await contents()).length > 0) {
     throw new PolderError('NotEmpty', `${path} is not empty. Nothing was changed. Choose a new directory.`);
   }
-  const term = firstTerm(await sum());
+  const term = firstTerm(await computeChecksum());
   const disk = await FileDisk.open(path, owner);
   try {
     const file = await fill(disk.directory, term);
@@ -143,15 +143,15 @@ async function restoreInMemory(file: string, path: string, term: number): Promis
       snapshot = new StateSnapshot(FIRST_INDEX, writer.finish(), encoding);
     },
   });
-  const opener = new SnapshotDecoder(stage);
-  for await (const piece of readBackup(file)) opener.write(piece);
-  opener.end();
+  const decoder = new SnapshotDecoder(stage);
+  for await (const piece of readBackup(file)) decoder.write(piece);
+  decoder.end();
   stage.install();
   if (snapshot === null) throw new PolderError('MalformedBytes', 'The backup has no state. Use another backup.');
-  const sealer = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
+  const encoder = new SnapshotEncoder({ index: FIRST_INDEX, term }, snapshot);
   const target = await open(path, 'wx', 0o600);
   try {
-    for (let piece = sealer.read(PIECE_BYTES); piece.length > 0; piece = sealer.read(PIECE_BYTES)) {
+    for (let piece = encoder.read(PIECE_BYTES); piece.length > 0; piece = encoder.read(PIECE_BYTES)) {
       await target.writeFile(piece);
     }
     await target.sync();
@@ -170,13 +170,13 @@ async function restoreOnDisk(
   const copy = new CopyReceiver();
   const restored = machine.restore(directory, copy);
   restored.catch(() => copy.drop());
-  const opener = new SnapshotDecoder(copy);
+  const decoder = new SnapshotDecoder(copy);
   for await (const piece of readBackup(file)) {
-    opener.write(piece);
+    decoder.write(piece);
     // List `restored` first: after it fails both promises are settled, and the race must report the failure.
     await Promise.race([restored, copy.whenDrained()]);
   }
-  opener.end();
+  decoder.end();
   copy.end();
   await restored;
   try {
@@ -200,7 +200,7 @@ export function firstRecord(term: number, version?: number): Uint8Array {
 /** Returns an execution without members, proposals or sessions. `version` is the one that the old cluster agreed on. */
 function newExecution(version?: number): Execution<unknown> {
   const execution = new Execution<unknown>({ run: () => null, results: jsonCodec(), version: Number.MAX_SAFE_INTEGER });
-  const nothing = { configuration: new Uint8Array(0), proposals: new SessionTable(), sessions: new SessionRecords() };
-  execution.adopt({ ...nothing, version: version ?? execution.rules.agreed, appliedIndex: FIRST_INDEX });
+  const empty = { configuration: new Uint8Array(0), proposals: new SessionTable(), sessions: new SessionRecords() };
+  execution.adopt({ ...empty, version: version ?? execution.rules.agreed, appliedIndex: FIRST_INDEX });
   return execution;
 }

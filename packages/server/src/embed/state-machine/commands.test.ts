@@ -1,7 +1,7 @@
-/** What a replicated state machine accepts as a command, and what its sessions and codecs remember. */
+/** Tests which commands a replicated state machine accepts, and its sessions and codecs. */
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { MAX_KEPT_RESULT_BYTES } from '../sessions/session-records.ts';
+import { MAX_CACHED_RESULT_BYTES } from '../sessions/session-records.ts';
 import { startReplicated } from './replicated.ts';
 
 /** Returns each command as its result. */
@@ -40,7 +40,7 @@ describe('a command', () => {
 
   test('that waits for capacity is applied as it was when propose was called', async () => {
     const member = await startEcho();
-    // As many as a member keeps pending.
+    // Fill the member's limit of pending proposals.
     const backlog = Promise.allSettled(Array.from({ length: 8_192 }, () => member.propose([])));
     const command = ['original'];
     const rejected = member.propose(command).catch((error: unknown) => error);
@@ -52,7 +52,7 @@ describe('a command', () => {
   });
 });
 
-test('a state with a codec of its own is restored from a snapshot', async () => {
+test('a state with a custom codec is restored from a snapshot', async () => {
   const dataDirectory = temporaryDirectory();
   let applied = 0;
   const stateMachine = () => {
@@ -82,17 +82,17 @@ test('a state with a codec of its own is restored from a snapshot', async () => 
   expect([await second.read((sum) => sum), applied]).toEqual([2n ** 53n + 1n, 3]);
 });
 
-describe('a session that continues from an old token', () => {
-  test('learns that its command was applied, if the result was too long to keep', async () => {
+describe('a session resumed from an old token', () => {
+  test('learns that its command was applied, if the result was too large to cache', async () => {
     const member = await startEcho();
     const session = await member.session();
     const { token } = session;
-    const command = ['x'.repeat(MAX_KEPT_RESULT_BYTES)];
+    const command = ['x'.repeat(MAX_CACHED_RESULT_BYTES)];
     await session.propose(command);
     await expect((await member.session(token)).propose(command)).rejects.toMatchObject({ code: 'ResultNotKept' });
   });
 
-  test('cannot tell the outcome once later commands were applied', async () => {
+  test('gets an unknown outcome once later commands were applied', async () => {
     const member = await startEcho();
     const session = await member.session();
     const { token } = session;

@@ -19,7 +19,7 @@ export interface CommandRules<Command> {
 
 /** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
 export function encodeCommand<Command>(command: Command, { codec, check, isRead }: CommandRules<Command>): Uint8Array {
-  const envelope = codec === undefined ? encodePlain(jsonOf(command, isRead)) : encodeAndVerify(command, codec);
+  const envelope = codec === undefined ? encodePlain(encodeJsonCommand(command, isRead)) : encodeAndVerify(command, codec);
   const { length } = unwrapPlain(envelope);
   if (length > MAX_COMMAND_BYTES) {
     const message = `The command has ${length} bytes, but the maximum is ${MAX_COMMAND_BYTES}. Split it into smaller commands.`;
@@ -31,15 +31,15 @@ export function encodeCommand<Command>(command: Command, { codec, check, isRead 
 }
 
 function runCheck<Command>(command: Command, check: (command: Command) => unknown): void {
-  let answer: unknown;
+  let returned: unknown;
   try {
-    answer = check(command);
+    returned = check(command);
   } catch (cause) {
-    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${messageOf(cause)}`, {
+    throw new OperationError('CommandRefused', 'notApplied', `The command was rejected: ${errorMessage(cause)}`, {
       cause,
     });
   }
-  if (answer === undefined) return;
+  if (returned === undefined) return;
   const message = '`check` must throw to reject a command, and return undefined to accept it. Nothing was changed.';
   throw new OperationError('CommandRefused', 'notApplied', message);
 }
@@ -54,20 +54,20 @@ function encodeAndVerify<Command>(command: Command, codec: ValueCodec<Command>):
     codec.decode(new Uint8Array(unwrapPlain(envelope)));
     return envelope;
   } catch (cause) {
-    throw invalid(`the codec failed to encode and decode it: ${messageOf(cause)}`, cause);
+    throw invalidCommandError(`the codec failed to encode and decode it: ${errorMessage(cause)}`, cause);
   }
 }
 
-function jsonOf(command: unknown, isRead: boolean): Uint8Array {
+function encodeJsonCommand(command: unknown, isRead: boolean): Uint8Array {
   if (command === undefined && !isRead) return new Uint8Array(0);
   let json: string;
   try {
     json = JSON.stringify(command);
   } catch (cause) {
-    throw invalid(messageOf(cause), cause);
+    throw invalidCommandError(errorMessage(cause), cause);
   }
-  const lost = findJsonLoss(command, 'it');
-  if (lost !== null) throw invalid(lost);
+  const loss = findJsonLoss(command, 'it');
+  if (loss !== null) throw invalidCommandError(loss);
   return utf8(json);
 }
 
@@ -81,26 +81,26 @@ function findJsonLoss(value: unknown, name: string): string | null {
   if (typeof value !== 'object') return `${name} is ${value === undefined ? 'undefined' : `a ${typeof value}`}`;
   if (Array.isArray(value)) {
     for (let at = 0; at < value.length; at++) {
-      const lost = findJsonLoss(value[at], `${name}[${at}]`);
-      if (lost !== null) return lost;
+      const loss = findJsonLoss(value[at], `${name}[${at}]`);
+      if (loss !== null) return loss;
     }
     return null;
   }
-  const sort = Object.prototype.toString.call(value).slice('[object '.length, -1);
-  if (sort !== 'Object' || 'toJSON' in value) return `${name} is a ${sort}`;
+  const typeName = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (typeName !== 'Object' || 'toJSON' in value) return `${name} is a ${typeName}`;
   for (const [field, each] of Object.entries(value)) {
-    const lost = each === undefined ? null : findJsonLoss(each, `${name}.${field}`);
-    if (lost !== null) return lost;
+    const loss = each === undefined ? null : findJsonLoss(each, `${name}.${field}`);
+    if (loss !== null) return loss;
   }
   return null;
 }
 
-function invalid(why: string, cause?: unknown): OperationError {
+function invalidCommandError(why: string, cause?: unknown): OperationError {
   const what = 'The command cannot be serialized, so nothing was changed';
   const message = `${what}: ${why}. Use other values, or set codecs.command.`;
   return new OperationError('InvalidCommand', 'notApplied', message, cause === undefined ? undefined : { cause });
 }
 
-function messageOf(error: unknown): string {
+function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

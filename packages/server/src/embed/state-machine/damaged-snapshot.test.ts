@@ -25,7 +25,7 @@ class Counter {
 
 afterEach(closeMembers);
 
-it('a member whose snapshot is damaged fetches the leader’s, and says so in its metrics', async () => {
+it('a member whose snapshot is damaged fetches the leader’s, and reports that in its metrics', async () => {
   const directory = temporaryDirectory();
   const placements = new Map<string, MemberPlacement>();
   const start = (placement: MemberPlacement) => {

@@ -23,17 +23,17 @@ export function applyTwice<Command, Result, State, View>(
   context: ApplyContext,
 ): Result {
   const shadow = create();
-  const stateOf = (each: typeof machine): Uint8Array =>
+  const encodeState = (each: typeof machine): Uint8Array =>
     concatBytes(encodeAll(codecs.state.encoding(each.snapshot(context))));
-  const before = stateOf(machine);
+  const before = encodeState(machine);
   const decoding = codecs.state.decoding();
   decoding.write(before);
   shadow.restore(decoding.end());
-  compare('the restored snapshot differs', before, stateOf(shadow), context);
+  compare('the restored snapshot differs', before, encodeState(shadow), context);
   const result = withoutClock(() => machine.apply(codecs.command.decode(bytes), context), context);
-  const again = withoutClock(() => shadow.apply(codecs.command.decode(bytes), context), context);
-  compare('the result differs', codecs.result.encode(result), codecs.result.encode(again), context);
-  compare('the state differs', stateOf(machine), stateOf(shadow), context);
+  const shadowResult = withoutClock(() => shadow.apply(codecs.command.decode(bytes), context), context);
+  compare('the result differs', codecs.result.encode(result), codecs.result.encode(shadowResult), context);
+  compare('the state differs', encodeState(machine), encodeState(shadow), context);
   return result;
 }
 
@@ -51,18 +51,18 @@ function compare(what: string, one: Uint8Array, other: Uint8Array, { index }: Ap
 
 /** Disables the clock and random numbers while `run` executes. It is synchronous, so no other code is affected. */
 function withoutClock<Value>(run: () => Value, { index }: ApplyContext): Value {
-  const refuse = (name: string) => (): never => {
+  const forbid = (name: string) => (): never => {
     throw notDeterministic(index, `apply called ${name}: pass that value in the command instead`);
   };
   const { Date: RealDate } = globalThis;
   const { random } = Math;
   globalThis.Date = new Proxy(RealDate, {
-    apply: refuse('Date()'),
+    apply: forbid('Date()'),
     construct: (target, args: unknown[]) =>
-      args.length === 0 ? refuse('new Date()')() : (Reflect.construct(target, args) as Date),
-    get: (target, name) => (name === 'now' ? refuse('Date.now()') : (Reflect.get(target, name) as unknown)),
+      args.length === 0 ? forbid('new Date()')() : (Reflect.construct(target, args) as Date),
+    get: (target, name) => (name === 'now' ? forbid('Date.now()') : (Reflect.get(target, name) as unknown)),
   });
-  Math.random = refuse('Math.random()');
+  Math.random = forbid('Math.random()');
   try {
     return run();
   } finally {

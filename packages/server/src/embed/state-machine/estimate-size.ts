@@ -20,12 +20,12 @@ export function estimateBytes(root: object, maxBytes: number): number {
     if (typeof value !== 'object' || value === null || seen.has(value)) continue;
     seen.add(value);
     if (ArrayBuffer.isView(value)) bytes += value.byteLength;
-    else stack.push(childrenOf(value));
+    else stack.push(iterateChildren(value));
   }
   return bytes;
 }
 
-function childrenOf(value: object): Iterator<unknown> {
+function iterateChildren(value: object): Iterator<unknown> {
   if (Array.isArray(value) || value instanceof Set || value instanceof Map) return value.values();
   const prototype: unknown = Object.getPrototypeOf(value);
   return (prototype === Object.prototype || prototype === null ? Object.values(value) : []).values();

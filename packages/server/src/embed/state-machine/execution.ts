@@ -25,8 +25,8 @@ const FORMAT = 1;
  * agrees on one of those once no member runs the first release.
  */
 const FIRST_RELEASE = -1;
-/** Errors that are passed on as they are, instead of as `ApplyFailed`. */
-const OWN_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
+/** Errors that are rethrown unchanged, instead of as `ApplyFailed`. */
+const PASS_THROUGH_ERRORS = ['NotDeterministic', 'DiskFull', 'CorruptStore'];
 
 export type Applied =
   /** An immutable result, which needs no encoding. */
@@ -38,7 +38,7 @@ export type Applied =
   | { readonly type: 'result'; readonly result: Uint8Array; readonly repeats?: 'this process' | 'another' }
   /** A session was opened or ended. */
   | { readonly type: 'done' }
-  /** The command was executed before, and its result was too long to keep. */
+  /** The command is a duplicate, and its result was too large to cache. */
   | { readonly type: 'forgotten'; readonly repeats: 'this process' | 'another' }
   | Extract<DedupVerdict, { type: 'ended' | 'overtaken' | 'misused' }>;
 
@@ -105,29 +105,29 @@ export class Execution<Result> {
     return this.#execute(decodeEnvelope(entry.command), context, entry.origin);
   }
 
-  get #knowsHolders(): boolean {
+  get #tracksHolders(): boolean {
     return this.rules.agreed > FIRST_RELEASE;
   }
 
   #execute(envelope: Envelope, context: ApplyContext, by: Origin): Applied {
     switch (envelope.type) {
       case 'plain':
-        return this.#run(envelope.command, context, this.#keep);
+        return this.#run(envelope.command, context, this.#toApplied);
       case 'once':
-        return this.#once(envelope, context, by);
+        return this.#executeOnce(envelope, context, by);
       case 'open':
         this.#sessions.open(context.index);
         return { type: 'done' };
       case 'end': {
         const { session, settled } = envelope;
-        const isKept = this.#knowsHolders && settled !== undefined && this.#sessions.isContinued(session, settled, by);
-        if (!isKept) this.#sessions.end(session);
+        const isResumedElsewhere = this.#tracksHolders && settled !== undefined && this.#sessions.isContinued(session, settled, by);
+        if (!isResumedElsewhere) this.#sessions.end(session);
         return { type: 'done' };
       }
     }
   }
 
-  #once(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, by: Origin): Applied {
+  #executeOnce(envelope: Extract<Envelope, { type: 'once' }>, context: ApplyContext, by: Origin): Applied {
     const { session, sequence, command } = envelope;
     const checksum = crc32c(command);
     const verdict = this.#sessions.classify(session, sequence, checksum);
@@ -135,7 +135,7 @@ export class Execution<Result> {
       case 'new': {
         const result = this.#run(command, context, this.#encode);
         const { member, boot } = by;
-        const done = { sequence, checksum, by: { member, boot }, isByState: this.#knowsHolders };
+        const done = { sequence, checksum, by: { member, boot }, isByState: this.#tracksHolders };
         this.#sessions.keep(session, done, result);
         return { type: 'result', result };
       }
@@ -152,21 +152,21 @@ export class Execution<Result> {
    * Throws `ApplyFailed` or `NotDeterministic`. The member must then stop, because its state may differ from the
    * others'.
    */
-  #run<Kept>(bytes: Uint8Array, context: ApplyContext, keep: (result: Result) => Kept): Kept {
+  #run<Output>(bytes: Uint8Array, context: ApplyContext, convert: (result: Result) => Output): Output {
     try {
       const result = this.#options.run(bytes, context);
       if (isThenable(result)) throw new TypeError('apply returned a promise: it must not be asynchronous');
-      return keep(result);
+      return convert(result);
     } catch (cause) {
-      if (cause instanceof PolderError && OWN_ERRORS.includes(cause.code)) throw cause;
+      if (cause instanceof PolderError && PASS_THROUGH_ERRORS.includes(cause.code)) throw cause;
       const what = `the state machine threw at entry ${context.index}`;
-      const corrected = 'Fix the state machine and restart them to apply it again';
-      const then = `Every member stops there. ${corrected}, or set skipEntries: [${context.index}] on all of them.`;
-      throw stateMachineError('ApplyFailed', what, cause, then);
+      const fix = 'Fix the state machine and restart them to apply it again';
+      const remedy = `Every member stops there. ${fix}, or set skipEntries: [${context.index}] on all of them.`;
+      throw stateMachineError('ApplyFailed', what, cause, remedy);
     }
   }
 
-  readonly #keep = (result: Result): Applied =>
+  readonly #toApplied = (result: Result): Applied =>
     isConstant(this.#options.results, result)
       ? { type: 'constant', result }
       : { type: 'result', result: this.#encode(result) };
@@ -179,7 +179,7 @@ export class Execution<Result> {
     writer.varint(this.#appliedIndex);
     writer.bytes(this.#configuration);
     this.#proposals.save(writer);
-    this.#sessions.save(writer, this.#knowsHolders);
+    this.#sessions.save(writer, this.#tracksHolders);
   }
 
   /**
@@ -215,8 +215,8 @@ function duplicateResult({ result, by: first }: Extract<DedupVerdict, { type: 'r
 }
 
 /** Describes an error in the user's code. */
-export function stateMachineError(code: string, what: string, cause: unknown, then: string): PolderError {
-  return new PolderError(code, `${what}: ${cause instanceof Error ? cause.message : String(cause)}. ${then}`, {
+export function stateMachineError(code: string, what: string, cause: unknown, remedy: string): PolderError {
+  return new PolderError(code, `${what}: ${cause instanceof Error ? cause.message : String(cause)}. ${remedy}`, {
     cause,
   });
 }

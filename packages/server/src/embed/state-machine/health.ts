@@ -28,7 +28,7 @@ export interface Health {
   readonly logEntries: number;
   /** Size of the log's files. 0 without a data directory. */
   readonly logBytes: number;
-  /** The last entry that a restart need not apply again. */
+  /** Index of the last entry in the snapshot, which a restart need not apply again. */
   readonly snapshotIndex: number;
   /** Size of the snapshot files. A disk-backed state machine has none. */
   readonly snapshotBytes: number;
@@ -52,10 +52,10 @@ export class HealthMonitor {
   }
 
   health(): Health {
-    this.#beginProbing();
+    this.#startProbing();
     const { options, telemetry } = this.#host;
     const { leader, lastIndex, firstIndex, snapshotIndex = 0, isDiskStalled, isRepairing } = this.#host.status();
-    const files = filesIn(options.dataDirectory);
+    const files = listFiles(options.dataDirectory);
     const snapshots = files.filter(({ name }) => /^snapshot-\d+$/.test(name));
     return {
       hasLeader: leader !== 0,
@@ -65,9 +65,9 @@ export class HealthMonitor {
       peers: this.#peers(),
       waitingCommands: telemetry.requests.waiting.proposal,
       logEntries: lastIndex - firstIndex + 1,
-      logBytes: bytesOf(files.filter(({ name }) => name.endsWith('.wal'))),
+      logBytes: totalBytes(files.filter(({ name }) => name.endsWith('.wal'))),
       snapshotIndex,
-      snapshotBytes: bytesOf(snapshots),
+      snapshotBytes: totalBytes(snapshots),
       snapshotAtMs: snapshots.length === 0 ? null : Math.max(...snapshots.map(({ writtenMs }) => writtenMs)),
     };
   }
@@ -122,13 +122,13 @@ export class HealthMonitor {
   }
 
   /** Only a quorum can confirm that the state is current. A heartbeat could come from a deposed leader. */
-  #beginProbing(): void {
+  #startProbing(): void {
     if (this.#isProbing) return;
     this.#isProbing = true;
     const probe = (): void => {
-      const askedAtMs = performance.now();
+      const startedAtMs = performance.now();
       const onCurrent = (): void => {
-        this.#currentAtMs = Math.max(this.#currentAtMs ?? 0, askedAtMs);
+        this.#currentAtMs = Math.max(this.#currentAtMs ?? 0, startedAtMs);
       };
       // After a failure the age grows, which is what operators need to see.
       this.#host.whenCurrent(onCurrent).catch(() => undefined);
@@ -145,7 +145,7 @@ interface File {
   readonly writtenMs: number;
 }
 
-function filesIn(directory: string | null | undefined): readonly File[] {
+function listFiles(directory: string | null | undefined): readonly File[] {
   if (directory === null || directory === undefined) return [];
   try {
     return readdirSync(directory).flatMap((name) => {
@@ -158,6 +158,6 @@ function filesIn(directory: string | null | undefined): readonly File[] {
   }
 }
 
-function bytesOf(files: readonly File[]): number {
+function totalBytes(files: readonly File[]): number {
   return files.reduce((sum, { bytes }) => sum + bytes, 0);
 }

@@ -1,26 +1,26 @@
 import { expect, it } from 'vitest';
 import { HeapBudget, usableBytes } from './heap-budget.ts';
 
-const heapOf = (used_heap_size: number) => ({ used_heap_size, heap_size_limit: 4_345e6 });
+const heapStats = (used_heap_size: number) => ({ used_heap_size, heap_size_limit: 4_345e6 });
 
 it('commands are rejected while the state fills the memory of the process', () => {
-  let heap = heapOf(100e6);
-  const room = new HeapBudget(() => heap);
-  heap = heapOf(3_600e6);
+  let heap = heapStats(100e6);
+  const budget = new HeapBudget(() => heap);
+  heap = heapStats(3_600e6);
   // Until it is collected, garbage counts as used.
-  room.check();
-  room.onCollected();
-  expect(() => room.check()).toThrow(expect.objectContaining({ code: 'NoSpace', outcome: 'notApplied' }));
-  heap = heapOf(3_000e6);
-  room.check();
+  budget.check();
+  budget.onCollected();
+  expect(() => budget.check()).toThrow(expect.objectContaining({ code: 'NoSpace', outcome: 'notApplied' }));
+  heap = heapStats(3_000e6);
+  budget.check();
 });
 
 it('commands are accepted if other data fills the memory', () => {
-  let heap = heapOf(3_000e6);
-  const room = new HeapBudget(() => heap);
-  heap = heapOf(3_600e6);
-  room.onCollected();
-  room.check();
+  let heap = heapStats(3_000e6);
+  const budget = new HeapBudget(() => heap);
+  heap = heapStats(3_600e6);
+  budget.onCollected();
+  budget.check();
 });
 
 it.each([
@@ -28,7 +28,7 @@ it.each([
   ['a small heap', 262, ['--max-heap-size=262'], 236],
   ['a limit for old objects', 292, ['--max-old-space-size=100'], 100],
   ['little memory for new objects', 4_102, ['--max_semi_space_size=2'], 4_096],
-])('%s: only the memory for new objects is left out', (_, limit, flags, usable) => {
+])('%s: only the young generation is excluded', (_, limit, flags, usable) => {
   const heap = { used_heap_size: 0, heap_size_limit: limit * 2 ** 20 };
   expect(Math.round(usableBytes(heap, flags) / 2 ** 20)).toBe(usable);
 });

@@ -8,41 +8,43 @@ import { OperationError } from '../../base/errors.ts';
 
 const MIB = 2 ** 20;
 /** V8's heap limit includes the young generation: at most this many bytes, or this fraction of a small heap. */
-const YOUNG_BYTES_MAX = 192 * MIB;
-const YOUNG_SHARE = 0.1;
+const MAX_YOUNG_BYTES = 192 * MIB;
+const YOUNG_FRACTION = 0.1;
 /** Flags that set the size of the old generation, and of a semi-space (a third of the young generation). */
 const OLD_FLAG = /^--max[-_]old[-_]space[-_]size=(\d+)$/;
 const YOUNG_FLAG = /^--max[-_]semi[-_]space[-_]size=(\d+)$/;
 /** V8 aborts the process if garbage collection is ineffective above this fraction of the heap. */
-const USABLE = 0.8;
-/** If the heap grew by less than this fraction since the member started, other data is what fills it. */
-const OWN = 0.5;
+const MAX_HEAP_FRACTION = 0.8;
+/**
+ * If the heap has grown by less than this fraction since the member started, it is filled by other data than the state.
+ */
+const MIN_GROWTH_FRACTION = 0.5;
 
 export type Heap = Pick<ReturnType<typeof getHeapStatistics>, 'used_heap_size' | 'heap_size_limit'>;
 
 /** Returns the size limit of the old generation. `flags` are Node's command-line flags. */
 export function usableBytes({ heap_size_limit: limit }: Heap, flags: readonly string[] = FLAGS): number {
-  const valueOf = (flag: RegExp): number | undefined =>
+  const flagBytes = (flag: RegExp): number | undefined =>
     flags
       .flatMap((each) => flag.exec(each)?.[1] ?? [])
       .map((megabytes) => Number(megabytes) * MIB)
       .at(-1);
-  const old = valueOf(OLD_FLAG);
+  const old = flagBytes(OLD_FLAG);
   if (old !== undefined && old > 0) return Math.min(old, limit);
-  const young = 3 * (valueOf(YOUNG_FLAG) ?? Math.min(YOUNG_BYTES_MAX, limit * YOUNG_SHARE) / 3);
+  const young = 3 * (flagBytes(YOUNG_FLAG) ?? Math.min(MAX_YOUNG_BYTES, limit * YOUNG_FRACTION) / 3);
   return limit - Math.min(young, limit / 2);
 }
 
 const FLAGS = [...(process.env['NODE_OPTIONS'] ?? '').split(/\s+/), ...process.execArgv];
 
 /** Whether more than this fraction of the usable heap is in use, including garbage. */
-export function isHeapAbove(share: number, heap: Heap = getHeapStatistics()): boolean {
-  return heap.used_heap_size > share * usableBytes(heap);
+export function isHeapAbove(fraction: number, heap: Heap = getHeapStatistics()): boolean {
+  return heap.used_heap_size > fraction * usableBytes(heap);
 }
 
 export class HeapBudget {
   readonly #heap: () => Heap;
-  readonly #usedBefore: number;
+  readonly #baselineBytes: number;
   readonly #observer = new PerformanceObserver((list) => {
     const kinds = list.getEntries().map((entry) => (entry as { detail?: { kind?: number } }).detail?.kind);
     if (kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR)) this.onCollected();
@@ -53,7 +55,7 @@ export class HeapBudget {
   /** Must be called before the state is loaded, to measure the baseline. */
   constructor(heap: () => Heap = getHeapStatistics) {
     this.#heap = heap;
-    this.#usedBefore = heap().used_heap_size;
+    this.#baselineBytes = heap().used_heap_size;
   }
 
   start(): void {
@@ -73,14 +75,14 @@ export class HeapBudget {
     // Measure again, because memory may have been freed since the last collection.
     if (!this.#isFull || !this.#isFullNow()) return;
     const limit = Math.round(usableBytes(this.#heap()) / MIB);
-    const what = `More than ${USABLE * 100} % of the ${limit} MiB heap is in use`;
-    const then = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';
-    throw new OperationError('NoSpace', 'notApplied', `${what}. ${then}`);
+    const what = `More than ${MAX_HEAP_FRACTION * 100} % of the ${limit} MiB heap is in use`;
+    const remedy = 'Nothing was changed. Start all members with more memory: node --max-old-space-size=MEGABYTES';
+    throw new OperationError('NoSpace', 'notApplied', `${what}. ${remedy}`);
   }
 
   #isFullNow(): boolean {
     const heap = this.#heap();
-    const added = { ...heap, used_heap_size: heap.used_heap_size - this.#usedBefore };
-    return isHeapAbove(USABLE, heap) && isHeapAbove(OWN, added);
+    const added = { ...heap, used_heap_size: heap.used_heap_size - this.#baselineBytes };
+    return isHeapAbove(MAX_HEAP_FRACTION, heap) && isHeapAbove(MIN_GROWTH_FRACTION, added);
   }
 }

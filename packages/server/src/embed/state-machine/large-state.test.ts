@@ -5,7 +5,7 @@ import { startReplicated } from './replicated.ts';
 
 const MEGABYTE = 'x'.repeat(1_000_000);
 
-it('a member keeps a state whose JSON is longer than any string, also over a restart', async () => {
+it('a state whose JSON exceeds the maximum string length survives a restart', async () => {
   const dataDirectory = temporaryDirectory();
   const stateMachine = () => {
     let texts: string[] = [];

@@ -14,10 +14,10 @@ function machine<Command, Result, State, View>(
 
 const counter = machine((command: { readonly add: number }) => command.add, 0, { total: { now: 0 }, seen: [1] });
 
-const late = machine(async (command: { readonly add: number }) => command.add, 0, 0);
-const dated = machine((command: { readonly at: Date }) => command.at.getTime(), 0, 0);
-const mapped = machine((command: string) => command, new Map<string, number>(), 0);
-const binary = machine((command: Uint8Array) => command.length, 0, 0);
+const asyncMachine = machine(async (command: { readonly add: number }) => command.add, 0, 0);
+const dateMachine = machine((command: { readonly at: Date }) => command.at.getTime(), 0, 0);
+const mapMachine = machine((command: string) => command, new Map<string, number>(), 0);
+const bytesMachine = machine((command: Uint8Array) => command.length, 0, 0);
 const dates: ValueCodec<{ readonly at: Date }> = {
   encode: ({ at }) => new Uint8Array(Float64Array.of(at.getTime()).buffer),
   decode: (bytes) => ({ at: new Date(new Float64Array(bytes.slice().buffer)[0] ?? 0) }),
@@ -40,17 +40,17 @@ export async function misuse(): Promise<void> {
   // @ts-expect-error: a machine for each member, so a function that makes one
   await startReplicated({ stateMachine: counter() });
   // @ts-expect-error: apply is not asynchronous
-  await startReplicated({ stateMachine: late });
+  await startReplicated({ stateMachine: asyncMachine });
   // @ts-expect-error: JSON has no dates
-  await startReplicated({ stateMachine: dated });
+  await startReplicated({ stateMachine: dateMachine });
   // @ts-expect-error: JSON has no maps
-  await startReplicated({ stateMachine: mapped });
+  await startReplicated({ stateMachine: mapMachine });
   // @ts-expect-error: JSON has no bytes
-  await startReplicated({ stateMachine: binary });
+  await startReplicated({ stateMachine: bytesMachine });
   // With a codec this is allowed.
-  await startReplicated({ stateMachine: dated, codecs: { command: dates } });
+  await startReplicated({ stateMachine: dateMachine, codecs: { command: dates } });
   // @ts-expect-error: but that does not make `apply` synchronous
-  await startReplicated({ stateMachine: late, codecs: { result: jsonCodec<Promise<number>>() } });
+  await startReplicated({ stateMachine: asyncMachine, codecs: { result: jsonCodec<Promise<number>>() } });
   // @ts-expect-error: members, but which one is this?
   await startMember({ members: [{ name: 'a', id: 1 }] });
   // @ts-expect-error: not a value

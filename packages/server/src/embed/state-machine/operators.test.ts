@@ -1,4 +1,4 @@
-/** What the operators of an embedded member see and set. */
+/** Tests the metrics and settings for operators of an embedded member. */
 import { readdirSync } from 'node:fs';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it, onTestFinished } from 'vitest';
@@ -33,7 +33,7 @@ it('a member has metrics without a port', async () => {
 });
 
 it.each(['raft', 'paxos'] as const)(
-  'a leader of %s tells how far each peer lags, and a member that is alone how old its state is',
+  'a %s leader reports each peer’s lag, and an isolated member reports its staleness',
   async (consensus) => {
     const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
     const cluster = {
@@ -70,13 +70,13 @@ it('a member logs to the logger of its program', async () => {
   expect(lines.map((line) => (JSON.parse(line) as { msg: string }).msg)).toContain('stopped');
 });
 
-it('commands for which there is no room are rejected, or wait for it', async () => {
+it('commands beyond the capacity are rejected, or wait with waitForCapacity', async () => {
   const member = await startLengths();
   const propose = (options = {}) =>
     Promise.allSettled(Array.from({ length: 90 }, () => member.propose('x'.repeat(1_000_000), options)));
-  const refused = (await propose()).filter(({ status }) => status === 'rejected');
+  const rejected = (await propose()).filter(({ status }) => status === 'rejected');
   // On a busy machine, commands that were accepted may also time out.
-  expect(refused).toContainEqual({
+  expect(rejected).toContainEqual({
     status: 'rejected',
     reason: expect.objectContaining({ code: 'TooManyRequests', outcome: 'notApplied' }),
   });
@@ -87,7 +87,7 @@ it('commands for which there is no room are rejected, or wait for it', async () 
   expect(waited).not.toContain('TooManyRequests');
 });
 
-it('the state is saved as often as the options say', async () => {
+it('snapshots are taken at the configured interval', async () => {
   const dataDirectory = temporaryDirectory();
   const member = await startLengths({ dataDirectory, snapshots: { everyEntries: 10 } });
   for (let count = 0; count < 12; count++) await member.propose('text');
@@ -97,7 +97,7 @@ it('the state is saved as often as the options say', async () => {
   expect(Math.min(logBytes, snapshotBytes, snapshotAtMs ?? 0)).toBeGreaterThan(0);
 });
 
-it('the state is saved on demand, and the log before it goes', async () => {
+it('a snapshot is taken on demand, and the log before it is compacted', async () => {
   const dataDirectory = temporaryDirectory();
   const member = await startLengths({ dataDirectory, snapshots: { keepEntries: 0 } });
   for (let round = 0; round < 2; round++) {

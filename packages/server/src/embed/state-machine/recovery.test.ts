@@ -1,4 +1,4 @@
-/** What operators do when machines are lost with their disks: they go on with a survivor, or with a backup. */
+/** Tests disaster recovery after the loss of machines and their disks: from a surviving member, or from a backup. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -8,7 +8,7 @@ import { type Replicated, startReplicated } from './replicated.ts';
 
 type Total = Replicated<number, number, number>;
 
-const QUICK = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
+const FAST_TIMING = { electionTimeoutUs: 150_000, heartbeatUs: 15_000 };
 const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
 let directory = '';
 let network: LocalNetwork;
@@ -31,7 +31,7 @@ async function start(name: string, more = {}): Promise<Total> {
     name,
     members,
     network,
-    timing: QUICK,
+    timing: FAST_TIMING,
     dataDirectory: join(directory, name),
     stateMachine,
     ...more,
@@ -55,7 +55,7 @@ afterEach(async () => {
   await stop(...running);
 });
 
-it('a member goes on alone with everything in its log, and grows again', async () => {
+it('a survivor recovers alone with its whole log, and the cluster can grow again', async () => {
   const all = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
   for (let add = 1; add <= 100; add++) await all[0]?.propose(add);
   await stop(...all);
@@ -72,7 +72,7 @@ it('a member goes on alone with everything in its log, and grows again', async (
   expect(again.membership.list().map(({ name }) => name)).toEqual(['a', 'd']);
 });
 
-it('a new cluster begins with a backup, and knows nothing of the old members', async () => {
+it('a new cluster starts from a backup, and knows nothing of the old members', async () => {
   const all = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
   for (let add = 1; add <= 10; add++) await all[add % 3]?.propose(add);
   const file = join(directory, 'backup');
@@ -96,7 +96,7 @@ it('a new cluster begins with a backup, and knows nothing of the old members', a
   ).rejects.toMatchObject({ code: 'MalformedBytes' });
 });
 
-it('a member of the lost majority that comes back changes nothing', async () => {
+it('a returning member of the lost majority changes nothing', async () => {
   const a = await start('a', { members: members.slice(0, 1) });
   await a.propose(1);
   const b = await start('b', { members: members.slice(1, 2), join: true });

@@ -5,8 +5,8 @@ import { jsonCodec, stateCodec } from './codec/codec.ts';
 import type { Applied } from './execution.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
-/** Counts, on its way through members and snapshots. */
-class Bench {
+/** A test harness: a counter that applies entries from several members, and restarts from snapshots. */
+class Harness {
   machine = counter();
   #sequence = 0;
 
@@ -17,7 +17,7 @@ class Bench {
     return this.machine.apply({ index: this.machine.appliedIndex() + 1, term: 1, origin, command: bytes });
   }
 
-  /** Returns the number of the session. */
+  /** Opens a session and returns its id. */
   open(): number {
     this.apply(1, { type: 'open' });
     return this.machine.appliedIndex();
@@ -47,31 +47,31 @@ function counter() {
   return new ReplicatedMachine({ create, codecs, verifyDeterminism: false });
 }
 
-it('a snapshot says who did the last command of a session', () => {
-  const bench = new Bench();
-  bench.apply(1, encodeRaise(0));
-  const session = bench.open();
-  bench.add(1, session, 1);
-  bench.restart();
-  expect(bench.add(1, session, 1)).toMatchObject({ type: 'result', repeats: 'this process' });
-  expect(bench.add(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
+it('a snapshot records which process executed the last command of a session', () => {
+  const harness = new Harness();
+  harness.apply(1, encodeRaise(0));
+  const session = harness.open();
+  harness.add(1, session, 1);
+  harness.restart();
+  expect(harness.add(1, session, 1)).toMatchObject({ type: 'result', repeats: 'this process' });
+  expect(harness.add(2, session, 1)).toMatchObject({ type: 'result', repeats: 'another' });
 });
 
-it('a session that another holder has continued is not ended by the earlier one', () => {
-  const bench = new Bench();
-  bench.apply(1, encodeRaise(0));
-  const session = bench.open();
-  bench.add(1, session, 1);
-  bench.add(2, session, 2);
-  bench.restart();
-  bench.apply(1, { type: 'end', session, settled: 1 });
-  expect(bench.add(2, session, 3)).toMatchObject({ type: 'result' });
-  // Its own last command had no answer.
-  bench.apply(2, { type: 'end', session, settled: 2 });
-  expect(bench.add(2, session, 4)).toMatchObject({ type: 'ended' });
+it('a session that another holder has resumed is not ended by the previous holder', () => {
+  const harness = new Harness();
+  harness.apply(1, encodeRaise(0));
+  const session = harness.open();
+  harness.add(1, session, 1);
+  harness.add(2, session, 2);
+  harness.restart();
+  harness.apply(1, { type: 'end', session, settled: 1 });
+  expect(harness.add(2, session, 3)).toMatchObject({ type: 'result' });
+  // The holder never got the response to its own last command, and still ends the session.
+  harness.apply(2, { type: 'end', session, settled: 2 });
+  expect(harness.add(2, session, 4)).toMatchObject({ type: 'ended' });
 });
 
-it('results of sessions are kept up to a size, the newest ones', () => {
+it('the newest session results are cached, up to a total size', () => {
   const create = () => ({
     apply: () => 'x'.repeat(60_000),
     snapshot: () => 0,
@@ -79,21 +79,21 @@ it('results of sessions are kept up to a size, the newest ones', () => {
     view: () => 0,
   });
   const codecs = { command: jsonCodec<number>(), result: jsonCodec<string>(), state: stateCodec<number>(undefined) };
-  const bench = new Bench();
-  bench.machine = new ReplicatedMachine({ create, codecs, verifyDeterminism: false }) as never;
-  const sessions = Array.from({ length: 600 }, () => bench.open());
-  for (const session of sessions) bench.add(1, session, 1);
-  expect(bench.add(1, sessions[0] as number, 1)).toMatchObject({ type: 'forgotten' });
-  expect(bench.add(1, sessions.at(-1) as number, 1)).toMatchObject({ type: 'result' });
+  const harness = new Harness();
+  harness.machine = new ReplicatedMachine({ create, codecs, verifyDeterminism: false }) as never;
+  const sessions = Array.from({ length: 600 }, () => harness.open());
+  for (const session of sessions) harness.add(1, session, 1);
+  expect(harness.add(1, sessions[0] as number, 1)).toMatchObject({ type: 'forgotten' });
+  expect(harness.add(1, sessions.at(-1) as number, 1)).toMatchObject({ type: 'result' });
 });
 
-it('beside members of the first release, a session ends as it does there, and snapshots are as they were', () => {
-  const bench = new Bench();
-  const session = bench.open();
-  bench.add(1, session, 1);
-  bench.add(2, session, 2);
+it('at the first release’s version, sessions and snapshots behave as in that release', () => {
+  const harness = new Harness();
+  const session = harness.open();
+  harness.add(1, session, 1);
+  harness.add(2, session, 2);
   const state = '403900000000000001030002010102000201000103010102e399f5900101320132';
-  expect(Buffer.from(bench.machine.openSnapshot().rest()).toString('hex')).toBe(state);
-  bench.apply(1, { type: 'end', session, settled: 1 });
-  expect(bench.add(2, session, 3)).toMatchObject({ type: 'ended' });
+  expect(Buffer.from(harness.machine.openSnapshot().rest()).toString('hex')).toBe(state);
+  harness.apply(1, { type: 'end', session, settled: 1 });
+  expect(harness.add(2, session, 3)).toMatchObject({ type: 'ended' });
 });

@@ -14,7 +14,7 @@ import {
   utf8,
 } from '@polder/core';
 import { deepClone } from '../../base/deep-clone.ts';
-import { bufferThenDecode, encodingOf } from './codec/codec.ts';
+import { bufferThenDecode, singleChunkEncoding } from './codec/codec.ts';
 import type { StateEncoding } from './codec/json-encoding.ts';
 import { applyTwice, type Encoding } from './determinism.ts';
 import { estimateBytes } from './estimate-size.ts';
@@ -24,7 +24,7 @@ import type { ApplyContext, ReplicatedStateMachine } from './state-machine.ts';
 import { StateSnapshot, StateStage } from './state-snapshot.ts';
 
 /** Above this fraction of the heap, a second copy of the state may not fit. */
-const ONE_STATE = 0.4;
+const SECOND_COPY_HEAP_LIMIT = 0.4;
 
 export type Query<View> = (view: View) => unknown;
 
@@ -33,7 +33,7 @@ export type QueryResult =
   | { readonly type: 'answer'; readonly value: unknown }
   | { readonly type: 'threw'; readonly error: unknown };
 
-/** Copies the answer, because the state may change before the caller reads it. */
+/** Copies the result, because the state may change before the caller reads it. */
 export function runQuery<View>(view: () => View, query: Query<View>): QueryResult {
   try {
     return { type: 'answer', value: deepClone(query(view())) };
@@ -63,8 +63,8 @@ export class ReplicatedMachine<Command, Result, State, View>
   readonly #options: ReplicatedMachineOptions<Command, Result, State, View>;
   #machine: ReplicatedStateMachine<Command, Result, State, View>;
   readonly #execution: Execution<Result>;
-  /** A caller that wants the state after a future entry. */
-  #awaited: StateRequest | null = null;
+  /** The pending request for the state after a future entry. */
+  #stateRequest: StateRequest | null = null;
   /** Size of the user's state when it was last encoded or restored. */
   #stateBytes = 0;
   /** The newest snapshot. */
@@ -100,12 +100,12 @@ export class ReplicatedMachine<Command, Result, State, View>
       if (bytes > maxBytes) this.#stateBytes = bytes;
       return bytes > maxBytes;
     } catch {
-      // The user's getters may throw. Encoding the state then tells its size.
+      // The user's getters may throw. The size is then measured when the state is encoded.
       return false;
     }
   }
 
-  /** Whether two states are equal exactly if their compared bytes are. */
+  /** Whether two states are equal if and only if their compared bytes are. */
   get isComparable(): boolean {
     return this.#options.codecs.state.isExact || this.#machine.digest !== undefined;
   }
@@ -115,15 +115,15 @@ export class ReplicatedMachine<Command, Result, State, View>
     return this.#snapshot?.isCopied !== false;
   }
 
-  /** Calls `onState` with the state once that entry is applied. */
+  /** Calls `onState` with the state once the entry at `index` is applied. */
   stateAfter(index: number, onState: StateRequest['onState']): void {
-    this.#awaited = { index, onState };
+    this.#stateRequest = { index, onState };
   }
 
   apply(entry: Entry): Applied | null {
     this.#snapshot?.copy();
     const applied = this.#execution.apply(entry);
-    if (this.#awaited?.index === entry.index) this.#awaited.onState(() => this.#compared());
+    if (this.#stateRequest?.index === entry.index) this.#stateRequest.onState(() => this.#encodeForComparison());
     return applied;
   }
 
@@ -146,25 +146,28 @@ export class ReplicatedMachine<Command, Result, State, View>
   }
 
   openSnapshot(): SnapshotSource {
-    // The next copy begins when the previous one is complete.
+    // Finish copying for the previous snapshot before starting the next.
     this.#snapshot?.copy();
     const writer = new ByteWriter(1024);
     this.#execution.save(writer);
-    this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#encoding());
+    this.#snapshot = new StateSnapshot(this.appliedIndex(), writer.finish(), this.#startEncoding());
     // One step copies a small state.
     this.#snapshot.prepare();
     return this.#snapshot;
   }
 
   /** Returns the bytes that members compare: the user's digest, or else the encoded state. */
-  #compared(): StateEncoding {
+  #encodeForComparison(): StateEncoding {
     const digest = this.#machine.digest?.();
-    if (digest === undefined) return this.#encoding();
-    return encodingOf(typeof digest === 'string' ? utf8(digest) : new Uint8Array(digest));
+    if (digest === undefined) return this.#startEncoding();
+    return singleChunkEncoding(typeof digest === 'string' ? utf8(digest) : new Uint8Array(digest));
   }
 
-  /** Its steps throw `SnapshotFailed`. The member must stop, because without snapshots its log would fill the disk. */
-  #encoding(): StateEncoding {
+  /**
+   * Starts encoding the state. Each step may throw `SnapshotFailed`. The member must then stop, because without
+   * snapshots its log would fill the disk.
+   */
+  #startEncoding(): StateEncoding {
     const index = this.appliedIndex();
     const attempt = <Value>(run: () => Value): Value => {
       try {
@@ -199,7 +202,7 @@ export class ReplicatedMachine<Command, Result, State, View>
       readHead: (reader) => this.#execution.read(reader),
       newState: () => {
         const { state } = this.#options.codecs;
-        return isHeapAbove(ONE_STATE) ? bufferThenDecode(() => state.decoding()) : state.decoding();
+        return isHeapAbove(SECOND_COPY_HEAP_LIMIT) ? bufferThenDecode(() => state.decoding()) : state.decoding();
       },
       install: (head, state, stateBytes) => this.#install(head, state as () => State, stateBytes),
     });
@@ -225,13 +228,13 @@ export class ReplicatedMachine<Command, Result, State, View>
     this.#snapshot?.close();
     this.#snapshot = null;
     this.#machine = this.#options.create();
-    const machine = this.#restored(state, head.appliedIndex);
+    const machine = this.#restoreMachine(state, head.appliedIndex);
     this.#execution.adopt(head);
     this.#machine = machine;
     this.#stateBytes = stateBytes;
   }
 
-  #restored(state: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
+  #restoreMachine(state: () => State, index: number): ReplicatedStateMachine<Command, Result, State, View> {
     try {
       const machine = this.#options.create();
       machine.restore(state());

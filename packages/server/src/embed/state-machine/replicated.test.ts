@@ -70,7 +70,7 @@ function startBanks(sizes: MemberEnvironment['sizes'] = {}): Promise<Cluster<Ban
 const balanceOf = (account: string) => (view: ReadonlyMap<string, number>) => view.get(account) ?? 0;
 
 describe('a replicated state machine', () => {
-  it('returns the result of each command, at whichever member it is proposed', async () => {
+  it('returns the result of each command, whichever member proposes it', async () => {
     const { leader, followers } = await startBanks();
     expect(await leader.propose({ account: 'x', amount: 1 })).toBe(1);
     expect(await followers[0].propose({ account: 'x', amount: 2 })).toBe(3);
@@ -108,16 +108,16 @@ describe('a replicated state machine', () => {
 
   it('returns each result as JSON would, whether or not it is encoded', async () => {
     const results = [0, -0, 1.5, Number.NaN, 'a', '\ud800', '', true, null, undefined, [1], { a: 'b' }];
-    const apply = (place: number) => results[place] as number;
+    const apply = (index: number) => results[index] as number;
     const unused = { snapshot: () => null, restore: () => undefined, view: () => null };
     const machine = await startReplicated({ stateMachine: () => ({ apply, ...unused }) });
     await track(machine);
-    const returned = await Promise.all(results.map((_, place) => machine.propose(place)));
+    const returned = await Promise.all(results.map((_, index) => machine.propose(index)));
     const json = results.map((each): unknown => (each === undefined ? each : JSON.parse(JSON.stringify(each))));
     expect(returned).toStrictEqual(json);
   });
 
-  it('keeps commands apart, although their codec uses the same memory for all of them', async () => {
+  it('keeps commands intact even if their codec reuses one buffer', async () => {
     const memory = new Uint8Array(100);
     const command = {
       encode: (value: number) => memory.fill(value),
@@ -141,7 +141,7 @@ describe('a replicated state machine', () => {
     expect(await one.read(balanceOf('x'))).toBe(1);
   });
 
-  it('returns the index and term of each result, which only grow when the leader changes', () =>
+  it('returns the index and term of each result, which increase across a leader change', () =>
     withElections(1, startBanks, async ({ leader, followers }) => {
       const before = await leader.proposeAt({ account: 'x', amount: 1 });
       await leader.transferLeadership();
@@ -158,7 +158,7 @@ describe('a replicated state machine', () => {
       expect(error).toMatchObject({ leader: { name: leader.name } });
     }));
 
-  it('keeps its state over a restart', async () => {
+  it('keeps its state across a restart', async () => {
     const dataDirectory = temporaryDirectory();
     const first = await start({ dataDirectory }, { snapshotEntries: 20, trailingEntries: 5 });
     await first.propose({ account: 'x', amount: 5 });
@@ -175,7 +175,7 @@ describe('a replicated state machine', () => {
     await again.close();
   });
 
-  it('sends a snapshot with the sessions to a member that was away', async () => {
+  it('sends a snapshot, including the sessions, to a member that was cut off', async () => {
     const { network, leader, followers } = await startBanks({ snapshotEntries: 200, trailingEntries: 10 });
     const [one, two] = followers;
     network.cut(two.name);
@@ -203,7 +203,7 @@ describe('a replicated state machine', () => {
     expect(await bank.stopped).toMatchObject({ code: 'ApplyFailed', message: /entry \d+: a deposit is not negative/ });
   });
 
-  it('stops its member if a result cannot be stored for repeated commands', async () => {
+  it('stops its member if a result cannot be encoded for the dedup table', async () => {
     const result = {
       encode: () => {
         throw new RangeError('no such number');
@@ -246,12 +246,12 @@ describe('a replicated state machine', () => {
     for (let i = 0; i < 30; i++) await corrected.propose({ account: 'x', amount: 1 });
     await corrected.close();
 
-    class Stranger extends BankMachine {
+    class Incompatible extends BankMachine {
       override restore(): void {
         throw new RangeError('what is this');
       }
     }
-    await expect(start({ dataDirectory, stateMachine: () => new Stranger() }, sizes)).rejects.toMatchObject({
+    await expect(start({ dataDirectory, stateMachine: () => new Incompatible() }, sizes)).rejects.toMatchObject({
       code: 'RestoreFailed',
       message: /entry \d+: what is this/,
     });
@@ -265,7 +265,7 @@ describe('a replicated state machine', () => {
     await expect(bank.membership.promote('nobody', { timeoutMs })).rejects.toMatchObject({ code: 'MemberNotFound' });
   });
 
-  it('passes on errors of a query, and continues', async () => {
+  it('rethrows the errors of a query, and keeps running', async () => {
     const bank = await start();
     const broken = (): number => {
       throw new RangeError('a mistake of the query');
@@ -284,7 +284,7 @@ describe('a replicated state machine', () => {
 
 describe('a session of a replicated state machine', () => {
   it.each([{}, { retry: true }])(
-    'executes a repeated command once, even at another member with %j, and returns the first result (R21, R27)',
+    'deduplicates a retry, even at another member with %j, and returns the first result (R21, R27)',
     async (options) => {
       const { network, leader, followers } = await startBanks();
       const session = await leader.session();
@@ -315,7 +315,7 @@ describe('a session of a replicated state machine', () => {
     expect(await leader.read(balanceOf('x'))).toBe(1);
   });
 
-  it('refuses to continue with another command than the previous one', async () => {
+  it('rejects a different command under an already used sequence number', async () => {
     const { leader, followers } = await startBanks();
     const session = await leader.session();
     const { token } = session;
@@ -324,7 +324,7 @@ describe('a session of a replicated state machine', () => {
     await expect(other.propose({ account: 'x', amount: 2 })).rejects.toMatchObject({ code: 'SessionMisused' });
   });
 
-  it('respects signal and time limit of a command that waits for earlier ones', async () => {
+  it('respects the signal and timeout of a command that waits for earlier ones', async () => {
     const { network, leader } = await startBanks();
     const session = await leader.session();
     network.cut(leader.name);
@@ -354,7 +354,7 @@ describe('verifyDeterminism', () => {
     readonly command: string;
   }
 
-  /** `leak`: code that must not be in a state machine. */
+  /** `leak` is the nondeterministic code that `apply` calls. */
   function recorder(leak: () => unknown, snapshots = true) {
     return class implements ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]> {
       #seen: string[] = [];
@@ -378,7 +378,7 @@ describe('verifyDeterminism', () => {
     };
   }
 
-  async function why(machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>) {
+  async function runAndReport(machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>) {
     const replicated = await startReplicated({ stateMachine: () => new machine(), verifyDeterminism: true });
     await track(replicated);
     await replicated.propose({ command: 'one' }).catch(() => null);
@@ -387,19 +387,19 @@ describe('verifyDeterminism', () => {
   }
 
   it('accepts deterministic code', async () => {
-    expect(await why(recorder(() => new Date(0).getTime()))).toBe('two 0');
+    expect(await runAndReport(recorder(() => new Date(0).getTime()))).toBe('two 0');
   });
 
   it('reports the use of a clock or random numbers by name', async () => {
-    expect(await why(recorder(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
-    expect(await why(recorder(() => new Date()))).toMatch(/apply called new Date\(\)/);
-    expect(await why(recorder(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);
+    expect(await runAndReport(recorder(() => Date.now()))).toMatch(/entry \d+, apply called Date\.now\(\)/);
+    expect(await runAndReport(recorder(() => new Date()))).toMatch(/apply called new Date\(\)/);
+    expect(await runAndReport(recorder(() => Math.random()))).toMatch(/apply called Math\.random\(\)/);
     expect(Date.now()).toBeGreaterThan(0);
   });
 
   it('finds different results of two machines', async () => {
     let calls = 0;
-    expect(await why(recorder(() => calls++))).toMatch(
+    expect(await runAndReport(recorder(() => calls++))).toMatch(
       /the result differs when it is applied twice: "one 0" and "one 1"/,
     );
   });
@@ -413,7 +413,7 @@ describe('verifyDeterminism', () => {
         return `${this.#count}${super.apply(seen)}`;
       }
     }
-    expect(await why(Forgetful)).toMatch(/the result differs/);
-    expect(await why(recorder(() => '', false))).toBe('two ');
+    expect(await runAndReport(Forgetful)).toMatch(/the result differs/);
+    expect(await runAndReport(recorder(() => '', false))).toBe('two ');
   });
 });

@@ -177,13 +177,13 @@ type ReplicatedHost<View> = Host<Applied, Query<View>, QueryResult, HostedMachin
 /** A member of a replicated state machine. Created by `startReplicated`. */
 export class Replicated<Command, Result, View> extends HostedMember {
   readonly #host: ReplicatedHost<View>;
-  readonly #translation: CommandCodec<Command, Result>;
+  readonly #codec: CommandCodec<Command, Result>;
   readonly #monitor: HealthMonitor;
 
-  constructor(host: ReplicatedHost<View>, translation: CommandCodec<Command, Result>) {
+  constructor(host: ReplicatedHost<View>, codec: CommandCodec<Command, Result>) {
     super(host);
     this.#host = host;
-    this.#translation = translation;
+    this.#codec = codec;
     this.#monitor = new HealthMonitor(host);
   }
 
@@ -238,7 +238,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
    * `outcome` `unknown` the command may have been executed. To retry safely, use a `session()`.
    */
   propose(command: Command, options?: CommandOptions): Promise<Result> {
-    return this.#propose(command, options, ({ value }) => this.#resultOf(value));
+    return this.#propose(command, options, ({ value }) => this.#decodeResult(value));
   }
 
   /**
@@ -249,7 +249,7 @@ export class Replicated<Command, Result, View> extends HostedMember {
     return this.#propose(command, options, ({ index, term, value }) => ({
       index,
       term,
-      result: this.#resultOf(value),
+      result: this.#decodeResult(value),
     }));
   }
 
@@ -257,12 +257,12 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #propose<Value>(
     command: Command,
     options: CommandOptions | undefined,
-    convert: (placed: WithPosition<Applied>) => Value,
+    convert: (applied: WithPosition<Applied>) => Value,
   ): Promise<Value> {
     try {
       if (options !== undefined) checkArgument(PROPOSE_OPTIONS, options, 'options');
       // Encode now, because the caller may mutate the command while it waits for capacity.
-      const bytes = this.#translation.encode(command);
+      const bytes = this.#codec.encode(command);
       if (options !== undefined && waitsForCapacity(options))
         return this.#proposeWithBackpressure(bytes, options, convert);
       return this.#host.propose(bytes, options, convert);
@@ -275,16 +275,16 @@ export class Replicated<Command, Result, View> extends HostedMember {
   #proposeWithBackpressure<Value>(
     bytes: Uint8Array,
     { timeoutMs = CAPACITY_TIMEOUT_MS, ...options }: CommandOptions,
-    convert: (placed: WithPosition<Applied>) => Value,
+    convert: (applied: WithPosition<Applied>) => Value,
   ): Promise<Value> {
     return retryWhileRejected({ code: 'TooManyRequests', timeoutMs, everyMs: CAPACITY_POLL_MS }, (leftMs) =>
       this.#host.propose(bytes, { ...options, timeoutMs: leftMs }, convert),
     );
   }
 
-  #resultOf(applied: Applied): Result {
+  #decodeResult(applied: Applied): Result {
     if (applied.type === 'constant') return applied.result as Result;
-    if (applied.type === 'result') return this.#translation.decode(applied.result);
+    if (applied.type === 'result') return this.#codec.decode(applied.result);
     throw new TypeError(`Unexpected result type "${applied.type}" for a command.`);
   }
 
@@ -298,13 +298,13 @@ export class Replicated<Command, Result, View> extends HostedMember {
   ): Promise<T> {
     checkArgument(FUNCTION, query, 'query');
     checkArgument(CALL_OPTIONS, options, 'options');
-    return valueOf((await this.#host.read(query as Query<View>, options)).value) as T;
+    return unwrapQueryResult((await this.#host.read(query as Query<View>, options)).value) as T;
   }
 
   /** Queries this member's own state immediately. It may be stale. */
   readLocal<T>(query: (view: ReadOnly<View>) => T & NotAsync<T, 'a query must not be asynchronous'>): T {
     checkArgument(FUNCTION, query, 'query');
-    return valueOf(this.#host.readLocally(query as Query<View>).value) as T;
+    return unwrapQueryResult(this.#host.readLocally(query as Query<View>).value) as T;
   }
 
   /**
@@ -316,10 +316,10 @@ export class Replicated<Command, Result, View> extends HostedMember {
       this.#host.propose(encodeEnvelope(envelope), each);
     checkArgument(CALL_OPTIONS, options, 'options');
     if (token === undefined || token === null) {
-      return new ReplicatedSession(propose, this.#translation, await openSession(propose, options), true);
+      return new ReplicatedSession(propose, this.#codec, await openSession(propose, options), true);
     }
     checkArgument(TOKEN, token, 'token');
-    return new ReplicatedSession(propose, this.#translation, token, false);
+    return new ReplicatedSession(propose, this.#codec, token, false);
   }
 }
 
@@ -330,9 +330,9 @@ function waitsForCapacity({ waitForCapacity, waitForRoom }: CommandOptions): boo
   throw new OperationError('InvalidRequest', 'notApplied', message);
 }
 
-function valueOf(answered: QueryResult): unknown {
-  if (answered.type === 'threw') throw answered.error;
-  return answered.value;
+function unwrapQueryResult(result: QueryResult): unknown {
+  if (result.type === 'threw') throw result.error;
+  return result.value;
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Common mistakes of `startReplicated`'s users must have no bad consequences. */
+/** Checks that common mistakes by users of `startReplicated` are harmless. */
 
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -30,7 +30,7 @@ type Counter = Replicated<Change, number, { total: number }>;
 
 afterEach(closeMembers);
 
-/** `factor`: how another version of the code behaves differently. */
+/** A different `factor` simulates another version of the code. */
 function machine(factor = 1) {
   return () => {
     const state = { total: 0 };
@@ -53,9 +53,9 @@ function start(options: Options = {}): Promise<Counter> {
   return track(startReplicated({ stateMachine: machine(), timing: FAST_TIMING, ...options } as CounterOptions));
 }
 
-function startCounters(optionsOf: (name: string) => Options = () => ({})): Promise<Cluster<Counter>> {
+function startCounters(optionsFor: (name: string) => Options = () => ({})): Promise<Cluster<Counter>> {
   return startClusterOf(
-    (placement) => start({ ...placement, ...optionsOf(placement.name) }),
+    (placement) => start({ ...placement, ...optionsFor(placement.name) }),
     (counter) => counter.propose({ add: 0 }),
   );
 }
@@ -123,17 +123,17 @@ describe('a command', () => {
       if (add < 0) throw new RangeError('only more');
     };
     const { leader, followers } = await startCounters(() => ({ check }));
-    const refused = { code: 'CommandRefused', outcome: 'notApplied', message: /only more/ };
-    await expect(leader.propose({ add: -1 })).rejects.toMatchObject(refused);
+    const rejected = { code: 'CommandRefused', outcome: 'notApplied', message: /only more/ };
+    await expect(leader.propose({ add: -1 })).rejects.toMatchObject(rejected);
     const session = await followers[0].session();
-    await expect(session.propose({ add: -1 })).rejects.toMatchObject(refused);
+    await expect(session.propose({ add: -1 })).rejects.toMatchObject(rejected);
     expect(await session.propose({ add: 1 })).toBe(1);
   });
 
   it('that makes the state machine throw is skipped only by members with that option', async () => {
     const directory = temporaryDirectory();
-    const at = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
-    const { leader, members: first } = await startCounters(at);
+    const storageOptions = (name: string) => ({ dataDirectory: join(directory, name), compareStatesMs: null });
+    const { leader, members: first } = await startCounters(storageOptions);
     await leader.propose({ add: 1 });
     await leader.propose({ add: -1 }).catch(() => undefined);
     const error = (await Promise.all(first.map((each) => each.stopped)))[0];
@@ -141,7 +141,7 @@ describe('a command', () => {
 
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-    const again = (name: string, skipEntries: number[]) => start({ name, members, network, ...at(name), skipEntries });
+    const again = (name: string, skipEntries: number[]) => start({ name, members, network, ...storageOptions(name), skipEntries });
     const [a, b, c] = [await again('a', [index]), await again('b', [index]), await again('c', [])];
     expect(await a.propose({ add: 1 })).toBe(2);
     expect(await b.read(({ total }) => total)).toBe(2);
@@ -165,8 +165,8 @@ describe('values that callers pass or receive', () => {
   });
 });
 
-describe('a session at the end of its block', () => {
-  it('leaves the error of its last command to the caller, soon', async () => {
+describe('a session that is disposed', () => {
+  it('promptly propagates the error of its last command', async () => {
     const { network, leader } = await startCounters();
     const work = async (): Promise<void> => {
       await using session = await leader.session();
@@ -188,20 +188,20 @@ describe('the previous holder of a session', () => {
     await expect(first.propose({ add: 7 })).rejects.toMatchObject({ code: 'SessionMisused', outcome: 'notApplied' });
     await first.close();
 
-    // The first attempt gets no answer, and the second one finds the same command executed.
+    // The first attempt gets no response, and the retry finds that another holder executed the same command.
     const third = await followers[1].session(second.token);
     network.cut(followers[0].name);
     const lost = second.propose({ add: 5 });
-    const refused = expect(lost).rejects.toMatchObject({ code: 'SessionMisused' });
+    const rejected = expect(lost).rejects.toMatchObject({ code: 'SessionMisused' });
     expect(await third.propose({ add: 5 })).toBe(11);
     network.heal(followers[0].name);
-    await refused;
+    await rejected;
     expect(await leader.read(({ total }) => total)).toBe(11);
   });
 
-  it('does not end it, by closing it, for the holder that continued it', async () => {
+  it('cannot close the session of the holder that resumed it', async () => {
     const { leader, followers } = await startCounters(() => ({ version: 1 }));
-    // Until the members have agreed on version 1: before, a member of the first release might be among them.
+    // Wait until the members have agreed on version 1. Until then, one of them might run the first release.
     while (-(await leader.propose({ add: 0 })) + (await leader.propose({ add: 1 })) !== 2);
     const first = await leader.session();
     await first.propose({ add: 0 });
@@ -218,12 +218,12 @@ describe('members with different code', () => {
       stateMachine: machine(name === 'c' ? 2 : 1),
       compareStatesMs: 20,
     }));
-    const odd = members.find(({ name }) => name === 'c') as Counter;
+    const divergent = members.find(({ name }) => name === 'c') as Counter;
     const other = members.find(({ name }) => name !== 'c') as Counter;
-    const heard = once(other.events, 'diverged');
+    const emitted = once(other.events, 'diverged');
     await leader.propose({ add: 1 });
-    expect(await odd.stopped).toMatchObject({ code: 'StateDiverged' });
-    expect(await heard).toMatchObject([{ members: ['c'], error: { code: 'StateDiverged' } }]);
+    expect(await divergent.stopped).toMatchObject({ code: 'StateDiverged' });
+    expect(await emitted).toMatchObject([{ members: ['c'], error: { code: 'StateDiverged' } }]);
     expect(await other.read(({ total }) => total)).toBe(1);
   });
 
@@ -232,20 +232,20 @@ describe('members with different code', () => {
     let error: Error | null = null;
     for (const member of members) void member.stopped.then((why) => (error = why));
     // Each comparison adds an entry.
-    const enough = (await leader.proposeAt({ add: 1 })).index + 60;
-    for (let index = 0; index < enough && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
+    const targetIndex = (await leader.proposeAt({ add: 1 })).index + 60;
+    for (let index = 0; index < targetIndex && error === null; ) index = (await leader.proposeAt({ add: 1 })).index;
     return error;
   }
 
   it('may store their state differently, if they have different versions', async () => {
-    const storing = (name: string) => () => {
+    const machineFactory = (name: string) => () => {
       const { snapshot, ...rest } = machine()();
       return name === 'c'
         ? { ...rest, snapshot: () => ({ total: snapshot(), calls: 0 }) as never }
         : { ...rest, snapshot };
     };
     const all = await startCounters((name) => ({
-      stateMachine: storing(name),
+      stateMachine: machineFactory(name),
       version: name === 'c' ? 1 : 0,
       compareStatesMs: 5,
     }));
@@ -253,16 +253,16 @@ describe('members with different code', () => {
   });
 
   it('compare what `digest` returns, if equal states can have different snapshots', async () => {
-    const storing = (name: string) => () => {
+    const machineFactory = (name: string) => () => {
       const { snapshot, view, ...rest } = machine()();
       const padded = (): number => snapshot() + (name === 'c' ? 1_000 : 0);
       return { ...rest, view, snapshot: padded, digest: () => String(view().total) };
     };
-    const all = await startCounters((name) => ({ stateMachine: storing(name), compareStatesMs: 5 }));
+    const all = await startCounters((name) => ({ stateMachine: machineFactory(name), compareStatesMs: 5 }));
     expect(await afterComparisons(all)).toBeNull();
   });
 
-  it('change to a newer version together, once all of them support it', async () => {
+  it('upgrade to a newer version together, once all of them support it', async () => {
     const all = await startCounters(() => ({ version: 1 }));
     const steps = new Set<number>();
     for (let total = 0; !steps.has(2); ) {
@@ -287,10 +287,10 @@ describe('a user’s event listener', () => {
       throw new Error('another one');
     };
     counter.events.on('applied', rejects as () => void);
-    const heard = once(counter.events, 'applied');
+    const emitted = once(counter.events, 'applied');
     await counter.propose({ add: 1 });
     expect(await warned).toMatchObject([{ name: 'PolderListenerWarning' }]);
-    await heard;
+    await emitted;
     expect(await counter.propose({ add: 1 })).toBe(2);
   });
 });
@@ -308,12 +308,12 @@ it('a command may have optional fields that are undefined', () => {
       return 0;
     }
   }
-  // Not called: the compiler decides.
+  // Never called: the test is that this compiles.
   const begin = () => startReplicated({ stateMachine: () => new Notes() });
   expect(begin).toBeTypeOf('function');
 });
 
-it('a member removes the leader when another one asks it to', async () => {
+it('a follower can remove the leader', async () => {
   const { leader, followers } = await startCounters();
   await followers[0].membership.remove(leader.name);
   expect(followers[0].membership.list().map(({ name }) => name)).not.toContain(leader.name);

@@ -19,10 +19,10 @@ import type { StateEncoding } from './codec/json-encoding.ts';
 
 const DIGEST_BYTES = 6;
 /** Maximum fraction of a member's time spent on digests, however large its state is. */
-const COST_SHARE = 0.01;
+const MAX_COST_FRACTION = 0.01;
 /** Encoding a larger state blocks long enough to risk an election, so it is done only if `compareStatesMs` is set. */
-const STATE_BYTES_MAX = 16 * 1024 * 1024;
-const EVERY_MS = 5_000;
+const MAX_STATE_BYTES = 16 * 1024 * 1024;
+const DEFAULT_INTERVAL_MS = 5_000;
 /** A no-op: it ends session 0, which cannot exist, because a session's id is the index of the entry that opened it. */
 const NO_OP = encodeEnvelope({ type: 'end', session: 0 });
 
@@ -55,9 +55,9 @@ export class StateComparison {
   readonly #host: ComparisonHost;
   readonly #machine: Comparable;
   readonly #everyMs: number;
-  readonly #stateBytesMax: number;
+  readonly #maxStateBytes: number;
   readonly #network: Network;
-  /** Whether a member whose state differs stops. Otherwise it only warns. */
+  /** Whether a member stops if its state differs, rather than only warning. */
   readonly #stopsOnMismatch: boolean;
   /** The entry after which states are compared, and the digests by member. */
   #index = 0;
@@ -70,9 +70,9 @@ export class StateComparison {
   constructor(host: ComparisonHost, machine: Comparable, everyMs: number | undefined) {
     this.#host = host;
     this.#machine = machine;
-    this.#everyMs = everyMs ?? EVERY_MS;
+    this.#everyMs = everyMs ?? DEFAULT_INTERVAL_MS;
     this.#stopsOnMismatch = everyMs !== undefined || machine.isComparable;
-    this.#stateBytesMax = everyMs === undefined ? STATE_BYTES_MAX : Number.POSITIVE_INFINITY;
+    this.#maxStateBytes = everyMs === undefined ? MAX_STATE_BYTES : Number.POSITIVE_INFINITY;
     this.#network = host.openChannel(CHANNELS.hashes, (from, _, bytes) => this.#onFrame(from, bytes));
   }
 
@@ -86,7 +86,7 @@ export class StateComparison {
   #startRound(): void {
     const { role, appliedIndex, lastIndex } = this.#host.status();
     if (role !== 'leader' || appliedIndex <= this.#index || performance.now() < this.#notBeforeMs) return;
-    if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#stateBytesMax)) return;
+    if (this.#host.clusterMembers.members.length < 2 || this.#machine.isLargerThan(this.#maxStateBytes)) return;
     this.#send({ index: lastIndex + 1, digest: null });
     this.#joinRound(lastIndex + 1);
     this.#host.propose(NO_OP).catch(() => undefined);
@@ -101,7 +101,7 @@ export class StateComparison {
   }
 
   #hashState(index: number, state: () => StateEncoding): void {
-    if (this.#machine.isLargerThan(this.#stateBytesMax)) return;
+    if (this.#machine.isLargerThan(this.#maxStateBytes)) return;
     const startMs = performance.now();
     const hash = createHash('sha256');
     let encoding: StateEncoding;
@@ -109,7 +109,7 @@ export class StateComparison {
       encoding = state();
       while (!encoding.isCopied) hash.update(encoding.next() ?? '');
     } catch {
-      // The next snapshot decides whether the member must stop.
+      // Ignore the error. The next snapshot decides whether the member must stop.
       return;
     }
     this.#digest(index, encoding, hash, performance.now() - startMs).catch(() => undefined);
@@ -118,14 +118,14 @@ export class StateComparison {
   /** Encodes the copied state in steps, so that other work continues. */
   async #digest(index: number, encoding: StateEncoding, hash: Hash, copiedInMs: number): Promise<void> {
     let costMs = copiedInMs;
-    for (let isMore = true; isMore; await setImmediate()) {
+    for (let hasMore = true; hasMore; await setImmediate()) {
       const startMs = performance.now();
       const piece = encoding.next();
       if (piece !== null) hash.update(piece);
-      isMore = piece !== null;
+      hasMore = piece !== null;
       costMs += performance.now() - startMs;
     }
-    this.#notBeforeMs = performance.now() + costMs / COST_SHARE;
+    this.#notBeforeMs = performance.now() + costMs / MAX_COST_FRACTION;
     if (index !== this.#index) return;
     const digest = hash.digest().readUIntBE(0, DIGEST_BYTES);
     this.#send({ index, digest });
@@ -149,10 +149,10 @@ export class StateComparison {
     const { members } = this.#host.clusterMembers;
     const names = others.map(([id]) => members.find((each) => each.id === id)?.name ?? `member ${id}`);
     if (!this.#stopsOnMismatch) return this.#warn(names);
-    const error = diverged(this.#index, names);
+    const error = divergenceError(this.#index, names);
     if (!this.#isReported) this.#host.reportDivergence({ index: this.#index, members: names, error });
     this.#isReported = true;
-    if (others.some(([, other]) => this.#isOfMajority(other))) this.#host.onStopped(error);
+    if (others.some(([, other]) => this.#isMajorityDigest(other))) this.#host.onStopped(error);
   }
 
   /** Only warns, because with a custom codec equal states may have different bytes. */
@@ -161,12 +161,12 @@ export class StateComparison {
     this.#hasWarned = true;
     const what = `After entry ${this.#index} the snapshot of this member differs from that of ${others.join(', ')}`;
     const why = 'With a custom codec, this may be harmless.';
-    const then =
+    const remedy =
       'To detect divergence reliably, give the state machine a `digest` method that is equal for equal states.';
-    this.#host.options.logger.warn({ code: 'StateDiverged' }, `${what}. ${why} ${then}`);
+    this.#host.options.logger.warn({ code: 'StateDiverged' }, `${what}. ${why} ${remedy}`);
   }
 
-  #isOfMajority(digest: number): boolean {
+  #isMajorityDigest(digest: number): boolean {
     const voters = this.#host.clusterMembers.members.filter(({ votes }) => votes);
     return voters.filter(({ id }) => this.#digests.get(id) === digest).length > voters.length / 2;
   }
@@ -178,12 +178,12 @@ export class StateComparison {
   }
 }
 
-function diverged(index: number, others: readonly string[]): PolderError {
+function divergenceError(index: number, others: readonly string[]): PolderError {
   const what = `After entry ${index} the state of this member differs from that of ${others.join(', ')}`;
   const why = 'their state machines run different code, or are not deterministic (check with verifyDeterminism)';
-  const then =
+  const remedy =
     'Give all members the same code, and replace those that were in the minority: their directories hold the wrong state';
-  return new PolderError('StateDiverged', `${what}: ${why}. ${then}`);
+  return new PolderError('StateDiverged', `${what}: ${why}. ${remedy}`);
 }
 
 function encodeFrame({ index, digest, version = 0 }: Frame): Uint8Array {
@@ -195,7 +195,7 @@ function encodeFrame({ index, digest, version = 0 }: Frame): Uint8Array {
   return writer.finish();
 }
 
-/** Returns null if the bytes are not such a frame. Later versions may add fields at the end. */
+/** Returns null if the frame is malformed. Later versions may add fields at the end. */
 function readFrame(bytes: Uint8Array): Frame | null {
   try {
     const reader = new ByteReader(bytes);

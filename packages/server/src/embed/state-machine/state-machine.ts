@@ -112,8 +112,8 @@ type JsonPart<T> = T extends string | number | boolean | null
 type IsJson<T> = [T] extends [undefined] | [void] ? true : [T] extends [JsonPart<T>] ? true : false;
 
 /**
- * Requires a codec under this name. It mentions no codec type, so that the compiler infers the types from the user's
- * state machine and not from here.
+ * Requires a codec named `Name` unless `T` is JSON. It mentions no codec type, so that the compiler infers the types
+ * from the user's state machine and not from here.
  */
 type Needed<Name extends string, T> =
   IsJson<T> extends true ? unknown : { readonly codecs: { readonly [Key in Name]: object } };

@@ -5,7 +5,7 @@ import { jsonCodec, stateCodec } from './codec/codec.ts';
 import { startReplicated } from './replicated.ts';
 import { ReplicatedMachine } from './replicated-machine.ts';
 
-/** A list of texts, which commands change in place. */
+/** Creates a list of strings, which commands mutate in place. */
 function newList() {
   const create = () => {
     let texts: { text: string }[] = [];
@@ -41,7 +41,7 @@ describe('the snapshot of a state machine', () => {
         for (const text of texts) from.add(text);
         const source = from.machine.openSnapshot();
         const stage = to.machine.stageSnapshot();
-        for (const sizeMax of [...sizes, 100_000]) stage.write(source.read(sizeMax));
+        for (const maxBytes of [...sizes, 100_000]) stage.write(source.read(maxBytes));
         expect(stage.whole).toBe(true);
         stage.install();
         expect(to.texts()).toEqual(from.texts());
@@ -62,7 +62,7 @@ describe('the snapshot of a state machine', () => {
     expect(() => stage.write(Uint8Array.of(0))).toThrow(expect.objectContaining({ code: 'MalformedBytes' }));
   });
 
-  it('is of the entry at which it was opened, although commands continue to change a large state', () => {
+  it('reflects the entry at which it was opened, while commands keep changing a large state', () => {
     const { machine, add, texts } = newList();
     // Enough that the state is copied in several steps.
     for (let count = 0; count < 100; count++) add('a'.repeat(60_000));
@@ -79,7 +79,7 @@ describe('the snapshot of a state machine', () => {
     expect(texts().value).toEqual(Array.from({ length: 101 }, () => 'b'));
   });
 
-  it('is copied in several turns of its member, between which no command is executed', async () => {
+  it('is copied over several event-loop ticks, with no command executed in between', async () => {
     let [turn, applied, isOver] = [0, 0, false];
     const count = (): void => {
       turn++;
@@ -100,7 +100,7 @@ describe('the snapshot of a state machine', () => {
       view: () => applied,
     });
     const member = await startReplicated({ stateMachine }, { sizes: { snapshotEntries: 30 } });
-    // There is always another command that waits.
+    // Keep further commands pending at all times.
     const propose = async (): Promise<void> => {
       while (copied.length < 400) await member.propose(1);
     };

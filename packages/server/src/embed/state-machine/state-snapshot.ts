@@ -1,5 +1,5 @@
 /**
- * Streams the snapshot of a state machine: the length of the rest, a head, the length of the state, and the state.
+ * Streams the snapshot of a state machine. The layout is: remaining length, header, state length, state.
  *
  * The lengths come first, so the state is encoded before the first byte is read. `prepare` does that in small steps.
  */
@@ -59,12 +59,12 @@ export class StateSnapshot implements SnapshotSource {
     return start;
   }
 
-  read(sizeMax: number): Uint8Array {
+  read(maxBytes: number): Uint8Array {
     while (!this.prepare()) {
       // If the caller skipped `prepare`, encode the whole state now.
     }
     const parts: Uint8Array[] = [];
-    for (let left = sizeMax; left > 0; ) {
+    for (let left = maxBytes; left > 0; ) {
       if (this.#first.length === 0 && !this.#advance()) break;
       const part = this.#first.subarray(0, left);
       this.#first = this.#first.subarray(part.length);
@@ -106,7 +106,7 @@ export interface SnapshotParts<Head> {
   readonly install: (head: Head, state: () => unknown, stateBytes: number) => void;
 }
 
-interface Arriving<Head> {
+interface IncomingState<Head> {
   readonly head: Head;
   readonly decoding: StateDecoding<unknown>;
   /** Size of the whole state, and how much of it has arrived. */
@@ -121,8 +121,8 @@ export class StateStage<Head> implements SnapshotStage {
   #start: Uint8Array[] = [];
   #startBytes = 0;
   /** Number of buffered bytes at which to retry parsing the head. */
-  #tryAtBytes = LENGTH_BYTES;
-  #state: Arriving<Head> | null = null;
+  #retryAtBytes = LENGTH_BYTES;
+  #state: IncomingState<Head> | null = null;
   /** The first decoding error. It is deferred, so that a corrupt snapshot is reported by its checksum. */
   #failure: Error | null = null;
 
@@ -134,7 +134,7 @@ export class StateStage<Head> implements SnapshotStage {
     if (this.#state !== null) return this.#decode(this.#state, bytes);
     this.#start.push(bytes.slice());
     this.#startBytes += bytes.length;
-    if (this.#startBytes >= this.#tryAtBytes) this.#readStart();
+    if (this.#startBytes >= this.#retryAtBytes) this.#readStart();
   }
 
   #readStart(): void {
@@ -151,14 +151,14 @@ export class StateStage<Head> implements SnapshotStage {
       const mayContinue = error instanceof PolderError && error.code === 'MalformedBytes' && start.length < sizeBytes;
       if (!mayContinue) throw error;
       // The head may be long, so retry only when the buffer has doubled.
-      [this.#start, this.#tryAtBytes] = [[start], Math.min(2 * start.length, sizeBytes)];
+      [this.#start, this.#retryAtBytes] = [[start], Math.min(2 * start.length, sizeBytes)];
       return;
     }
     this.#start = [];
     this.#decode(this.#state, reader.rest());
   }
 
-  #decode(state: Arriving<Head>, bytes: Uint8Array): void {
+  #decode(state: IncomingState<Head>, bytes: Uint8Array): void {
     state.arrivedBytes += bytes.length;
     if (state.arrivedBytes > state.sizeBytes) throw lengthMismatch();
     if (this.#failure !== null) return;

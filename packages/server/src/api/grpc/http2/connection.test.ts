@@ -213,7 +213,7 @@ describe('one client’s flood does not starve another client:', () => {
   const each = (make: (stream: number) => Uint8Array[]): Uint8Array[] =>
     Array.from({ length: COUNT }, (_, i) => make(2 * i + 1)).flat();
 
-  /** Each flood of frames, and how the server handles it. Every call of `onHandled` busy-waits. */
+  /** Each flood of frames, and how the server handles it. Every call of `seen` busy-waits. */
   const FLOODS: Readonly<
     Record<
       string,

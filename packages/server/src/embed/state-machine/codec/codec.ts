@@ -3,8 +3,8 @@ import type { ValueCodec } from '../state-machine.ts';
 import { JsonDecoding, type StateDecoding } from './json-decoding.ts';
 import { EMPTY_BYTES, JsonEncoding, type StateEncoding } from './json-encoding.ts';
 
-/** Longer JSON may not fit into a string. */
-const LONG_BYTES = 2 ** 28;
+/** JSON of this size or more may exceed V8's maximum string length. */
+const MAX_STRING_BYTES = 2 ** 28;
 
 /** The default codec. It encodes `undefined`, the result of a function that returns nothing, as no bytes. */
 export function jsonCodec<Value>(): ValueCodec<Value> {
@@ -14,7 +14,7 @@ export function jsonCodec<Value>(): ValueCodec<Value> {
 /** Immutable values, which need not be encoded to protect them from later mutation. */
 export type Constant = string | number | boolean | null | undefined;
 
-/** Whether the codec is the default one and would give the same value back. */
+/** Whether the value is a primitive that the default codec would round-trip unchanged. */
 export function isConstant(codec: ValueCodec<unknown>, value: unknown): value is Constant {
   if (codec.encode !== encodeJson) return false;
   if (typeof value === 'number') return Number.isFinite(value) && !Object.is(value, -0);
@@ -32,7 +32,7 @@ function encodeJson(value: unknown): Uint8Array {
 }
 
 function decodeJson(bytes: Uint8Array): unknown {
-  if (bytes.length > 0 && bytes.length < LONG_BYTES) return JSON.parse(text(bytes));
+  if (bytes.length > 0 && bytes.length < MAX_STRING_BYTES) return JSON.parse(text(bytes));
   const decoding = new JsonDecoding();
   decoding.write(bytes);
   return decoding.end();
@@ -51,14 +51,14 @@ export function stateCodec<State>(given: ValueCodec<State> | undefined): StateCo
   if (given === undefined || (given.encode === encodeJson && given.decode === decodeJson)) {
     return {
       isExact: true,
-      encoding: (state) => (state === undefined ? encodingOf(EMPTY_BYTES) : new JsonEncoding(state)),
+      encoding: (state) => (state === undefined ? singleChunkEncoding(EMPTY_BYTES) : new JsonEncoding(state)),
       decoding: () => new JsonDecoding() as StateDecoding<State>,
     };
   }
   return {
     isExact: false,
     // Copy the bytes, because the codec may reuse its buffer.
-    encoding: (state) => encodingOf(new Uint8Array(given.encode(state))),
+    encoding: (state) => singleChunkEncoding(new Uint8Array(given.encode(state))),
     decoding: () => {
       const pieces: Uint8Array[] = [];
       return { write: (bytes) => pieces.push(bytes.slice()), end: () => given.decode(concatBytes(pieces)) };
@@ -81,7 +81,7 @@ export function bufferThenDecode<State>(newDecoding: () => StateDecoding<State>)
   };
 }
 
-export function encodingOf(bytes: Uint8Array): StateEncoding {
+export function singleChunkEncoding(bytes: Uint8Array): StateEncoding {
   const pieces = [bytes];
   return { isCopied: true, next: () => pieces.pop() ?? null };
 }

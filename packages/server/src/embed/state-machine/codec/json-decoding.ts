@@ -7,7 +7,7 @@ import { EMPTY_BYTES } from './json-encoding.ts';
 
 /** A decoding in progress. */
 export interface StateDecoding<State> {
-  /** Takes the next bytes, in pieces of any size. */
+  /** Consumes the next bytes, in chunks of any size. */
   write(bytes: Uint8Array): void;
   /** Returns the value. Throws if it is incomplete. */
   end(): State;
@@ -22,12 +22,12 @@ const [LIST_END, OBJECT_END] = [0x5d, 0x7d];
 /** Longest escape sequence in a string: `\ud83d`. */
 const ESCAPE_BYTES = 6;
 
-/** A value that is built from parts. */
-interface Open {
+/** An unfinished large value that is being assembled from parts. */
+interface OpenValue {
   readonly value: unknown[] | Record<string, unknown>;
-  /** Pieces of a long string. Then `value` is unused. */
+  /** Pieces of a long string, or null for a container. If set, `value` is unused. */
   readonly pieces: string[] | null;
-  /** Name of the field in the value that contains this one. */
+  /** This value's field name in its parent. */
   readonly name: string;
 }
 
@@ -35,11 +35,11 @@ interface Open {
 export class JsonDecoding implements StateDecoding<unknown> {
   readonly #partBytes: number;
   /** The stack of open values. The outermost is an array that receives the result. */
-  readonly #open: Open[] = [{ value: [], pieces: null, name: '' }];
+  readonly #open: OpenValue[] = [{ value: [], pieces: null, name: '' }];
   /** Bytes that are not decoded yet. They begin with an element of the last open value. */
   #rest: Uint8Array = EMPTY_BYTES;
   /** How far `#rest` was scanned for the end of that element, and the bracket depth there. */
-  #at = 0;
+  #scanOffset = 0;
   #depth = 0;
 
   constructor(partBytes: number = PART_BYTES) {
@@ -49,7 +49,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
   write(bytes: Uint8Array): void {
     for (let from = 0; from < bytes.length; from += this.#partBytes) {
       this.#rest = concatBytes(this.#rest, bytes.subarray(from, from + this.#partBytes));
-      while (this.#last.pieces === null ? this.#readElements() : this.#readString(this.#last.pieces)) {
+      while (this.#innermost.pieces === null ? this.#readElements() : this.#readString(this.#innermost.pieces)) {
         // Continue in the value that was opened or closed.
       }
     }
@@ -61,11 +61,11 @@ export class JsonDecoding implements StateDecoding<unknown> {
   end(): unknown {
     if (this.#open.length > 1) throw new SyntaxError('The JSON is incomplete.');
     this.#add(this.#rest);
-    return (this.#last.value as unknown[])[0];
+    return (this.#innermost.value as unknown[])[0];
   }
 
-  get #last(): Open {
-    return this.#open.at(-1) as Open;
+  get #innermost(): OpenValue {
+    return this.#open.at(-1) as OpenValue;
   }
 
   /** Decodes complete elements. Returns whether a value was opened or closed. */
@@ -73,7 +73,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     const bytes = this.#rest;
     /** End of the last complete element. */
     let end = 0;
-    let at = this.#at;
+    let at = this.#scanOffset;
     for (; at < bytes.length; at++) {
       const byte = bytes[at];
       if (byte === QUOTE) {
@@ -86,7 +86,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
         this.#depth--;
       } else if (byte === COMMA && this.#depth === 0) end = at;
     }
-    this.#at = at;
+    this.#scanOffset = at;
     if (end > 0 || bytes[0] === COMMA) {
       this.#add(bytes.subarray(0, end));
       this.#skip(end + 1);
@@ -97,14 +97,14 @@ export class JsonDecoding implements StateDecoding<unknown> {
   /** Discards decoded bytes. */
   #skip(count: number): void {
     this.#rest = this.#rest.subarray(count);
-    this.#at -= count;
+    this.#scanOffset -= count;
   }
 
   /** Decodes complete elements and adds them to the last open value. */
   #add(bytes: Uint8Array): void {
     // A comma at the start follows an element that was built from parts.
     const elements = text(bytes[0] === COMMA ? bytes.subarray(1) : bytes);
-    const { value } = this.#last;
+    const { value } = this.#innermost;
     if (Array.isArray(value)) for (const each of JSON.parse(`[${elements}]`) as unknown[]) value.push(each);
     else for (const [name, each] of Object.entries(JSON.parse(`{${elements}}`) as object)) put(value, name, each);
   }
@@ -112,34 +112,34 @@ export class JsonDecoding implements StateDecoding<unknown> {
   #close(at: number): boolean {
     this.#add(this.#rest.subarray(0, at));
     this.#rest = this.#rest.subarray(at + 1);
-    const { value, name } = this.#open.pop() as Open;
+    const { value, name } = this.#open.pop() as OpenValue;
     this.#continueAfter(value, name);
     return true;
   }
 
   #continueAfter(value: unknown, name: string): void {
     if (this.#open.length === 0) throw new SyntaxError('The JSON has an unmatched closing bracket.');
-    const into = this.#last.value;
+    const into = this.#innermost.value;
     if (Array.isArray(into)) into.push(value);
     else put(into, name, value);
-    [this.#at, this.#depth] = [0, 0];
+    [this.#scanOffset, this.#depth] = [0, 0];
   }
 
   /** Starts assembling the first undecoded element from parts. Returns false if it is not a container or a string. */
   #openElement(): boolean {
     let [start, name] = [0, ''];
-    if (!Array.isArray(this.#last.value)) {
+    if (!Array.isArray(this.#innermost.value)) {
       const end = endOfString(this.#rest, 0) + 1;
       if (end === 0) return false;
       name = JSON.parse(text(this.#rest.subarray(0, end))) as string;
-      // After the colon.
+      // Skip the colon.
       start = end + 1;
     }
     const first = this.#rest[start];
     if (first !== LIST && first !== OBJECT && first !== QUOTE) return false;
     this.#open.push({ value: first === OBJECT ? {} : [], pieces: first === QUOTE ? [] : null, name });
     this.#rest = this.#rest.subarray(start + 1);
-    [this.#at, this.#depth] = [0, 0];
+    [this.#scanOffset, this.#depth] = [0, 0];
     return true;
   }
 
@@ -150,7 +150,7 @@ export class JsonDecoding implements StateDecoding<unknown> {
     pieces.push(JSON.parse(`"${text(this.#rest.subarray(0, end))}"`) as string);
     this.#rest = this.#rest.subarray(close === -1 ? end : end + 1);
     if (close === -1) return false;
-    const { name } = this.#open.pop() as Open;
+    const { name } = this.#open.pop() as OpenValue;
     this.#continueAfter(pieces.join(''), name);
     return true;
   }
@@ -178,7 +178,7 @@ function backslashesBefore(bytes: Uint8Array, at: number): number {
   return count;
 }
 
-/** Returns where a part of a string can end: not within a character or an escape sequence. */
+/** Returns the last position at which a string can be split: not within a character or an escape sequence. */
 function endOfPiece(bytes: Uint8Array): number {
   let end = bytes.length;
   while (end > 0 && ((bytes[end - 1] as number) & 0xc0) === 0x80) end--;

@@ -21,8 +21,8 @@ const values = fc.jsonValue({
   stringUnit: fc.constantFrom('a', '"', '\\', '\n', '\u0001', 'é', '\ud83d', '😀', ',', '['),
 });
 
-describe('JSON in parts', () => {
-  it('has the same bytes and values as JSON in one piece', () => {
+describe('incremental JSON', () => {
+  it('has the same bytes and values as JSON.stringify and JSON.parse', () => {
     fc.assert(
       fc.property(values, sizes, sizes, sizes, (value, partLength, partBytes, pieceBytes) => {
         const whole = JSON.stringify(value);
@@ -56,7 +56,7 @@ describe('JSON in parts', () => {
     for (const partLength of [1, 20, 1_000]) expect(text(encode(value, partLength))).toBe(JSON.stringify(value));
   });
 
-  it('is of the state at its start, once that is copied', () => {
+  it('is unaffected by mutations after the state has been copied', () => {
     const state = { jobs: Array.from({ length: 50 }, (_, id) => ({ id, tags: ['new'] })) };
     const before = JSON.stringify(state);
     const encoding = new JsonEncoding(state, 10);

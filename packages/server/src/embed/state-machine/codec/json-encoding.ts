@@ -1,9 +1,10 @@
 /**
- * Encodes a state as JSON in small steps, so that the process can do other work in between. The bytes are the same as
- * those of `JSON.stringify`, but there is no limit to their number: V8 has no string above 512 MiB.
+ * Encodes a state as JSON in small steps, so that the process can do other work in between. The output equals that of
+ * `JSON.stringify`, but is not bounded by V8's maximum string length of 512 MiB.
  *
- * A state is a user's object, which the next command may change. So it is first copied, which takes about a fifth of
- * the time of encoding it. Strings are shared, not copied. If memory is scarce, each copied part is encoded at once.
+ * The state is a user's object, which the next command may change. So it is first copied, which takes about a fifth of
+ * the time of encoding it. Strings are shared, not copied. If memory is scarce, each copied part is encoded
+ * immediately.
  */
 import { types } from 'node:util';
 import { utf8 } from '@polder/core';
@@ -15,26 +16,26 @@ export const EMPTY_BYTES = new Uint8Array(0);
 export interface StateEncoding {
   /** Whether the state has been copied, so that it may be mutated without affecting the encoding. */
   readonly isCopied: boolean;
-  /** Does the next step. Returns the next bytes, which may be none yet, and null at the end. */
+  /** Runs one step. Returns the next bytes, which may be empty, or null at the end. */
   next(): Uint8Array | null;
 }
 
 /** Approximate size of a part, in characters. */
 const PART_LENGTH = 2 ** 16;
-/** Parts that are copied, and encoded, in one step. Each step then takes about 10 ms. */
-const COPIED_PARTS = 64;
-const ENCODED_PARTS = 16;
+/** Number of parts that one step copies or encodes. Each step then takes about 10 ms. */
+const COPY_PARTS_PER_STEP = 64;
+const ENCODE_PARTS_PER_STEP = 16;
 /** Fraction of the heap above which copied parts are encoded immediately instead of buffered. */
-const SCARCE = 0.6;
+const LOW_MEMORY_FRACTION = 0.6;
 /** Estimated length of a value, in addition to its characters. */
 const VALUE_LENGTH = 8;
 /** Deeper values are copied in parts, to avoid a stack overflow. */
-const DEPTH_MAX = 200;
+const MAX_DEPTH = 200;
 const TOO_LARGE = Symbol('too large');
 
 type Part =
   | { readonly type: 'open' | 'close' | 'name'; readonly text: string }
-  /** `names`: null for elements of an array. */
+  /** `names` is null for elements of an array. */
   | { readonly type: 'values'; readonly names: readonly string[] | null; readonly copies: readonly unknown[] }
   | { readonly type: 'string'; readonly value: string };
 
@@ -45,7 +46,7 @@ interface Container {
   readonly size: number;
   /** Position of the next element. */
   at: number;
-  /** The elements of the present part. */
+  /** Copies of the elements in the current part. */
   copies: unknown[];
   length: number;
 }
@@ -58,18 +59,18 @@ export class JsonEncoding implements StateEncoding {
   readonly #opened = new Set<object>();
   #parts: Part[] = [];
   /** The next part to encode, and the position in it if it is a long string. */
-  #at = 0;
-  #stringAt = 0;
+  #partIndex = 0;
+  #stringOffset = 0;
   #needsComma = false;
   /** Cached keys of the last object that was too large. `Object.keys` takes 0.3 µs per key and cannot be split up. */
   #names: { readonly of: object; readonly names: readonly string[] } | null = null;
   /** Remaining length budget for the copy of the current element. */
-  #left = 0;
+  #budget = 0;
 
-  constructor(value: unknown, partLength: number = PART_LENGTH, isScarce = () => isHeapAbove(SCARCE)) {
+  constructor(value: unknown, partLength: number = PART_LENGTH, isScarce = () => isHeapAbove(LOW_MEMORY_FRACTION)) {
     this.#partLength = partLength;
     this.#isScarce = isScarce;
-    this.#containers = [containerOf([value], null)];
+    this.#containers = [createContainer([value], null)];
   }
 
   get isCopied(): boolean {
@@ -78,21 +79,21 @@ export class JsonEncoding implements StateEncoding {
 
   /** Throws the errors of `JSON.stringify`. */
   next(): Uint8Array | null {
-    const hasParts = this.#at < this.#parts.length;
+    const hasParts = this.#partIndex < this.#parts.length;
     if (!this.isCopied && !(hasParts && this.#isScarce())) {
       this.#copy();
       return EMPTY_BYTES;
     }
     if (!hasParts) return null;
     const texts: string[] = [];
-    for (let left = ENCODED_PARTS; left > 0 && this.#at < this.#parts.length; left--) texts.push(this.#encode());
+    for (let left = ENCODE_PARTS_PER_STEP; left > 0 && this.#partIndex < this.#parts.length; left--) texts.push(this.#encode());
     return utf8(texts.join(''));
   }
 
   // ── copying ───────────────────────────────────────────────────────────────────────────────────────────────
 
   #copy(): void {
-    let left = COPIED_PARTS * this.#partLength;
+    let left = COPY_PARTS_PER_STEP * this.#partLength;
     for (let last = this.#containers.at(-1); last !== undefined && left > 0; last = this.#containers.at(-1)) {
       left -= last.at < last.size ? this.#copyElement(last) : this.#close(last);
     }
@@ -103,8 +104,8 @@ export class JsonEncoding implements StateEncoding {
     const { value, names } = container;
     const name = names === null ? String(container.at) : (names[container.at] as string);
     const element = jsonValue((value as Record<string, unknown>)[name], name);
-    this.#left = this.#partLength;
-    const copy = this.#copyOf(element, 0);
+    this.#budget = this.#partLength;
+    const copy = this.#copyValue(element, 0);
     if (copy === TOO_LARGE) {
       this.#endPart(container);
       container.at++;
@@ -114,7 +115,7 @@ export class JsonEncoding implements StateEncoding {
     }
     container.at++;
     container.copies.push(copy);
-    const length = this.#partLength - this.#left + (names === null ? 0 : name.length);
+    const length = this.#partLength - this.#budget + (names === null ? 0 : name.length);
     container.length += length;
     if (container.length >= this.#partLength) this.#endPart(container);
     return length;
@@ -129,7 +130,7 @@ export class JsonEncoding implements StateEncoding {
     this.#opened.add(element);
     this.#parts.push({ type: 'open', text: Array.isArray(element) ? '[' : '{' });
     const names = this.#names?.of === element ? this.#names.names : Object.keys(element);
-    this.#containers.push(containerOf(element, Array.isArray(element) ? null : names));
+    this.#containers.push(createContainer(element, Array.isArray(element) ? null : names));
   }
 
   #close(container: Container): number {
@@ -150,41 +151,41 @@ export class JsonEncoding implements StateEncoding {
   }
 
   /** Returns `TOO_LARGE` if the value must be copied in parts. */
-  #copyOf(value: unknown, depth: number): unknown {
-    this.#left -= VALUE_LENGTH;
+  #copyValue(value: unknown, depth: number): unknown {
+    this.#budget -= VALUE_LENGTH;
     if (typeof value === 'string') {
-      this.#left -= value.length;
-      return this.#left < 0 ? TOO_LARGE : value;
+      this.#budget -= value.length;
+      return this.#budget < 0 ? TOO_LARGE : value;
     }
     if (typeof value === 'function') return undefined;
     if (typeof value !== 'object' || value === null || isAtom(value)) return value;
-    if (this.#left < 0 || depth === DEPTH_MAX) return TOO_LARGE;
-    return Array.isArray(value) ? this.#copyOfArray(value, depth) : this.#copyOfObject(value, depth);
+    if (this.#budget < 0 || depth === MAX_DEPTH) return TOO_LARGE;
+    return Array.isArray(value) ? this.#copyArray(value, depth) : this.#copyObject(value, depth);
   }
 
-  #copyOfArray(value: readonly unknown[], depth: number): unknown {
-    if (value.length * VALUE_LENGTH > this.#left) return TOO_LARGE;
+  #copyArray(value: readonly unknown[], depth: number): unknown {
+    if (value.length * VALUE_LENGTH > this.#budget) return TOO_LARGE;
     const copy: unknown[] = [];
     for (let at = 0; at < value.length; at++) {
-      const element = this.#copyOf(jsonValue(value[at], at), depth + 1);
+      const element = this.#copyValue(jsonValue(value[at], at), depth + 1);
       if (element === TOO_LARGE) return TOO_LARGE;
       copy.push(element);
     }
     return copy;
   }
 
-  #copyOfObject(value: object, depth: number): unknown {
+  #copyObject(value: object, depth: number): unknown {
     const names = Object.keys(value);
-    if (names.length * VALUE_LENGTH > this.#left) {
+    if (names.length * VALUE_LENGTH > this.#budget) {
       this.#names = { of: value, names };
       return TOO_LARGE;
     }
     const copy = { ...value } as Record<string, unknown>;
     for (const name of names) {
       const field = copy[name];
-      const fieldCopy = this.#copyOf(jsonValue(field, name), depth + 1);
+      const fieldCopy = this.#copyValue(jsonValue(field, name), depth + 1);
       if (fieldCopy === TOO_LARGE) return TOO_LARGE;
-      this.#left -= name.length;
+      this.#budget -= name.length;
       if (fieldCopy !== field) copy[name] = fieldCopy;
     }
     return copy;
@@ -194,9 +195,9 @@ export class JsonEncoding implements StateEncoding {
 
   /** Returns the JSON of the next part, or of the next piece of a long string. */
   #encode(): string {
-    const part = this.#parts[this.#at] as Part;
+    const part = this.#parts[this.#partIndex] as Part;
     if (part.type === 'string') return this.#encodePiece(part.value);
-    const text = part.type === 'values' ? textOfValues(part) : part.text;
+    const text = part.type === 'values' ? stringifyValues(part) : part.text;
     this.#endEncoding();
     if (text === '') return '';
     const comma = this.#needsComma && part.type !== 'close' ? ',' : '';
@@ -205,11 +206,11 @@ export class JsonEncoding implements StateEncoding {
   }
 
   #encodePiece(value: string): string {
-    const start = this.#stringAt;
+    const start = this.#stringOffset;
     let end = Math.min(value.length, start + Math.max(2, this.#partLength));
-    // Both halves of a surrogate pair belong together.
+    // Do not split a surrogate pair.
     if (end < value.length && isHighSurrogate(value.charCodeAt(end - 1))) end--;
-    this.#stringAt = end;
+    this.#stringOffset = end;
     const opening = start > 0 ? '' : `${this.#needsComma ? ',' : ''}"`;
     const piece = JSON.stringify(value.slice(start, end)).slice(1, -1);
     if (end < value.length) return opening + piece;
@@ -220,16 +221,16 @@ export class JsonEncoding implements StateEncoding {
 
   /** Releases the part's memory. */
   #endEncoding(): void {
-    this.#parts[this.#at++] = { type: 'name', text: '' };
-    this.#stringAt = 0;
+    this.#parts[this.#partIndex++] = { type: 'name', text: '' };
+    this.#stringOffset = 0;
   }
 }
 
-function containerOf(value: object, names: readonly string[] | null): Container {
+function createContainer(value: object, names: readonly string[] | null): Container {
   return { value, names, size: (names ?? (value as unknown[])).length, at: 0, copies: [], length: 0 };
 }
 
-function textOfValues({ names, copies }: Extract<Part, { type: 'values' }>): string {
+function stringifyValues({ names, copies }: Extract<Part, { type: 'values' }>): string {
   if (names === null) return JSON.stringify(copies).slice(1, -1);
   const fields: string[] = [];
   for (const [at, copy] of copies.entries()) {

@@ -21,21 +21,22 @@ export class CopySource implements SnapshotSource {
   readonly #pieces: Iterator<Uint8Array>;
   readonly #hash = createHash('sha256');
   #unread: Uint8Array[] = [];
-  #isOver = false;
+  #isFinished = false;
 
   constructor(index: number, pieces: Iterable<Uint8Array>) {
     this.index = index;
     this.#pieces = pieces[Symbol.iterator]();
-    // A generator runs only on its first `next`, and must capture its view before the state changes again.
+    // Pull the first piece now: a generator runs only on its first `next`, and must capture its view before the state
+    // changes again.
     this.#next();
   }
 
-  read(sizeMax: number): Uint8Array {
+  read(maxBytes: number): Uint8Array {
     const parts: Uint8Array[] = [];
-    for (let left = sizeMax; left > 0; ) {
+    for (let left = maxBytes; left > 0; ) {
       const first = this.#unread.shift();
       if (first === undefined) {
-        if (this.#isOver) break;
+        if (this.#isFinished) break;
         this.#next();
         continue;
       }
@@ -63,7 +64,7 @@ export class CopySource implements SnapshotSource {
     new DataView(length.buffer).setUint32(0, piece?.length ?? 0, true);
     this.#hash.update(length);
     if (piece !== null) this.#hash.update(piece);
-    this.#isOver = piece === null;
+    this.#isFinished = piece === null;
     this.#unread.push(length, piece ?? this.#hash.digest());
   }
 
@@ -79,8 +80,8 @@ export class CopySource implements SnapshotSource {
   }
 
   close(): void {
-    if (!this.#isOver) this.#pieces.return?.();
-    this.#isOver = true;
+    if (!this.#isFinished) this.#pieces.return?.();
+    this.#isFinished = true;
     this.#unread = [];
   }
 }
@@ -93,7 +94,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
   #partsBytes = 0;
   /** Size of the next piece, or null until its length prefix has arrived. */
   #pieceBytes: number | null = null;
-  /** The next piece is the digest. */
+  /** Whether the next piece is the digest. */
   #isLast = false;
   #pieces: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -107,7 +108,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     return this.#isWhole;
   }
 
-  /** Size of the pieces that the state machine has not taken yet. */
+  /** Size of the pieces that the state machine has not consumed yet. */
   get waitingBytes(): number {
     return this.#waitingBytes;
   }
@@ -170,7 +171,7 @@ export class CopyReceiver implements AsyncIterable<Uint8Array> {
     this.#changed = Promise.withResolvers<void>();
   }
 
-  /** Resolves once the state machine has asked for the piece after the last one. */
+  /** Resolves once the state machine has consumed all pieces received so far. */
   async whenDrained(): Promise<void> {
     while (this.#waitingBytes > 0 && !this.#isDropped) await this.#changed.promise;
   }

@@ -1,4 +1,4 @@
-/** The paths on which a user's state on disk fails, or a copy from the leader is abandoned. */
+/** Tests the failure paths of a user's disk-backed state machine, and abandoned copies from the leader. */
 import { readdirSync } from 'node:fs';
 import { type DiskResult, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -11,7 +11,7 @@ import { DiskMachine } from './disk-machine.ts';
 
 type UserMachine = DiskStateMachine<number, number, null>;
 
-const IDLE: UserMachine = {
+const NO_OP_MACHINE: UserMachine = {
   open: () => null,
   apply: (command) => command,
   commit: () => undefined,
@@ -25,12 +25,12 @@ const fail = (): never => {
   throw NO_SPACE;
 };
 
-/** `run` plays the driver: it begins an operation, waits for the outcome, and settles it. */
-function adapterOf(overrides: Partial<UserMachine>) {
+/** `run` acts as the driver: it starts an operation, waits for the outcome, and settles it. */
+function createAdapter(overrides: Partial<UserMachine>) {
   const directory = temporaryDirectory();
   let outcome = Promise.withResolvers<DiskResult>();
   const machine = new DiskMachine({
-    create: () => ({ ...IDLE, ...overrides }),
+    create: () => ({ ...NO_OP_MACHINE, ...overrides }),
     commands: jsonCodec<number>(),
     results: jsonCodec<number>(),
     version: undefined,
@@ -59,11 +59,11 @@ function adapterOf(overrides: Partial<UserMachine>) {
 const firstPiece = (): Uint8Array => new CopySource(9, [Uint8Array.of(1, 2, 3)]).read(7);
 
 test('a state that cannot be opened fails with RestoreFailed', async () => {
-  expect(await adapterOf({ open: fail }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });
+  expect(await createAdapter({ open: fail }).open()).toMatchObject({ type: 'error', code: 'RestoreFailed' });
 });
 
 test('a commit that throws fails with CommitFailed', async () => {
-  const { machine, open, applyOne } = adapterOf({ commit: fail });
+  const { machine, open, applyOne } = createAdapter({ commit: fail });
   await open();
   applyOne();
   expect(() => machine.checkpoint(2)).toThrow(expect.objectContaining({ code: 'CommitFailed', cause: NO_SPACE }));
@@ -71,7 +71,7 @@ test('a commit that throws fails with CommitFailed', async () => {
 
 test('entries count as durable only after a sync has succeeded', async () => {
   let syncs = 0;
-  const { machine, run, open, applyOne } = adapterOf({ sync: async () => (syncs++ === 0 ? fail() : undefined) });
+  const { machine, run, open, applyOne } = createAdapter({ sync: async () => (syncs++ === 0 ? fail() : undefined) });
   await open();
   applyOne();
   expect(await run(() => machine.checkpoint(2))).toMatchObject({ type: 'error', code: 'ENOSPC' });
@@ -91,7 +91,7 @@ test('an abandoned copy fails its restore and is removed, and the old state stay
       ended.resolve(error);
     }
   };
-  const { directory, machine, run, open } = adapterOf({ restore });
+  const { directory, machine, run, open } = createAdapter({ restore });
   await open();
   await run(() => machine.stage(2, 'store-9-1'));
   machine.staging.write(firstPiece());
@@ -107,7 +107,7 @@ test('a restore that fails halfway is reported by the next flush', async () => {
   const restore: UserMachine['restore'] = async (_, copy) => {
     for await (const _piece of copy) fail();
   };
-  const { machine, run, open } = adapterOf({ restore });
+  const { machine, run, open } = createAdapter({ restore });
   await open();
   await run(() => machine.stage(2, 'store-9-1'));
   machine.staging.write(firstPiece());
@@ -115,7 +115,7 @@ test('a restore that fails halfway is reported by the next flush', async () => {
 });
 
 test('a flush that begins after the restore has failed reports that failure too', async () => {
-  const { machine, run, open } = adapterOf({ restore: () => Promise.reject(NO_SPACE) });
+  const { machine, run, open } = createAdapter({ restore: () => Promise.reject(NO_SPACE) });
   await open();
   await run(() => machine.stage(2, 'store-9-1'));
   machine.staging.write(firstPiece());

@@ -36,7 +36,7 @@ export interface SelfCheckingMachine<Command, Result, View> extends DiskStateMac
   readonly damage: PolderError | null;
   /** False while no entry may be applied. */
   readonly mayApply: boolean;
-  /** Called after `close` when a copy from the leader takes its place, before its directory is deleted. */
+  /** Called after `close` when a copy from the leader replaces this machine, before its directory is deleted. */
   onReplaced(successor: this): void;
 }
 
@@ -62,7 +62,7 @@ interface OpenState<Command, Result, View> {
   readonly name: string;
   readonly machine: DiskStateMachine<Command, Result, View>;
   readonly execution: Execution<Result>;
-  /** The last entry that a commit contains. */
+  /** The last entry included in a commit. */
   committed: Position;
 }
 
@@ -79,7 +79,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #staging: Staging<Command, Result, View> | null = null;
   #staged: OpenState<Command, Result, View> | null = null;
   /** Resolves when the restore of a discarded copy has stopped writing. */
-  #dropped: Promise<unknown> = Promise.resolve();
+  #discardFinished: Promise<unknown> = Promise.resolve();
   /** The state change to make when the driver settles the current operation as successful. */
   #onDone: (() => void) | null = null;
   durable: Position = { index: 0, term: 0 };
@@ -92,7 +92,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   #loading: DiskStateMachine<Command, Result, View> | null = null;
   /** Name of the state's directory, even if it could not be opened. */
   #store = '';
-  /** The rules version, which is also needed while no state is open. */
+  /** The state-machine version, which is also needed while no state is open. */
   #rules: RulesVersion;
   readonly setAside?: (token: number) => void;
 
@@ -135,11 +135,11 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   open(token: number, store: string): void {
     this.#store = store;
     this.#runOperation(token, async () => {
-      await mkdir(this.#pathOf(store), { recursive: true });
+      await mkdir(this.#storePath(store), { recursive: true });
       const state = await this.#load(store, this.#options.create());
       return () => {
         this.#use(state);
-        this.#keepOnly(store);
+        this.#removeOtherStores(store);
       };
     });
   }
@@ -158,8 +158,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     });
     try {
       if (this.#options.isSelfChecking === true) this.#loading = machine;
-      await this.#asSelfChecking(machine)?.load(this.#pathOf(name));
-      const record = machine.open(this.#pathOf(name));
+      await this.#asSelfChecking(machine)?.load(this.#storePath(name));
+      const record = machine.open(this.#storePath(name));
       this.#loading = machine;
       if (record === null) return { name, machine, execution, committed: { index: 0, term: 0 } };
       const reader = new ByteReader(record);
@@ -190,23 +190,23 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.durable = { index: 0, term: 0 };
     this.overlayBytes = 0;
     this.#runOperation(token, async () => {
-      await rm(this.#pathOf(DAMAGED_STORE), { recursive: true, force: true });
-      if (existsSync(this.#pathOf(this.#store))) await rename(this.#pathOf(this.#store), this.#pathOf(DAMAGED_STORE));
+      await rm(this.#storePath(DAMAGED_STORE), { recursive: true, force: true });
+      if (existsSync(this.#storePath(this.#store))) await rename(this.#storePath(this.#store), this.#storePath(DAMAGED_STORE));
       await syncDirectory(this.#options.directory);
       return () => undefined;
     });
   }
 
-  #pathOf(store: string): string {
+  #storePath(store: string): string {
     return join(this.#options.directory, store);
   }
 
-  #keepOnly(store: string): void {
+  #removeOtherStores(store: string): void {
     const remove = async (): Promise<void> => {
-      await this.#dropped;
+      await this.#discardFinished;
       const names = await readdir(this.#options.directory);
       const others = names.filter((name) => isStoreName(name) && name !== store && name !== this.#staging?.name);
-      for (const name of others) await rm(this.#pathOf(name), { recursive: true, force: true });
+      for (const name of others) await rm(this.#storePath(name), { recursive: true, force: true });
     };
     // If this fails, the space stays in use until the next start, which removes the directory again.
     remove().catch(() => undefined);
@@ -265,8 +265,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   stage(token: number, store: string): void {
     this.#runOperation(token, async () => {
-      await this.#dropped;
-      const path = this.#pathOf(store);
+      await this.#discardFinished;
+      const path = this.#storePath(store);
       await rm(path, { recursive: true, force: true });
       await mkdir(path);
       const [machine, copy] = [this.#options.create(), new CopyReceiver()];
@@ -279,13 +279,13 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     });
   }
 
-  get #arriving(): Staging<Command, Result, View> {
+  get #activeStaging(): Staging<Command, Result, View> {
     assert(this.#staging !== null, 'a copy is arriving');
     return this.#staging;
   }
 
   get staging(): Pick<SnapshotStage, 'write' | 'whole'> {
-    return this.#arriving.copy;
+    return this.#activeStaging.copy;
   }
 
   get stagedBytes(): number {
@@ -293,7 +293,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   flushStage(token: number): void {
-    const { copy, restored } = this.#arriving;
+    const { copy, restored } = this.#activeStaging;
     this.#runOperation(token, async () => {
       // List `restored` first: after it fails both promises are settled, and the race must report the failure.
       await Promise.race([restored, copy.whenDrained()]);
@@ -302,7 +302,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
   }
 
   finishStage(token: number): void {
-    const { name, machine, copy, restored } = this.#arriving;
+    const { name, machine, copy, restored } = this.#activeStaging;
     copy.end();
     this.#runOperation(token, async () => {
       await restored;
@@ -318,13 +318,13 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   discardStage(): void {
     this.#dropCopy();
-    this.#keepOnly(this.store);
+    this.#removeOtherStores(this.store);
   }
 
   #dropCopy(): void {
     if (this.#staging !== null) {
       this.#staging.copy.drop();
-      this.#dropped = this.#staging.restored.catch(() => undefined);
+      this.#discardFinished = this.#staging.restored.catch(() => undefined);
     }
     this.#staged?.machine.close();
     this.#staging = null;
@@ -339,7 +339,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     if (successor !== undefined) this.#asSelfChecking(this.#opened?.machine)?.onReplaced(successor);
     this.#use(staged);
     this.#staged = null;
-    this.#keepOnly(staged.name);
+    this.#removeOtherStores(staged.name);
   }
 
   // ── the state machine ─────────────────────────────────────────────────────────────────────────────────────
@@ -366,7 +366,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     return runQuery(() => this.#state.machine.view(), query);
   }
 
-  /** The user's state machine. A copy from the leader replaces it by another one. */
+  /** The user's state machine. A copy from the leader replaces it with a new instance. */
   get machine(): DiskStateMachine<Command, Result, View> {
     return this.#state.machine;
   }
@@ -386,7 +386,7 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
 
   async close(): Promise<void> {
     this.#dropCopy();
-    await Promise.all([this.#dropped, this.#operation]);
+    await Promise.all([this.#discardFinished, this.#operation]);
     for (const machine of [this.#opened?.machine, this.#loading]) machine?.close();
   }
 }

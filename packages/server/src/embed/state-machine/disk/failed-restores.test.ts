@@ -1,4 +1,4 @@
-/** A state on disk whose `restore` fails, from a backup and in a cluster. */
+/** Tests disk-backed state machines whose `restore` fails, from a backup and in a cluster. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -9,7 +9,7 @@ import type { DiskStateMachine } from '../state-machine.ts';
 import { startReplicatedOnDisk } from './replicated-on-disk.ts';
 
 const NO_SPACE = Object.assign(new Error('no space left'), { code: 'ENOSPC' });
-const PATIENT = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 
 /** A sum in a file: one byte, followed by the record of the last commit. */
 class Sum implements DiskStateMachine<number, number, number> {
@@ -76,7 +76,7 @@ test("a member whose disk is full during its first restore catches up with the l
     return member;
   };
   const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')]);
-  await c.read(() => 0, PATIENT);
+  await c.read(() => 0, LONG_TIMEOUT);
   cluster.network.cut('c');
   const addZero = async (): Promise<number> => {
     await a.propose(0).catch(() => undefined);

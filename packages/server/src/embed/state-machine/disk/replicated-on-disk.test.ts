@@ -59,7 +59,7 @@ let directory = '';
 let running: Replicated<string, number, readonly string[]>[] = [];
 const network = new LocalNetwork();
 const members = ['a', 'b', 'c'].map((name, at) => ({ name, id: at + 1 }));
-/** Short logs, so that a member that was away needs a copy. */
+/** Short logs, so that a member that was down needs a snapshot. */
 const SHORT_LOG = { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 10_000 } };
 
 async function start(
@@ -89,25 +89,25 @@ afterEach(async () => {
   await Promise.all(running.map((member) => member.close({ handOver: false })));
 });
 
-it('continues from its last commit, and applies the rest of the log again', async () => {
-  // The whole log stays, so commits may be lost.
+it('resumes from its last commit, and replays the rest of the log', async () => {
+  // Keep the whole log, so that lost commits can be replayed.
   const startAll = () =>
     Promise.all(['a', 'b', 'c'].map((name) => start(name, { checkpoints: SHORT_LOG.checkpoints })));
   const [a, b, c] = await startAll();
   for (let each = 0; each < 30; each++) await a?.propose(`word ${each}`);
   await Promise.all([a, b, c].map((member) => member?.close({ handOver: false })));
-  // As after a crash in which the last commits were not on disk yet.
+  // Simulate a crash that lost the last commits.
   const store = join(directory, 'a', readdirSync(join(directory, 'a')).find((name) => name.startsWith('store-')) ?? '');
   const file = join(store, 'words');
   const lines = readFileSync(file, 'utf8').split('\n');
   truncateSync(file, lines.slice(0, -2).join('\n').length + 1);
 
-  const [again] = await startAll();
-  expect(await again?.read((words) => words.length)).toBe(30);
-  expect(again?.readLocal((words) => new Set(words).size)).toBe(30);
+  const [restarted] = await startAll();
+  expect(await restarted?.read((words) => words.length)).toBe(30);
+  expect(restarted?.readLocal((words) => new Set(words).size)).toBe(30);
 });
 
-it('sends a copy to a member that was away for longer than the log reaches', async () => {
+it('sends a snapshot to a member that has fallen behind the start of the log', async () => {
   const [a, , c] = await Promise.all(['a', 'b', 'c'].map((name) => start(name)));
   await a?.propose('first');
   await c?.close({ handOver: false });
@@ -115,13 +115,13 @@ it('sends a copy to a member that was away for longer than the log reaches', asy
     await a?.propose(`word ${each} ${'x'.repeat(500)}`);
     await setImmediate();
   }
-  const again = await start('c');
+  const restarted = await start('c');
   await a?.propose('last');
-  await expect.poll(() => again.readLocal((words) => words.length)).toBe(202);
-  expect(again.readLocal((words) => words)).toEqual(a?.readLocal((words) => words));
+  await expect.poll(() => restarted.readLocal((words) => words.length)).toBe(202);
+  expect(restarted.readLocal((words) => words)).toEqual(a?.readLocal((words) => words));
 });
 
-it('begins a new cluster with a backup', async () => {
+it('starts a new cluster from a backup', async () => {
   const a = await start('a', SHORT_LOG, { members: members.slice(0, 1) });
   for (const word of ['one', 'two', 'three']) await a.propose(word);
   await a.backup(join(directory, 'backup'));
@@ -132,7 +132,7 @@ it('begins a new cluster with a backup', async () => {
   expect(b.readLocal((words) => words)).toEqual(['one', 'two', 'three', 'four']);
 });
 
-it('rejects a directory that a state machine in memory has used', async () => {
+it('rejects a directory that an in-memory state machine has used', async () => {
   const { startReplicated } = await import('../replicated.ts');
   const dataDirectory = join(directory, 'alone');
   const inMemory = { apply: (add: string) => add.length, snapshot: () => 1, restore: () => undefined, view: () => 1 };
@@ -140,7 +140,8 @@ it('rejects a directory that a state machine in memory has used', async () => {
     { dataDirectory, stateMachine: () => inMemory },
     { sizes: { snapshotEntries: 2 } },
   );
-  // The log must name a snapshot. A snapshot's file appears earlier than that, so this waits until the second one begins.
+  // The log must refer to a snapshot. The snapshot's file appears before it does, so wait until the second snapshot
+  // starts.
   const snapshots = new Set<string>();
   while (snapshots.size < 2) {
     for (const name of readdirSync(dataDirectory)) if (/^snapshot-\d+$/.test(name)) snapshots.add(name);
