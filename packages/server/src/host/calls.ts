@@ -33,7 +33,7 @@ export function timerMs(timeoutMs: number): number {
   return Math.max(0, Math.min(Math.ceil(timeoutMs), MAX_TIMER_MS));
 }
 
-interface Waiting<Value> {
+interface PendingCall<Value> {
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
   /** Maps the outcome to the caller's result. Without it, the caller gets the outcome itself. */
@@ -46,13 +46,13 @@ interface Waiting<Value> {
  * Maps the driver's outcomes to promises. A promise is also rejected on abort, on timeout, or when the member stops.
  */
 export class PendingCalls<Value> {
-  readonly #waiting = new PendingMap<number, Waiting<Value>>();
-  readonly #watch: CallObserver<Value>;
+  readonly #waiting = new PendingMap<number, PendingCall<Value>>();
+  readonly #observer: CallObserver<Value>;
   readonly #convertError: (error: OperationError) => OperationError;
 
   /** `convertError` maps each error before the caller gets it. */
-  constructor(watch: CallObserver<Value>, convertError: (error: OperationError) => OperationError = (error) => error) {
-    this.#watch = watch;
+  constructor(observer: CallObserver<Value>, convertError: (error: OperationError) => OperationError = (error) => error) {
+    this.#observer = observer;
     this.#convertError = convertError;
   }
 
@@ -60,11 +60,11 @@ export class PendingCalls<Value> {
    * Waits for the outcome with this id. The caller has checked that the signal is not aborted yet. `convert` maps the
    * outcome to the caller's result, which is cheaper than chaining another promise.
    */
-  wait<Answer = Value>(
+  wait<Result = Value>(
     id: number,
     { signal, timeoutMs }: CallOptions,
-    convert?: (value: Value) => Answer,
-  ): Promise<Answer> {
+    convert?: (value: Value) => Result,
+  ): Promise<Result> {
     return new Promise((resolve, reject) => {
       let release: (() => void) | null = null;
       if (signal !== undefined || timeoutMs !== undefined) {
@@ -72,15 +72,15 @@ export class PendingCalls<Value> {
           if (signal !== undefined) this.fail(id, abortError(signal, true));
         };
         signal?.addEventListener('abort', onAbort, { once: true });
-        const onTime = (): void => this.fail(id, timeoutError());
-        const timer = timeoutMs === undefined ? null : setTimeout(onTime, timerMs(timeoutMs));
+        const onTimeout = (): void => this.fail(id, timeoutError());
+        const timer = timeoutMs === undefined ? null : setTimeout(onTimeout, timerMs(timeoutMs));
         release = () => {
           signal?.removeEventListener('abort', onAbort);
           if (timer !== null) clearTimeout(timer);
         };
       }
-      this.#watch.asked(id);
-      this.#waiting.set(id, { resolve: resolve as Waiting<Value>['resolve'], reject, convert, release });
+      this.#observer.asked(id);
+      this.#waiting.set(id, { resolve: resolve as PendingCall<Value>['resolve'], reject, convert, release });
     });
   }
 
@@ -91,7 +91,7 @@ export class PendingCalls<Value> {
   done(id: number, value: Value): void {
     const waiting = this.#take(id);
     if (waiting === undefined) return;
-    this.#watch.done(id, value);
+    this.#observer.done(id, value);
     if (waiting.convert === undefined) return waiting.resolve(value);
     try {
       waiting.resolve(waiting.convert(value));
@@ -103,7 +103,7 @@ export class PendingCalls<Value> {
   fail(id: number, error: OperationError): void {
     const waiting = this.#take(id);
     if (waiting === undefined) return;
-    this.#watch.failed(id, error.code);
+    this.#observer.failed(id, error.code);
     waiting.reject(this.#convertError(error));
   }
 
@@ -111,7 +111,7 @@ export class PendingCalls<Value> {
     for (const [id] of this.#waiting.entries()) this.fail(id, error());
   }
 
-  #take(id: number): Waiting<Value> | undefined {
+  #take(id: number): PendingCall<Value> | undefined {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
     waiting?.release?.();
@@ -122,15 +122,15 @@ export class PendingCalls<Value> {
 /** Retries `attempt` while it fails with this code, until the timeout. `attempt` gets the remaining time. */
 export async function retryWhileRejected<Value>(
   { code, timeoutMs, everyMs }: { readonly code: string; readonly timeoutMs: number; readonly everyMs: number },
-  attempt: (leftMs: number) => Promise<Value>,
+  attempt: (remainingMs: number) => Promise<Value>,
 ): Promise<Value> {
   const endMs = performance.now() + timeoutMs;
-  for (let leftMs = timeoutMs; ; leftMs = endMs - performance.now()) {
+  for (let remainingMs = timeoutMs; ; remainingMs = endMs - performance.now()) {
     try {
-      return await attempt(leftMs);
+      return await attempt(remainingMs);
     } catch (error) {
-      const mayWait = error instanceof OperationError && error.code === code;
-      if (!mayWait || performance.now() + everyMs > endMs) throw error;
+      const isRetryable = error instanceof OperationError && error.code === code;
+      if (!isRetryable || performance.now() + everyMs > endMs) throw error;
       await sleep(everyMs);
     }
   }

@@ -16,11 +16,11 @@ import type { CallOptions } from './calls.ts';
 
 const POLL_MS = 20;
 /** Grace period for connecting to running members. */
-const CONNECT_MS = 250;
+const CONNECT_GRACE_MS = 250;
 /**
  * Startup resolves after this time even if the member is still behind, so that the program can, for example, stop it.
  */
-const START_MS = 10_000;
+const STARTUP_TIMEOUT_MS = 10_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 /**
@@ -56,9 +56,9 @@ export class CatchUp {
   #next: Promise<void> | null = null;
   #wake: () => void = () => undefined;
 
-  constructor(host: StartedHost, means: CatchUpHooks) {
+  constructor(host: StartedHost, hooks: CatchUpHooks) {
     this.#host = host;
-    this.#hooks = means;
+    this.#hooks = hooks;
   }
 
   get state(): CatchUpState {
@@ -75,7 +75,7 @@ export class CatchUp {
     return !this.#isDone && this.#hooks.isAlone();
   }
 
-  /** Whether this member will apply writes that are older than its start. A cluster that is being founded has none. */
+  /** Whether this member will apply writes that predate its start. A cluster that is being bootstrapped has none. */
   get isBehind(): boolean {
     if (this.#isDone) return false;
     const { configuration } = this.#host.status();
@@ -144,18 +144,18 @@ export class CatchUp {
   async waitAtStartup(timeoutMs?: number): Promise<void> {
     // A single member only replays its own log, which always finishes.
     const isSingle = this.#host.status().configuration.members.length === 1;
-    const untilMs = performance.now() + (timeoutMs ?? (isSingle ? NEVER : START_MS));
-    while (this.#isExpected && performance.now() < untilMs) await this.nextPoll();
+    const untilMs = performance.now() + (timeoutMs ?? (isSingle ? NEVER : STARTUP_TIMEOUT_MS));
+    while (this.#canCatchUp && performance.now() < untilMs) await this.nextPoll();
   }
 
-  get #isExpected(): boolean {
+  get #canCatchUp(): boolean {
     const { registered, lastIndex, configuration } = this.#host.status();
     // A new member has no state that could be stale.
     if (this.#isDone || this.#isStopped || !registered || lastIndex === 0 || this.isAlone) return false;
-    if (performance.now() < this.#startedMs + CONNECT_MS) return true;
-    const here = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];
+    if (performance.now() < this.#startedMs + CONNECT_GRACE_MS) return true;
+    const connected = [this.#host.options.self.id, ...this.#host.reachable().map(({ id }) => id)];
     return votingSets(configuration).every(
-      (voters) => 2 * voters.filter((id) => here.includes(id)).length > voters.length,
+      (voters) => 2 * voters.filter((id) => connected.includes(id)).length > voters.length,
     );
   }
 

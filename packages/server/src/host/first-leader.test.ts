@@ -10,7 +10,7 @@ test('a new cluster holds its first election without waiting for the election ti
   const start = ({ name }: { name: string }) =>
     startMember({ name, members, network, timing: { electionTimeoutUs: HOUR_US } });
   const started = await Promise.all(members.map(start));
-  // The election may end in a split vote, after which the next one does wait for the time-out.
+  // A split vote would make the next election wait for the timeout, so check only the term.
   await expect.poll(() => started.every((member) => member.status().term >= 1)).toBe(true);
   await Promise.all(started.map((member) => member.close({ handOver: false })));
 });

@@ -43,12 +43,12 @@ import { type CloseOptions, handOver, type LeadershipHost, transferLeadership } 
 import { LinearizableReads } from './linearizable-reads.ts';
 import { type MemberTransport, NO_PEERS } from './local-network.ts';
 import { MemberEventEmitter, type MemberEventMap, type MemberEvents } from './member-event-emitter.ts';
-import { Admission, clusterIn } from './membership/admission.ts';
-import { type ClusterMembers, withOwnNumber } from './membership/cluster-members.ts';
+import { Admission, greetingClusterId } from './membership/admission.ts';
+import { type ClusterMembers, withRecordedId } from './membership/cluster-members.ts';
 import { MembershipService } from './membership/membership-service.ts';
 import { newClusterMembers } from './membership/new-cluster-members.ts';
 import { ReplacementService } from './membership/replacement-service.ts';
-import { MembershipClient, viewOf } from './membership-client.ts';
+import { MembershipClient, toMemberView } from './membership-client.ts';
 import { newDriver } from './new-driver.ts';
 import { newTelemetry } from './new-telemetry.ts';
 import { newTransport } from './new-transport.ts';
@@ -77,9 +77,12 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly membership: MembershipClient;
   readonly replacement: ReplacementService;
   readonly admission: Admission;
-  /** Whether, and when, this member's own state may be read. */
+  /** Decides when this member's own state may be read after a restart. */
   readonly catchUp: CatchUp;
-  /** Resolves when the member has released everything: with null if it was closed, otherwise with why it stopped. */
+  /**
+   * Resolves when the member has released all resources: with null if it was closed, otherwise with the error that
+   * stopped it.
+   */
   readonly stopped: Promise<Error | null>;
   readonly #disk: FileDisk | MemoryDisk;
   readonly #transport: MemberTransport;
@@ -96,15 +99,15 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   readonly #emitter: MemberEventEmitter;
   readonly #proposals: PendingCalls<WithPosition<Result>>;
   readonly #reads: LinearizableReads;
-  readonly #awaited = new StatusWaiters();
+  readonly #statusWaiters = new StatusWaiters();
   readonly #quorumMonitor: QuorumMonitor;
   readonly #channels = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
-  readonly #onClose: (() => Promise<void>)[] = [];
-  readonly #beforeClose: (() => Promise<void>)[] = [];
+  readonly #closeHooks: (() => Promise<void>)[] = [];
+  readonly #drainHooks: (() => Promise<void>)[] = [];
   #rejectsAll = false;
   readonly #opening = Promise.withResolvers<Error | null>();
   readonly #stopping = Promise.withResolvers<Error | null>();
-  readonly corrupt = (lie: ByzantineFault | null): void => corrupt(this.#driver, lie);
+  readonly corrupt = (fault: ByzantineFault | null): void => corrupt(this.#driver, fault);
   #ending: Promise<void> | null = null;
   #released: Promise<void> | null = null;
 
@@ -128,7 +131,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#emitter = new MemberEventEmitter((id) => this.addressesOf(id), this.#hosted.revision);
     this.clusterMembers = newClusterMembers(this.options, disk, (peers) => this.#transport.setPeers(peers));
     const rules = () => this.#hosted.machine.rules;
-    this.admission = new Admission({ ...options, rules, cluster: () => clusterIn(this.status()) });
+    this.admission = new Admission({ ...options, rules, cluster: () => greetingClusterId(this.status()) });
     this.tcp = options.network === undefined && options.self.peerPort !== undefined ? this.#newTcp() : null;
     const onFrame = this.#onFrame.bind(this);
     const local = options.network?.join(this.clusterMembers.introduction, disk.identity.directory, onFrame);
@@ -137,7 +140,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.#links = this.#eventLog?.over(this.#transport) ?? this.#transport;
     const send = (to: number, frame: Uint8Array): void => this.#links.send(to, frame);
     const network = { send, flush: () => this.tcp?.flush() };
-    this.changes = this.#newChanges();
+    this.changes = this.#newMembershipService();
     this.membership = new MembershipClient(this);
     this.#world = new RealWorld({ network, disk, onFailure: (error) => this.#fail(asError(error)) });
     this.#driver = newDriver(this.options, {
@@ -184,7 +187,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     let disk: FileDisk | MemoryDisk | undefined;
     try {
       disk = await openDisk(options, telemetry.disk.instrument(environment.fileSystem ?? realFileSystem));
-      started = new Host(withOwnNumber(options, disk.identity), telemetry, disk, host, environment);
+      started = new Host(withRecordedId(options, disk.identity), telemetry, disk, host, environment);
       await started.#open(onUnreadable);
       return started;
     } catch (error) {
@@ -269,7 +272,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     return { send: (to, frame) => this.#links.send(to, frame, channel) };
   }
 
-  #newChanges(): MembershipService {
+  #newMembershipService(): MembershipService {
     return new MembershipService({
       driver: () => this.#driver,
       schedule: () => this.#world.schedule(),
@@ -331,7 +334,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   addressesOf(id: number): MemberAddresses | null {
     const known = this.clusterMembers.byId(id);
-    if (known !== undefined) return viewOf(known);
+    if (known !== undefined) return toMemberView(known);
     const given = this.options.members.find((member) => member.id === id);
     return given === undefined ? null : { ...given };
   }
@@ -351,8 +354,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     options: ProposeOptions = {},
     convert?: (outcome: WithPosition<Result>) => Value,
   ): Promise<Value> {
-    const refusal = this.#earlyRejection(options.signal);
-    if (refusal !== null) return Promise.reject(refusal);
+    const rejection = this.#earlyRejection(options.signal);
+    if (rejection !== null) return Promise.reject(rejection);
     if (options.forward === false && this.status().role !== 'leader') {
       return Promise.reject(new NotLeaderError(this.leader()));
     }
@@ -376,10 +379,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Calls `read` once a quorum has confirmed that this member's state is up to date. */
   whenCurrent<Value>(read: () => Value, options: CallOptions = {}): Promise<WithPosition<Value>> {
-    const refusal =
+    const rejection =
       this.#earlyRejection(options.signal) ??
       (this.isCutOff ? this.clusterMembers.explainError(noQuorumError()) : null);
-    if (refusal !== null) return Promise.reject(refusal);
+    if (rejection !== null) return Promise.reject(rejection);
     const outcome = this.#reads.wait(this.#driver.read(null), read, options);
     this.#world.schedule();
     return this.clusterMembers.withExplainedFailure(outcome);
@@ -404,8 +407,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
 
   /** Opens a snapshot of this member's own state. The caller must close it. Throws `Stopped`. */
   snapshot(): SnapshotEncoder {
-    const refusal = this.#earlyRejection(undefined);
-    if (refusal !== null) throw refusal;
+    const rejection = this.#earlyRejection(undefined);
+    if (rejection !== null) throw rejection;
     this.checkState();
     const { name, source } = this.#driver.openSnapshot();
     return new SnapshotEncoder(name, source);
@@ -421,8 +424,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    * stops meanwhile.
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
-    const refusal = this.#earlyRejection(options.signal);
-    if (refusal !== null) throw refusal;
+    const rejection = this.#earlyRejection(options.signal);
+    if (rejection !== null) throw rejection;
     return transferLeadership(this.#leadership(), to, options);
   }
 
@@ -438,7 +441,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
         this.#driver.transferLeadership(to);
         this.#world.schedule();
       },
-      until: (isOver, options) => this.#awaited.until(isOver, this.status(), options),
+      until: (condition, options) => this.#statusWaiters.until(condition, this.status(), options),
     };
   }
 
@@ -446,10 +449,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    * Resolves after the first tick in which the condition holds. Throws `Timeout`, `Aborted`, `Stopped`, or `Unknown` if
    * the member stops meanwhile.
    */
-  async until(isOver: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
-    const refusal = this.#earlyRejection(options.signal);
-    if (refusal !== null) throw refusal;
-    await this.#awaited.until(isOver, this.status(), options);
+  async until(condition: (status: DriverStatus) => boolean, options: CallOptions = {}): Promise<void> {
+    const rejection = this.#earlyRejection(options.signal);
+    if (rejection !== null) throw rejection;
+    await this.#statusWaiters.until(condition, this.status(), options);
   }
 
   #earlyRejection(signal: AbortSignal | undefined): OperationError | null {
@@ -460,7 +463,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   // ── driver callbacks ──────────────────────────────────────────────────────────────────────────────────────
 
   onProposed(id: number, outcome: ProposalOutcome<Result>): void {
-    if (outcome.type === 'rejected') return this.#proposals.fail(id, this.#rejected(outcome.reason));
+    if (outcome.type === 'rejected') return this.#proposals.fail(id, this.#toRejectionError(outcome.reason));
     this.catchUp.done();
     this.#proposals.done(id, { term: outcome.term, index: outcome.index, value: outcome.result });
   }
@@ -468,10 +471,10 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
   onRead(id: number, outcome: ReadOutcome<Answer>): void {
     assert(outcome.type === 'rejected', 'the host executes the reads itself');
     if (this.catchUp.isOwnRead(id)) return this.catchUp.retryRead();
-    this.#reads.fail(id, this.#rejected(outcome.reason));
+    this.#reads.fail(id, this.#toRejectionError(outcome.reason));
   }
 
-  #rejected(reason: Rejection): OperationError {
+  #toRejectionError(reason: Rejection): OperationError {
     const own = reason === 'NoLeader' ? whyNotServing(this.status()) : null;
     return own ?? this.clusterMembers.explainError(rejectionError(reason, this.leader()));
   }
@@ -503,8 +506,8 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     if (event.type === 'damageFound') this.catchUp.reset();
   }
 
-  onWaits(told: number, number: number): void {
-    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.adviseToAdd(told, number));
+  onWaits(reporter: number, number: number): void {
+    this.options.logger.warn({ code: 'NotAdded' }, this.clusterMembers.adviseToAdd(reporter, number));
   }
 
   /** Stops the member. Other components also call this on a fatal error. */
@@ -529,7 +532,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     const isChanged = this.clusterMembers.observe(status.configuration, status.lastIndex > 0);
     if (isChanged) this.#emitter.membersChanged(() => this.membership.list());
     this.#emitter.observe(status);
-    this.#awaited.observe(status);
+    this.#statusWaiters.observe(status);
   }
 
   // ── closing ─────────────────────────────────────────────────────────────────────────────────────────────────
@@ -539,25 +542,25 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
    * also runs earlier, while the member still works, so that clients can drain.
    */
   onClose(close: () => Promise<void>, servesClients = false): void {
-    if (servesClients) this.#beforeClose.push(close);
-    if (this.#ending === null) this.#onClose.push(close);
+    if (servesClients) this.#drainHooks.push(close);
+    if (this.#ending === null) this.#closeHooks.push(close);
     else queueMicrotask(() => void close());
   }
 
   /** Drains clients, transfers leadership, fails pending requests with `Unknown`, releases resources. Idempotent. */
-  close({ handOver: handsOver = true }: CloseOptions = {}): Promise<void> {
-    this.#ending ??= this.#close(handsOver);
+  close({ handOver: shouldHandOver = true }: CloseOptions = {}): Promise<void> {
+    this.#ending ??= this.#close(shouldHandOver);
     return this.#ending;
   }
 
-  async #close(handsOver: boolean): Promise<void> {
-    const finishing = handsOver ? this.#beforeClose : [];
-    this.#rejectsAll = finishing.length === 0;
-    for (const finish of finishing) await finish();
+  async #close(shouldHandOver: boolean): Promise<void> {
+    const drainHooks = shouldHandOver ? this.#drainHooks : [];
+    this.#rejectsAll = drainHooks.length === 0;
+    for (const drain of drainHooks) await drain();
     this.#rejectsAll = true;
-    // Wait until `#ending` is set.
+    // Yield, so that the caller sets `#ending` first.
     await Promise.resolve();
-    if (handsOver) await handOver(this.#leadership());
+    if (shouldHandOver) await handOver(this.#leadership());
     await this.#end(null);
     this.options.logger.info('stopped');
   }
@@ -575,7 +578,7 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.catchUp.stop();
     for (const calls of [this.#proposals, this.#reads]) calls.failAll(() => stoppedInFlightError(error));
     this.changes.end();
-    this.#awaited.stop();
+    this.#statusWaiters.stop();
     const failure = await this.#release().then(() => null, asError);
     this.#emitter.stopped(error ?? failure);
     this.#stopping.resolve(error ?? failure);
@@ -591,6 +594,6 @@ export class Host<Result, Query, Answer, Machine extends HostedMachine<Result, Q
     this.telemetry.stop();
     this.#eventLog?.close();
     const rest = [() => this.#transport.close(), () => this.#hosted.close?.(), () => this.#disk.close()];
-    await releaseAll([...this.#onClose, ...rest], this.status().isDiskStalled);
+    await releaseAll([...this.#closeHooks, ...rest], this.status().isDiskStalled);
   }
 }

@@ -6,8 +6,8 @@ import type { CloseOptions } from './leadership.ts';
 import type { MemberEvents } from './member-event-emitter.ts';
 import type { MembershipClient } from './membership-client.ts';
 
-const WAITS = fields<CallOptions>(WAIT_OPTIONS);
-const CLOSES = fields<CloseOptions>({ handOver: FLAG });
+const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
+const CLOSE_OPTIONS = fields<CloseOptions>({ handOver: FLAG });
 
 /** The parts of a host that do not depend on what it replicates. */
 type AnyHost = Pick<
@@ -32,8 +32,8 @@ export abstract class HostedMember implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the member has released everything: with null if it was closed, otherwise with the reason why it
-   * stopped.
+   * Resolves when the member has released all resources: with null if it was closed, otherwise with the error that
+   * stopped it.
    */
   get stopped(): Promise<Error | null> {
     return this.#host.stopped;
@@ -55,13 +55,13 @@ export abstract class HostedMember implements AsyncDisposable {
    */
   async transferLeadership(to?: string, options: CallOptions = {}): Promise<MemberAddresses> {
     if (to !== undefined) checkArgument(TEXT, to, 'to');
-    checkArgument(WAITS, options, 'options');
+    checkArgument(CALL_OPTIONS, options, 'options');
     return this.#host.transferLeadership(to, options);
   }
 
   /** Transfers leadership, fails pending requests with `Unknown`, and releases all resources. */
   async close(options: CloseOptions = {}): Promise<void> {
-    checkArgument(CLOSES, options, 'options');
+    checkArgument(CLOSE_OPTIONS, options, 'options');
     return this.#host.close(options);
   }
 

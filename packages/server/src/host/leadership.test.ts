@@ -6,7 +6,7 @@ afterEach(() => {
   vi.useRealTimers();
 });
 
-/** Member 1 leads until a transfer has been started `needed` times. */
+/** A fake host in which member 1 leads until a transfer has been started `needed` times. */
 function host(needed: number): LeadershipHost & { readonly begun: number[] } {
   const begun: number[] = [];
   const members = [1, 2, 3].map((id) => ({ id, name: `m${id}`, votes: true }));
@@ -32,7 +32,7 @@ function host(needed: number): LeadershipHost & { readonly begun: number[] } {
   };
 }
 
-it('a transfer of leadership that Raft abandons is repeated until it succeeds or the time is up', async () => {
+it('a leadership transfer that Raft abandons is retried until it succeeds or times out', async () => {
   vi.useFakeTimers();
   const given = host(3);
   expect(await transferLeadership(given, 'm2', {})).toMatchObject({ name: 'm2' });

@@ -7,9 +7,9 @@ import type { ClusterMembers } from './membership/cluster-members.ts';
 import type { ResolvedOptions } from './options.ts';
 
 /** How long a closing leader waits for its successor. */
-const HAND_OVER_MS = 1_000;
+const HAND_OVER_TIMEOUT_MS = 1_000;
 /** Enough time for an election that the successor loses, and the next one. */
-const TRANSFER_MS = 5_000;
+const TRANSFER_TIMEOUT_MS = 5_000;
 const RETRY_MS = 250;
 const FIXED_PRIMARY =
   'PBFT changes its primary only when that one is too slow, because a single member must not decide it. Stop the primary to replace it.';
@@ -25,11 +25,11 @@ export interface LeadershipHost {
   status(): DriverStatus;
   leader(): MemberAddresses | null;
   addressesOf(id: number): MemberAddresses | null;
-  /** Numbers of the connected members. */
+  /** Ids of the connected members. */
   reachable(): readonly number[];
   /** Starts a transfer, which may fail. */
   begin(to: number): void;
-  until(isOver: (status: DriverStatus) => boolean, options: CallOptions): Promise<void>;
+  until(condition: (status: DriverStatus) => boolean, options: CallOptions): Promise<void>;
 }
 
 /**
@@ -44,41 +44,41 @@ export async function transferLeadership(
   if (protocolOf(host.options.consensus).signs) throw new OperationError('NeedsRaft', 'notApplied', FIXED_PRIMARY);
   if (host.status().role !== 'leader') throw new NotLeaderError(host.leader());
   const { self } = host.options;
-  const named = host.clusterMembers.members.find(({ name }) => name === to)?.id ?? null;
-  if (named === null && to !== undefined) throw invalidTargetError('UnknownMember', `There is no member named ${to}`);
-  if (named === self.id) return self;
-  const successor = successorOf(host, named);
+  const targetId = host.clusterMembers.members.find(({ name }) => name === to)?.id ?? null;
+  if (targetId === null && to !== undefined) throw invalidTargetError('UnknownMember', `There is no member named ${to}`);
+  if (targetId === self.id) return self;
+  const successor = findSuccessor(host, targetId);
   if (successor === undefined)
     throw invalidTargetError('NotReachable', `${to ?? 'No other member'} is not reachable from this member`);
-  const isOver = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
-  await retryTransfer(host, named, () => host.until(isOver, { timeoutMs: TRANSFER_MS, ...options }));
+  const condition = ({ leader }: DriverStatus): boolean => leader !== 0 && leader !== self.id;
+  await retryTransfer(host, targetId, () => host.until(condition, { timeoutMs: TRANSFER_TIMEOUT_MS, ...options }));
   return host.leader() ?? host.addressesOf(successor) ?? self;
 }
 
 /** Transfers leadership before a leader closes. It gives up after a second. */
 export async function handOver(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
-  if (host.status().role !== 'leader' || successorOf(host, null) === undefined) return;
-  const isOver = ({ role }: DriverStatus): boolean => role !== 'leader';
-  await retryTransfer(host, null, () => host.until(isOver, { timeoutMs: HAND_OVER_MS })).catch(() => undefined);
+  if (host.status().role !== 'leader' || findSuccessor(host, null) === undefined) return;
+  const condition = ({ role }: DriverStatus): boolean => role !== 'leader';
+  await retryTransfer(host, null, () => host.until(condition, { timeoutMs: HAND_OVER_TIMEOUT_MS })).catch(() => undefined);
 }
 
-async function retryTransfer(host: LeadershipHost, named: number | null, wait: () => Promise<void>): Promise<void> {
-  const ask = (): void => {
-    const to = successorOf(host, named);
+async function retryTransfer(host: LeadershipHost, targetId: number | null, wait: () => Promise<void>): Promise<void> {
+  const attempt = (): void => {
+    const to = findSuccessor(host, targetId);
     if (host.status().role === 'leader' && to !== undefined) host.begin(to);
   };
-  const timer = setInterval(ask, RETRY_MS);
+  const timer = setInterval(attempt, RETRY_MS);
   try {
-    ask();
+    attempt();
     await wait();
   } finally {
     clearInterval(timer);
   }
 }
 
-/** Returns a reachable voter. If `named` is set, only that member qualifies. */
-function successorOf(host: LeadershipHost, named: number | null): number | undefined {
+/** Returns a reachable voter. If `targetId` is set, only that member qualifies. */
+function findSuccessor(host: LeadershipHost, targetId: number | null): number | undefined {
   const { configuration } = host.status();
-  return host.reachable().find((id) => mayVote(configuration, id) && (named === null || id === named));
+  return host.reachable().find((id) => mayVote(configuration, id) && (targetId === null || id === targetId));
 }

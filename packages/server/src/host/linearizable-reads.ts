@@ -26,8 +26,8 @@ export class LinearizableReads {
   readonly #waiting = new Map<number, Read>();
   #confirmed: { readonly id: number; readonly read: Read }[] = [];
 
-  constructor(watch: CallObserver<WithPosition<unknown>>) {
-    this.#calls = new PendingCalls(watch, asReadError);
+  constructor(observer: CallObserver<WithPosition<unknown>>) {
+    this.#calls = new PendingCalls(observer, asReadError);
   }
 
   /** Resolves with the result of `read`, which is executed when the driver has confirmed the id. */

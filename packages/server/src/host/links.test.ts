@@ -1,17 +1,17 @@
 import { expect, test } from 'vitest';
 import { parseLinkRules } from '../api/http/faults.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
-import { linkFaults } from './links.ts';
+import { createLinkFaults } from './links.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
 
 const NAMES = ['a', 'b', 'c'];
 
-/** The faults of member a. `effects` has what reached the transport and the driver. */
+/** Creates the fault injector of member a. `effects` records what reached the transport and the driver. */
 function faultsOfFirstMember() {
   const effects: unknown[] = [];
   const members = { members: NAMES.map((name, index) => ({ name, id: index + 1 })) } as unknown as ClusterMembers;
   const transport = { setLink: (...link: unknown[]) => effects.push(link) } as unknown as PeerTransport;
-  const faults = linkFaults(members, { id: 1 }, transport, (lie) => void effects.push(lie));
+  const faults = createLinkFaults(members, { id: 1 }, transport, (lie) => void effects.push(lie));
   const apply = (...rules: readonly object[]): void => faults.apply(parseLinkRules(JSON.stringify(rules), NAMES));
   return { apply, effects, list: () => faults.list() };
 }

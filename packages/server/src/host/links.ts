@@ -7,42 +7,42 @@ import type { ClusterMembers } from './membership/cluster-members.ts';
 /** Key of the Byzantine fault in the map of link faults. */
 const BYZANTINE_KEY = 'all out';
 
-export function linkFaults(
+export function createLinkFaults(
   clusterMembers: ClusterMembers,
   self: { readonly id: number },
   transport: PeerTransport,
   corrupt: (lie: ByzantineFault | null) => void,
 ): Faults {
-  const inForce = new Map<string, LinkRule>();
-  const setLie = (rule: LinkRule | null): void => {
-    if (rule === null && !inForce.has(BYZANTINE_KEY)) return;
+  const activeRules = new Map<string, LinkRule>();
+  const setByzantineFault = (rule: LinkRule | null): void => {
+    if (rule === null && !activeRules.has(BYZANTINE_KEY)) return;
     corrupt(rule?.lie ?? null);
-    if (rule === null) inForce.delete(BYZANTINE_KEY);
-    else inForce.set(BYZANTINE_KEY, rule);
+    if (rule === null) activeRules.delete(BYZANTINE_KEY);
+    else activeRules.set(BYZANTINE_KEY, rule);
   };
   return {
     apply: (rules) => {
       for (const rule of rules) {
         if (rule.mode === 'lie') {
-          setLie(rule);
+          setByzantineFault(rule);
           continue;
         }
-        if (rule.mode === 'clear' && rule.peer === '*') setLie(null);
+        if (rule.mode === 'clear' && rule.peer === '*') setByzantineFault(null);
         for (const { id, name } of clusterMembers.members) {
           if (id === self.id || (rule.peer !== '*' && rule.peer !== name)) continue;
-          transport.setLink(id, rule.direction, linkFault(rule));
+          transport.setLink(id, rule.direction, toLinkFault(rule));
           for (const direction of rule.direction === 'both' ? ['in', 'out'] : [rule.direction]) {
-            if (rule.mode === 'clear') inForce.delete(`${name} ${direction}`);
-            else inForce.set(`${name} ${direction}`, rule);
+            if (rule.mode === 'clear') activeRules.delete(`${name} ${direction}`);
+            else activeRules.set(`${name} ${direction}`, rule);
           }
         }
       }
     },
-    list: () => [...inForce].map(([link, rule]) => `${link} ${describe(rule)}`),
+    list: () => [...activeRules].map(([link, rule]) => `${link} ${describe(rule)}`),
   };
 }
 
-function linkFault(rule: LinkRule): LinkFault {
+function toLinkFault(rule: LinkRule): LinkFault {
   switch (rule.mode) {
     case 'block':
       return { type: 'block' };

@@ -1,4 +1,4 @@
-/** Connects members in one process without sockets, for tests and for first experiments. */
+/** Connects members in one process without sockets, for tests and experiments. */
 import { generateKeyPairSync } from 'node:crypto';
 import { PolderError } from '@polder/core';
 import { checkArgument, listOf, TEXT } from '../base/arguments.ts';
@@ -7,7 +7,7 @@ import type { Hello } from '../transport/handshake.ts';
 import type { PeerTransport } from '../transport/peer-transport.ts';
 import type { SigningKeys } from './signatures.ts';
 
-/** What a member needs from the transport of its frames. */
+/** The part of the peer transport that a member needs. */
 export type MemberTransport = Pick<PeerTransport, 'send' | 'listen' | 'reachable' | 'close' | 'ask' | 'setPeers'>;
 
 /** Transport of a member without peers. */
@@ -32,7 +32,7 @@ interface Port {
   readonly onFrame: OnChannelFrame;
 }
 
-interface Sent {
+interface InFlightFrame {
   readonly from: number;
   readonly to: number;
   readonly directory: number;
@@ -53,12 +53,12 @@ export class LocalNetwork {
 
   /** Drops all frames from and to this member. The member keeps running and does not notice. */
   cut(name: string): void {
-    this.#cut.add(this.#idOf(name, "network.cut('a')"));
+    this.#cut.add(this.#resolveId(name, "network.cut('a')"));
   }
 
   /**
-   * Splits the network, as in `partition(['a', 'b'], ['c', 'd', 'e'])`: members reach only those of their own group.
-   * Members that are not named form one more group. It replaces an earlier partition.
+   * Splits the network, as in `partition(['a', 'b'], ['c', 'd', 'e'])`: each member reaches only its own group. Members
+   * that are not named form one more group. It replaces any earlier partition.
    */
   partition(...groups: readonly (readonly string[])[]): void {
     const usage = "network.partition(['a', 'b'], ['c', 'd', 'e'])";
@@ -67,7 +67,7 @@ export class LocalNetwork {
     for (const [side, names] of groups.entries()) {
       checkArgument(NAMES, names, 'a group', usage);
       for (const name of names) {
-        const id = this.#idOf(name, usage);
+        const id = this.#resolveId(name, usage);
         if (sides.has(id))
           throw invalidTargetError('InvalidRequest', `Member ${name} is named twice. Put each member into one group`);
         sides.set(id, side);
@@ -81,13 +81,13 @@ export class LocalNetwork {
     if (name === undefined) {
       this.#cut.clear();
       this.#sides.clear();
-    } else this.#cut.delete(this.#idOf(name, "network.heal('a'), or network.heal() for all members"));
+    } else this.#cut.delete(this.#resolveId(name, "network.heal('a'), or network.heal() for all members"));
   }
 
   /** Called by a PBFT member that was given no keys. Each name keeps its generated key as long as this network exists. */
   signingKeys(self: string, names: readonly string[]): SigningKeys {
-    const publicKeys = Object.fromEntries(names.map((name) => [name, this.#keyPairOf(name).publicKey]));
-    return { privateKey: this.#keyPairOf(self).privateKey, publicKeys };
+    const publicKeys = Object.fromEntries(names.map((name) => [name, this.#getKeyPair(name).publicKey]));
+    return { privateKey: this.#getKeyPair(self).privateKey, publicKeys };
   }
 
   /** Called by a member when it starts. */
@@ -104,7 +104,7 @@ export class LocalNetwork {
           );
         this.#ports.set(id, { introduction, directory, onFrame });
       },
-      ask: async ({ host }) => this.#ask(host, id),
+      ask: async ({ host }) => this.#probe(host, id),
       setPeers: () => {},
       send: (to: number, frame: Uint8Array, channel?: number) =>
         this.#send({ from: id, to, directory, frame, channel: channel ?? 0 }),
@@ -116,14 +116,14 @@ export class LocalNetwork {
   }
 
   /** On this network a member's name is its address. */
-  #ask(name: string, to: number): Hello {
+  #probe(name: string, to: number): Hello {
     const port = this.#ports.get(this.#names.get(name) ?? 0);
     if (port === undefined)
       throw new PolderError('NotReachable', `No member named ${name} is running on this network.`);
     return { ...port.introduction, directory: port.directory, cluster: '', to };
   }
 
-  #send({ from, to, directory, frame, channel }: Sent): void {
+  #send({ from, to, directory, frame, channel }: InFlightFrame): void {
     setImmediate(() => {
       if (!this.#isConnected(from, to)) return;
       this.#ports.get(to)?.onFrame(from, directory, frame, channel);
@@ -134,7 +134,7 @@ export class LocalNetwork {
     return !this.#cut.has(from) && !this.#cut.has(to) && this.#sides.get(from) === this.#sides.get(to);
   }
 
-  #keyPairOf(name: string): { readonly privateKey: string; readonly publicKey: string } {
+  #getKeyPair(name: string): { readonly privateKey: string; readonly publicKey: string } {
     const pair =
       this.#keyPairs.get(name) ??
       generateKeyPairSync('ed25519', {
@@ -145,7 +145,7 @@ export class LocalNetwork {
     return pair;
   }
 
-  #idOf(name: string, usage: string): number {
+  #resolveId(name: string, usage: string): number {
     checkArgument(TEXT, name, 'the name of a member', usage);
     const id = this.#names.get(name);
     if (id !== undefined) return id;

@@ -33,7 +33,7 @@ export interface MemberEventMap {
  */
 export type MemberEvents = EventEmitter<{ [Name in keyof MemberEventMap]: [...MemberEventMap[Name]] }>;
 
-interface Observed {
+interface ObservedStatus {
   readonly role: Role;
   readonly term: number;
   readonly leader: number;
@@ -49,25 +49,25 @@ export class MemberEventEmitter {
   readonly notifications: MemberEvents = new EventEmitter();
   readonly #addressesOf: (id: number) => MemberAddresses | null;
   readonly #revision: () => number;
-  /** Number of changes to a known leader since this process started. */
+  /** Number of leader changes since this process started, not counting the loss of a leader. */
   leaderChanges = 0;
-  #last: Observed = { role: 'follower', term: 0, leader: 0, appliedIndex: 0 };
+  #last: ObservedStatus = { role: 'follower', term: 0, leader: 0, appliedIndex: 0 };
 
   constructor(addressesOf: (id: number) => MemberAddresses | null, revision: () => number) {
     this.#addressesOf = addressesOf;
     this.#revision = revision;
   }
 
-  observe(now: Observed): void {
-    const { role, term, leader, appliedIndex, isRepairing = false } = now;
+  observe(current: ObservedStatus): void {
+    const { role, term, leader, appliedIndex, isRepairing = false } = current;
     const last = this.#last;
-    this.#last = now;
+    this.#last = current;
     if (role !== last.role) this.#emit('role', () => ({ role, term }));
     if (leader !== last.leader && leader !== 0) this.leaderChanges++;
     if (leader !== last.leader) this.#emit('leader', () => ({ leader: this.#addressesOf(leader), term }));
     // The state is empty during a repair. Afterwards it may have the same index as before, so emit then too.
-    const isNews = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
-    if (!isNews || !this.#hasListener('applied')) return;
+    const hasApplied = !isRepairing && (appliedIndex !== last.appliedIndex || last.isRepairing === true);
+    if (!hasApplied || !this.#hasListener('applied')) return;
     const revision = this.#revision();
     this.#emit('applied', () => ({ index: appliedIndex, revision }));
   }
@@ -105,16 +105,16 @@ export class MemberEventEmitter {
   }
 
   /** Emits asynchronously, so that no listener runs inside a tick of the member. */
-  #emit<Name extends keyof MemberEventMap>(name: Name, make: () => MemberEventMap[Name][0]): void {
+  #emit<Name extends keyof MemberEventMap>(name: Name, createEvent: () => MemberEventMap[Name][0]): void {
     process.nextTick(() => {
       for (const listener of this.notifications.rawListeners(name))
-        Reflect.apply(listener, this.notifications, [make()]);
-      this.#emitToUsers(name, make);
+        Reflect.apply(listener, this.notifications, [createEvent()]);
+      this.#emitToUsers(name, createEvent);
     });
   }
 
-  #emitToUsers<Name extends keyof MemberEventMap>(name: Name, make: () => MemberEventMap[Name][0]): void {
-    for (const listener of this.events.rawListeners(name)) void this.#call(name, listener, make());
+  #emitToUsers<Name extends keyof MemberEventMap>(name: Name, createEvent: () => MemberEventMap[Name][0]): void {
+    for (const listener of this.events.rawListeners(name)) void this.#call(name, listener, createEvent());
   }
 
   /** Catches errors of each listener. Otherwise a faulty listener would end the process, including its member. */

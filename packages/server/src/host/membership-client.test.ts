@@ -18,7 +18,7 @@ function it(title: string, body: () => Promise<void>): void {
   test(title, () => untilKnown(body, closeMembers));
 }
 
-function started(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
+function startOne(network: LocalNetwork, id: number, joins: boolean, name = `m${id}`): Promise<Member> {
   return startTrackedMember({ name, members: [{ name, id }], network, join: joins, timing: TIMING });
 }
 
@@ -38,12 +38,12 @@ const sum = () => {
 describe('an embedded member', () => {
   it('adds a learner, makes it a voter, and replaces it in one step', async () => {
     const network = new LocalNetwork();
-    const one = await started(network, 1, false);
+    const one = await startOne(network, 1, false);
     await one.put('key', 'value');
-    const two = await started(network, one.membership.nextMember, true);
+    const two = await startOne(network, one.membership.nextMember, true);
     expect(await one.membership.add({ name: 'm2' })).toMatchObject({ id: 2, name: 'm2', votes: false });
     await one.membership.promote('m2');
-    await started(network, 3, true);
+    await startOne(network, 3, true);
     await two.membership.add({ name: 'm3' });
     await one.membership.replace('m1', 'm3');
     expect(await one.stopped).toMatchObject({ code: 'Removed' });
@@ -56,40 +56,40 @@ describe('an embedded member', () => {
 
   it('emits an event when the members change', async () => {
     const network = new LocalNetwork();
-    const one = await started(network, 1, false);
+    const one = await startOne(network, 1, false);
     await one.put('key', 'value');
-    await started(network, 2, true);
-    const told = once(one.events, 'members');
+    await startOne(network, 2, true);
+    const emitted = once(one.events, 'members');
     await one.membership.add({ name: 'm2' });
-    expect((await told)[0]).toMatchObject({ members: [{ name: 'm1' }, { name: 'm2', votes: false }] });
+    expect((await emitted)[0]).toMatchObject({ members: [{ name: 'm1' }, { name: 'm2', votes: false }] });
   });
 
   it('explains errors and says that nothing was changed, also at a follower', async () => {
     const network = new LocalNetwork();
-    const one = await started(network, 1, false);
+    const one = await startOne(network, 1, false);
     await one.put('key', 'value');
-    const nothing = { outcome: 'notApplied' };
-    await expect(one.membership.add({ name: 'm9' })).rejects.toMatchObject({ ...nothing, code: 'NotReachable' });
-    await expect(one.membership.remove('m1')).rejects.toMatchObject({ ...nothing, code: 'InvalidChange' });
-    await expect(one.membership.remove('m9')).rejects.toMatchObject({ ...nothing, code: 'MemberNotFound' });
-    const two = await started(network, 2, true);
+    const notApplied = { outcome: 'notApplied' };
+    await expect(one.membership.add({ name: 'm9' })).rejects.toMatchObject({ ...notApplied, code: 'NotReachable' });
+    await expect(one.membership.remove('m1')).rejects.toMatchObject({ ...notApplied, code: 'InvalidChange' });
+    await expect(one.membership.remove('m9')).rejects.toMatchObject({ ...notApplied, code: 'MemberNotFound' });
+    const two = await startOne(network, 2, true);
     await expect(two.membership.remove('m1')).rejects.toMatchObject({
-      ...nothing,
+      ...notApplied,
       message: expect.stringContaining('waits to be added'),
     });
     await one.membership.add({ name: 'm2' });
     await two.get('key');
     await expect(two.membership.remove('m1'), 'the leader says so').rejects.toMatchObject({
-      ...nothing,
+      ...notApplied,
       code: 'InvalidChange',
     });
   });
 
-  it('adds nobody if it was aborted before', async () => {
+  it('adds nobody if the signal is already aborted', async () => {
     const network = new LocalNetwork();
-    const one = await started(network, 1, false);
+    const one = await startOne(network, 1, false);
     await one.put('key', 'value');
-    await started(network, 2, true);
+    await startOne(network, 2, true);
     const before = one.membership.add({ name: 'm2' }, { signal: AbortSignal.abort() });
     await expect(before).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
     expect(one.membership.list()).toHaveLength(1);
@@ -100,9 +100,9 @@ describe('an embedded member', () => {
     const directory = temporaryDirectory();
     const start = async (id: number, joins: boolean): Promise<Replicated<number, number, number>> => {
       const name = `m${id}`;
-      const place = { name, members: [{ name, id }], join: joins, dataDirectory: join(directory, name) };
+      const placement = { name, members: [{ name, id }], join: joins, dataDirectory: join(directory, name) };
       const sizes = { snapshotEntries: 5, trailingEntries: 1 };
-      const options = { ...place, network, timing: TIMING, stateMachine: sum };
+      const options = { ...placement, network, timing: TIMING, stateMachine: sum };
       const member = await startReplicated<number, number, number, number>(options, { sizes });
       await track(member);
       return member;

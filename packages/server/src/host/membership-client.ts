@@ -27,7 +27,7 @@ interface MembershipHost {
 
 const JOINER = fields(ADDRESSES);
 const OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
-const TIMEOUT_MS_DEFAULT = 10_000;
+const DEFAULT_TIMEOUT_MS = 10_000;
 /** How long to wait until a change that this member requested appears in its own configuration. */
 const PROPAGATION_TIMEOUT_MS = 2_000;
 const LOCAL_HOST = '127.0.0.1';
@@ -48,10 +48,10 @@ export class MembershipClient {
 
   /** The members as far as this member knows. */
   list(): readonly MemberView[] {
-    return this.#host.clusterMembers.members.map(viewOf);
+    return this.#host.clusterMembers.members.map(toMemberView);
   }
 
-  /** The lowest number that a new member may have. */
+  /** The lowest id that a new member may have. */
   get nextMember(): number {
     return this.#host.status().configuration.nextMember;
   }
@@ -65,30 +65,30 @@ export class MembershipClient {
     const id = await this.#perform({ type: 'add', ...address }, options);
     await this.#untilKnown(() => this.#host.clusterMembers.byId(id) !== undefined);
     const found = this.#host.clusterMembers.byId(id);
-    return found === undefined ? { id, name: `member ${id}`, votes: false } : viewOf(found);
+    return found === undefined ? { id, name: `member ${id}`, votes: false } : toMemberView(found);
   }
 
   /** Makes a learner a voter as soon as it has caught up. */
   async promote(name: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#named('promote', name)], options);
+    await this.#change([this.#changeByName('promote', name)], options);
   }
 
   /** Makes a voter a learner. */
   async demote(name: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#named('demote', name)], options);
+    await this.#change([this.#changeByName('demote', name)], options);
   }
 
   /** Removes a member, which then stops with code `Removed`. */
   async remove(name: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#named('remove', name)], options);
+    await this.#change([this.#changeByName('remove', name)], options);
   }
 
   /** Replaces a member in one step: the learner becomes a voter, and `old` is removed. */
   async replace(old: string, learner: string, options?: CallOptions): Promise<void> {
-    await this.#change([this.#named('promote', learner), this.#named('remove', old)], options);
+    await this.#change([this.#changeByName('promote', learner), this.#changeByName('remove', old)], options);
   }
 
-  #named(type: NumberedChange['type'], name: string): NumberedChange {
+  #changeByName(type: NumberedChange['type'], name: string): NumberedChange {
     checkArgument(TEXT, name, 'the name of a member', "membership.remove('c'), or membership.replace('c', 'd')");
     const member = this.#host.clusterMembers.members.find((each) => each.name === name);
     if (member !== undefined) return { type, member: member.id };
@@ -122,7 +122,7 @@ export class MembershipClient {
   async #perform(request: MembershipRequest, options: CallOptions = {}): Promise<number> {
     checkArgument(OPTIONS, options, 'options');
     const { signal, timeoutMs } = options;
-    const timeout = AbortSignal.timeout(timerMs(timeoutMs ?? TIMEOUT_MS_DEFAULT));
+    const timeout = AbortSignal.timeout(timerMs(timeoutMs ?? DEFAULT_TIMEOUT_MS));
     try {
       return await this.#host.changes.perform(
         request,
@@ -139,7 +139,7 @@ export class MembershipClient {
   }
 }
 
-export function viewOf(member: ClusterMembers['members'][number]): MemberView {
+export function toMemberView(member: ClusterMembers['members'][number]): MemberView {
   const { id, name, votes, peerHost, peerPort, clientHost, clientPort } = member;
   const peers = peerPort === 0 ? {} : { peerHost, peerPort };
   const clients = clientPort === 0 ? {} : { clientHost, clientPort };

@@ -9,7 +9,7 @@ import {
 } from '@polder/core';
 import type { Hosted, HostedMachine } from './hosted.ts';
 import type { Admission } from './membership/admission.ts';
-import { contextOf } from './membership/cluster-members.ts';
+import { initialContextEncoder } from './membership/cluster-members.ts';
 import { type HostOptions, type MemberEnvironment, withDefaultAddresses } from './options.ts';
 import type { Recovery } from './recovery.ts';
 import { RealRandom } from './world/real-world.ts';
@@ -17,7 +17,7 @@ import { RealRandom } from './world/real-world.ts';
 export interface DriverParts<Result, Query, Answer> {
   readonly directory: number;
   readonly world: World;
-  /** Whether a new member waits indefinitely for this peer's response before it founds a cluster. */
+  /** Whether a new member waits indefinitely for this peer's response before it bootstraps a cluster. */
   readonly awaits: (member: number) => boolean;
   readonly admission: Admission;
   readonly recovery: Recovery;
@@ -36,7 +36,7 @@ export function newDriver<Result, Query, Answer>(
   // A joining member learns from its peers who the members are.
   const first = {
     members: join ? [] : members.map(({ id }) => id),
-    contextOf: contextOf(members.map(withDefaultAddresses)),
+    contextOf: initialContextEncoder(members.map(withDefaultAddresses)),
   };
   const own = { member: self.id, directory, leaseReads, timing, snapshots, reaches: awaits, random: new RealRandom() };
   const { machine: stateMachine, durable, timekeeper } = hosted;
@@ -48,7 +48,7 @@ export function newDriver<Result, Query, Answer>(
     stateMachine,
     ...(durable === undefined ? {} : { durable }),
     timekeeper: new RulesUpgrade({ stateMachine, peers: admission, timekeeper }),
-    // A compacted log does not show whether the member is alone. One without a transport would wait for a leader
+    // A compacted log does not show whether the member is alone. A member without a transport would wait for a leader
     // forever.
     repairs: network !== undefined || self.peerPort !== undefined,
     isListedAlone: !join && members.length === 1,

@@ -11,7 +11,7 @@ export function newTelemetry(
 ): MemberTelemetry {
   return new MemberTelemetry({
     name: self.name,
-    // The data directory may record another number than the list.
+    // The data directory may record a different id than the member list.
     get member() {
       return (host()?.options.self ?? self).id;
     },

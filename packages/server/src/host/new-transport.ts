@@ -2,7 +2,7 @@
 import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport, type PeerTransportOptions } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
-import { listenOn, peerHost, type ResolvedOptions, withDefaultAddresses } from './options.ts';
+import { resolveBindAddress, peerHost, type ResolvedOptions, withDefaultAddresses } from './options.ts';
 
 /** Throws `InvalidOptions`. */
 export function newTransport(
@@ -17,7 +17,7 @@ export function newTransport(
     member: self.id,
     host: peerHost(self),
     port: self.peerPort ?? 0,
-    listenOn: listenOn('listenPeerUrls', listenPeerUrls, certificates.peers),
+    listenOn: resolveBindAddress('listenPeerUrls', listenPeerUrls, certificates.peers),
     about: withDefaultAddresses(self),
     joins: () => clusterMembers.waits,
     peers: clusterMembers.peers(),

@@ -1,4 +1,4 @@
-/** Errors of a member that runs but cannot serve. Their code is `NoLeader`, after which clients try another member. */
+/** Errors of a member that runs but cannot serve. Their code is `NoLeader`, which makes clients try another member. */
 import type { DriverStatus } from '@polder/core';
 import { OperationError } from '../base/errors.ts';
 

@@ -20,24 +20,24 @@ export async function openDisk(options: HostOptions, fileSystem: FileSystem): Pr
   const protocol = consensus === undefined ? {} : { consensus };
   const owner: Owner = { cluster, member: self.name, state, joins, replaces: replace, ...protocol };
   const open = (): Promise<FileDisk> => FileDisk.open(directory, { ...owner, fileSystem });
-  const renew = async (reason: string): Promise<FileDisk> => {
+  const quarantineAndReopen = async (reason: string): Promise<FileDisk> => {
     const folder = await setAside(directory, owner, fileSystem).catch((error: unknown) => {
       throw openError(directory, error);
     });
     logger.warn({ code: 'SetAside', reason, folder }, `replacement: moved this member's files to ${folder}`);
     return open();
   };
-  if (await isSetAsideUnfinished(directory, fileSystem)) return renew('Interrupted');
+  if (await isSetAsideUnfinished(directory, fileSystem)) return quarantineAndReopen('Interrupted');
   let disk: FileDisk;
   try {
     disk = await open();
   } catch (error) {
     const isUnusable = error instanceof PolderError && isUnusableDirectory(error);
     if (!isUnusable || !mayReplaceItself(options, joins || options.members.length > 1)) throw error;
-    return renew(error.code);
+    return quarantineAndReopen(error.code);
   }
   const { unusable } = disk.identity;
   if (unusable === undefined) return disk;
   await disk.close();
-  return renew(unusable);
+  return quarantineAndReopen(unusable);
 }

@@ -37,7 +37,7 @@ import { Certificates, type ClientTlsFiles, type PeerTlsFiles, type TlsFiles } f
 import { isCipherSuite } from '../transport/tls/cipher-suites.ts';
 import type { LocalNetwork } from './local-network.ts';
 import type { NumberedMember, Scheme } from './membership/cluster-members.ts';
-import { type SigningKeys, sealsOf } from './signatures.ts';
+import { type SigningKeys, createSigner } from './signatures.ts';
 
 export interface EmbeddedOptions {
   /** Name of the cluster. Members of other clusters are rejected. Default: "polder". */
@@ -206,24 +206,24 @@ const OPTIONS: KindsOf<EmbeddedOptions & Placement> = {
   logLevel: oneOf('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),
 };
 
-const PBFT_MEMBERS_MAX = 16;
-const ALONE = 'm1';
+const MAX_PBFT_MEMBERS = 16;
+const DEFAULT_NAME = 'm1';
 /** A single member need not wait for a possible leader. */
-const TIMING_ALONE: Partial<RaftTiming> = { electionTimeoutUs: 100_000, electionSpreadUs: 0 };
+const SINGLE_MEMBER_TIMING: Partial<RaftTiming> = { electionTimeoutUs: 100_000, electionSpreadUs: 0 };
 
 /**
- * Validates the options and fills in defaults. `more` describes the options of this kind of member, and `needed` lists
- * the required ones. Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `NoPeerAddress`, `NeedsRaft` or
- * `InvalidCertificate`.
+ * Validates the options and fills in defaults. `extraKinds` describes the options of this kind of member, and
+ * `required` lists the required ones. Throws `InvalidOptions`, `UnknownMember`, `InvalidMembers`, `NoPeerAddress`,
+ * `NeedsRaft` or `InvalidCertificate`.
  */
 export function resolveOptions(
   options: EmbeddedOptions & Placement,
-  more: Readonly<Record<string, Kind>> = {},
-  ...needed: readonly string[]
+  extraKinds: Readonly<Record<string, Kind>> = {},
+  ...required: readonly string[]
 ): ResolvedOptions {
-  const wrong = fields<Record<string, unknown>>({ ...OPTIONS, ...more }, ...needed)(options, 'options');
-  if (wrong !== null) throw new PolderError('InvalidOptions', `${wrong}. The member was not started.`);
-  const name = options.name ?? ALONE;
+  const problem = fields<Record<string, unknown>>({ ...OPTIONS, ...extraKinds }, ...required)(options, 'options');
+  if (problem !== null) throw new PolderError('InvalidOptions', `${problem}. The member was not started.`);
+  const name = options.name ?? DEFAULT_NAME;
   // Copy the members, because the caller may change the list later.
   const members = (options.members ?? [{ name, id: 1 }]).map((member) => ({ ...member }));
   const self = members.find((member) => member.name === name);
@@ -231,8 +231,8 @@ export function resolveOptions(
   if (self === undefined) {
     throw new PolderError('UnknownMember', `Member ${name} is not in the list of members: ${names}.`);
   }
-  const unique = (key: 'id' | 'name'): boolean => new Set(members.map((member) => member[key])).size === members.length;
-  if (!unique('id') || !unique('name') || members.some(({ id }) => !Number.isSafeInteger(id) || id < 1)) {
+  const isUnique = (key: 'id' | 'name'): boolean => new Set(members.map((member) => member[key])).size === members.length;
+  if (!isUnique('id') || !isUnique('name') || members.some(({ id }) => !Number.isSafeInteger(id) || id < 1)) {
     throw new PolderError('InvalidMembers', `Each member needs a unique name and a unique id from 1 on: ${names}.`);
   }
   const withoutPeerPort = members.find(({ peerPort }) => peerPort === undefined);
@@ -245,7 +245,7 @@ export function resolveOptions(
     const what = options.join === true ? 'its membership is fixed' : 'it has no lease reads';
     throw new PolderError('NeedsRaft', `A cluster that runs PBFT does not support this: ${what}. Omit the option.`);
   }
-  const seals = signs ? pbftSeals(options, self, members) : null;
+  const seals = signs ? createPbftSigner(options, self, members) : null;
   if (!signs && options.signing !== undefined) {
     throw new PolderError('InvalidOptions', 'signing is only for consensus "pbft". The member was not started.');
   }
@@ -258,32 +258,32 @@ export function resolveOptions(
     base: { member: name },
   };
   const logger = pino(logging, options.logTo ?? stdoutLog());
-  const timing = { ...(isAlone(options, members) ? TIMING_ALONE : {}), ...options.timing };
-  const certificatesOf = (port: string, files?: TlsFiles): Certificates | null =>
+  const timing = { ...(isAlone(options, members) ? SINGLE_MEMBER_TIMING : {}), ...options.timing };
+  const loadCertificates = (port: string, files?: TlsFiles): Certificates | null =>
     files === undefined ? null : new Certificates(files, logger.child({ port }));
   const certificates = {
-    clients: certificatesOf('clients', options.clientTls),
-    peers: certificatesOf('peers', options.peerTls),
+    clients: loadCertificates('clients', options.clientTls),
+    peers: loadCertificates('peers', options.peerTls),
   };
   return { ...options, cluster: options.cluster ?? 'polder', self, members, timing, logger, certificates, seals };
 }
 
-function pbftSeals(
+function createPbftSigner(
   { signing, network, dataDirectory }: EmbeddedOptions,
   self: MemberAddresses,
   members: readonly MemberAddresses[],
 ): Signer {
-  if (members.length > PBFT_MEMBERS_MAX) {
+  if (members.length > MAX_PBFT_MEMBERS) {
     throw new PolderError(
       'InvalidMembers',
-      `PBFT has at most ${PBFT_MEMBERS_MAX} members. The member was not started.`,
+      `PBFT has at most ${MAX_PBFT_MEMBERS} members. The member was not started.`,
     );
   }
-  if (signing !== undefined) return sealsOf(signing, self, members);
+  if (signing !== undefined) return createSigner(signing, self, members);
   // A data directory holds signatures, which would outlive generated keys.
   if (network !== undefined && dataDirectory === undefined) {
     const names = members.map(({ name }) => name);
-    return sealsOf(network.signingKeys(self.name, names), self, members);
+    return createSigner(network.signingKeys(self.name, names), self, members);
   }
   const why = 'Members that run PBFT sign their messages, so they need keys';
   throw new PolderError('InvalidOptions', `${why}: set signing (docs/PBFT.md). The member was not started.`);
@@ -294,7 +294,7 @@ export function schemeOf(certificates: Certificates | null): Scheme {
 }
 
 /** Returns the bind address of a port, or undefined if it is the advertised address. Throws `InvalidOptions`. */
-export function listenOn(
+export function resolveBindAddress(
   option: string,
   urls: readonly string[] | undefined,
   certificates: Certificates | null,

@@ -9,21 +9,21 @@ afterEach(async () => {
   await Promise.all(running.map((member) => member.close()));
 });
 
-/** Resolves once the member knows a leader, or none. */
-async function untilLed(member: Member, isLed: boolean): Promise<void> {
-  while ((member.leader() !== null) !== isLed) await once(member.events, 'leader');
+/** Resolves once the member knows a leader (`hasLeader`), or knows none. */
+async function waitForLeader(member: Member, hasLeader: boolean): Promise<void> {
+  while ((member.leader() !== null) !== hasLeader) await once(member.events, 'leader');
 }
 
-it('a PBFT member that was cut off and left the view alone serves again, although the others stay in theirs', async () => {
+it('a PBFT member that started a view change while cut off serves again in the others’ view', async () => {
   const network = new LocalNetwork();
   running = await Promise.all(NAMES.map((name) => startMember({ ...optionsOf(name), network })));
   const d = running[3] as Member;
   await d.put('key', 'before');
   network.cut('d');
   await expect(d.put('key', 'meanwhile')).rejects.toThrow();
-  await untilLed(d, false);
+  await waitForLeader(d, false);
   network.heal('d');
-  await untilLed(d, true);
+  await waitForLeader(d, true);
   const session = await d.session();
   await session.put('key', 'after');
 });

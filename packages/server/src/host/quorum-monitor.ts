@@ -36,12 +36,12 @@ export class QuorumMonitor {
   readonly #gracePeriodMs: number;
   readonly #heardMs = new Map<number, number>();
   /** Silence is measured from this time. It is in the future during the grace period after startup. */
-  #sinceMs: number;
+  #silenceStartMs: number;
   #startedMs: number;
   #configurationIndex = 0;
-  #isLed = false;
+  #hasLeader = false;
   /** When this member last knew a leader. */
-  #ledMs = Number.NEGATIVE_INFINITY;
+  #lastLeaderMs = Number.NEGATIVE_INFINITY;
   #polledMs: number;
   #isCutOff = false;
   #timer: NodeJS.Timeout | null = null;
@@ -54,7 +54,7 @@ export class QuorumMonitor {
     this.#gracePeriodMs = proposalTimeoutUs / 1_000;
     this.#polledMs = this.#nowMs();
     this.#startedMs = this.#polledMs;
-    this.#sinceMs = this.#startedMs + this.#gracePeriodMs;
+    this.#silenceStartMs = this.#startedMs + this.#gracePeriodMs;
   }
 
   get isCutOff(): boolean {
@@ -69,13 +69,13 @@ export class QuorumMonitor {
   get isAlone(): boolean {
     if (this.#options.status().leader !== 0) return false;
     const nowMs = this.#nowMs();
-    const leaderlessMs = nowMs - Math.max(this.#ledMs, this.#startedMs);
+    const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#startedMs);
     // The only voter elects itself, however late its process gets to run.
-    if (this.#voters.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
+    if (this.#votingSets.every((voters) => voters.length === 1 && voters[0] === this.#options.member)) {
       if (leaderlessMs <= this.#gracePeriodMs) return false;
     }
-    // While a majority answers, an election may still succeed.
-    const elections = this.#isAnsweredBy(nowMs - this.#silenceMs) ? 2 : 1;
+    // While a majority responds, an election may still succeed.
+    const elections = this.#hasHeardMajoritySince(nowMs - this.#silenceMs) ? 2 : 1;
     return leaderlessMs > elections * TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
   }
 
@@ -83,7 +83,7 @@ export class QuorumMonitor {
   start(hasPeers: boolean): void {
     this.#polledMs = this.#nowMs();
     this.#startedMs = this.#polledMs;
-    this.#sinceMs = this.#startedMs + this.#gracePeriodMs;
+    this.#silenceStartMs = this.#startedMs + this.#gracePeriodMs;
     if (!hasPeers) return;
     this.#timer = setInterval(() => this.poll(), this.#silenceMs / POLLS_PER_TIMEOUT).unref();
   }
@@ -102,12 +102,12 @@ export class QuorumMonitor {
     const nowMs = this.#nowMs();
     // If this process was paused or busy, the peers' frames are still unread, so the silence proves nothing.
     const wasBusy = nowMs - this.#polledMs > (2 * this.#silenceMs) / POLLS_PER_TIMEOUT;
-    if (wasBusy && !this.#isCutOff) this.#sinceMs = Math.max(this.#sinceMs, nowMs);
+    if (wasBusy && !this.#isCutOff) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
     this.#polledMs = nowMs;
     this.#evaluate();
     // Followers hear only from their leader unless they probe the others.
     if (this.#hearsMajority(nowMs - this.#silenceMs / 2)) return;
-    for (const peer of new Set(this.#voters.flat())) {
+    for (const peer of new Set(this.#votingSets.flat())) {
       if (peer !== this.#options.member) this.#options.probe(peer);
     }
   }
@@ -116,35 +116,35 @@ export class QuorumMonitor {
     const nowMs = this.#nowMs();
     const { leader, configurationIndex } = this.#options.status();
     // The quorum may now include members that this one has not probed yet.
-    if (configurationIndex !== this.#configurationIndex) this.#sinceMs = Math.max(this.#sinceMs, nowMs);
+    if (configurationIndex !== this.#configurationIndex) this.#silenceStartMs = Math.max(this.#silenceStartMs, nowMs);
     this.#configurationIndex = configurationIndex;
     // A majority has just elected this leader, or still follows it.
-    if (leader !== 0 && !this.#isLed) this.#sinceMs = nowMs;
-    this.#isLed = leader !== 0;
-    if (this.#isLed) this.#ledMs = nowMs;
-    const leaderlessMs = nowMs - Math.max(this.#ledMs, this.#sinceMs);
+    if (leader !== 0 && !this.#hasLeader) this.#silenceStartMs = nowMs;
+    this.#hasLeader = leader !== 0;
+    if (this.#hasLeader) this.#lastLeaderMs = nowMs;
+    const leaderlessMs = nowMs - Math.max(this.#lastLeaderMs, this.#silenceStartMs);
     const wasCutOff = this.#isCutOff;
     this.#isCutOff =
       !this.#hearsMajority(nowMs - this.#silenceMs) || leaderlessMs > TIMEOUTS_WITHOUT_LEADER * this.#silenceMs;
     if (this.#isCutOff && !wasCutOff) {
-      const voters = [...new Set(this.#voters.flat())];
+      const voters = [...new Set(this.#votingSets.flat())];
       const silent = voters.filter((id) => !this.#hears(id, nowMs - this.#silenceMs));
       this.#options.onCutOff(silent, whyCutOff(voters.length, silent.length));
     }
   }
 
-  get #voters(): readonly (readonly number[])[] {
+  get #votingSets(): readonly (readonly number[])[] {
     return votingSets(this.#options.status().configuration);
   }
 
   #hearsMajority(sinceMs: number): boolean {
-    return this.#sinceMs >= sinceMs || this.#isAnsweredBy(sinceMs);
+    return this.#silenceStartMs >= sinceMs || this.#hasHeardMajoritySince(sinceMs);
   }
 
-  #isAnsweredBy(sinceMs: number): boolean {
+  #hasHeardMajoritySince(sinceMs: number): boolean {
     const isHeard = (id: number): boolean => this.#hears(id, sinceMs);
     // A member that waits to be added knows no voters.
-    return this.#voters.every((voters) => voters.length === 0 || 2 * voters.filter(isHeard).length > voters.length);
+    return this.#votingSets.every((voters) => voters.length === 0 || 2 * voters.filter(isHeard).length > voters.length);
   }
 
   #hears(id: number, sinceMs: number): boolean {

@@ -9,7 +9,7 @@ import type { MemoryDisk } from '../storage/memory-disk.ts';
 import type { HostOptions } from './options.ts';
 
 /** Exclusive upper bound of cluster ids. */
-const MAX_CLUSTER = 2 ** 48 - 2;
+const MAX_CLUSTER_ID = 2 ** 48 - 2;
 
 export class Recovery {
   readonly #disk: FileDisk | null;
@@ -33,7 +33,7 @@ export class Recovery {
 
   /** Options of the replica. */
   get options(): { readonly goesOnAs?: number } {
-    return this.#name === null ? {} : { goesOnAs: randomInt(1, MAX_CLUSTER) };
+    return this.#name === null ? {} : { goesOnAs: randomInt(1, MAX_CLUSTER_ID) };
   }
 
   /** Records the recovery as done if the member has become leader. Otherwise the next start resumes it. */

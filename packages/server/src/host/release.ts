@@ -2,9 +2,9 @@ import { PolderError } from '@polder/core';
 import { asError } from '../base/errors.ts';
 
 /** Time limit for closing one component. */
-const STEP_MS = 10_000;
+const STEP_TIMEOUT_MS = 10_000;
 /** The shorter limit once the disk has stalled. Otherwise every component that writes would use up the longer one. */
-const STALLED_STEP_MS = 1_000;
+const STALLED_STEP_TIMEOUT_MS = 1_000;
 
 /**
  * Runs every step in order, even if some fail or hang. Throws the first error, or `CloseTimeout`. A step that hangs keeps its files and
@@ -15,14 +15,14 @@ export async function releaseAll(
   isDiskStalled: boolean,
 ): Promise<void> {
   const failures: Error[] = [];
-  let limitMs = isDiskStalled ? STALLED_STEP_MS : STEP_MS;
+  let limitMs = isDiskStalled ? STALLED_STEP_TIMEOUT_MS : STEP_TIMEOUT_MS;
   for (const step of steps) {
     const overdue = Promise.withResolvers<'overdue'>();
     const timer = setTimeout(overdue.resolve, limitMs, 'overdue');
     try {
       if ((await Promise.race([step(), overdue.promise])) !== 'overdue') continue;
       failures.push(closeTimeout(limitMs));
-      limitMs = STALLED_STEP_MS;
+      limitMs = STALLED_STEP_TIMEOUT_MS;
     } catch (error) {
       failures.push(asError(error));
     } finally {

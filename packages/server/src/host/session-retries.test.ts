@@ -1,4 +1,4 @@
-/** The outcome that a caller learns when retries end without a result. */
+/** Tests the outcome that a caller gets when retries end without a result. */
 import { expect, test } from 'vitest';
 import { abortError, OperationError } from '../base/errors.ts';
 import { retryUntilSettled } from './session.ts';

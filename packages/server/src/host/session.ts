@@ -1,4 +1,4 @@
-/** The holder's side of a session: sequence numbers and retries, so that each operation is executed exactly once. */
+/** The client side of a session: sequence numbers and retries, so that each operation is executed exactly once. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { checkArgument, FLAG, fields, type Kind, kind, WAIT_OPTIONS } from '../base/arguments.ts';
@@ -21,12 +21,13 @@ export interface SessionOptions extends CallOptions {
 }
 
 /**
- * Whose earlier execution an attempt accepts as its own duplicate. `any`: any holder's, for an explicit retry. `own`:
- * this holder's, after an attempt without a response. `none`: nobody's, for the first attempt.
+ * Which earlier executions an attempt accepts as its own duplicate. `any`: those of any holder, for an explicit retry.
+ * `own`: those of this holder, after an attempt without a response. `none`: no earlier execution, for the first
+ * attempt.
  */
 export type AcceptedDuplicates = 'any' | 'own' | 'none';
 
-type Attempt<Value> = (sequence: number, options: CallOptions, claim: AcceptedDuplicates) => Promise<Value>;
+type Attempt<Value> = (sequence: number, options: CallOptions, accepted: AcceptedDuplicates) => Promise<Value>;
 
 const DEFAULT_TIMEOUT_MS = 30_000;
 const RETRY_DELAY_MS = 20;
@@ -41,7 +42,7 @@ const isToken = (value: unknown, id: RegExp): boolean => {
 };
 
 /** Returns the validator for tokens whose id matches the pattern `id`. */
-export function tokenOf(id: RegExp): Kind {
+export function tokenValidator(id: RegExp): Kind {
   return kind((value) => isToken(value, id), 'the `token` of such a session');
 }
 
@@ -53,13 +54,13 @@ export class Sequence {
   #last: Promise<unknown> = Promise.resolve();
   #ended = false;
   #end: Promise<void> | null = null;
-  /** Whether the session had another holder and has not executed anything here yet. */
-  #isTakenOver: boolean;
-  #isLost = false;
+  /** Whether the session was resumed from another holder and has not executed anything here yet. */
+  #isResumed: boolean;
+  #isFenced = false;
 
-  /** `opened` is true for a new session, and false for one that is resumed from another holder. */
-  constructor(token: SessionToken, opened: boolean) {
-    this.#isTakenOver = !opened;
+  /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
+  constructor(token: SessionToken, isNew: boolean) {
+    this.#isResumed = !isNew;
     this.id = token.id;
     this.#settled = token.settled;
     this.#sequence = token.settled;
@@ -77,21 +78,21 @@ export class Sequence {
       throw new OperationError('SessionEnded', 'notApplied', message);
     }
     const endMs = performance.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    const turn = waitForEarlier(this.#last, options);
-    const result = turn.then(() => this.#next(attempt, { ...options, timeoutMs: endMs - performance.now() }));
+    const earlierDone = waitForEarlier(this.#last, options);
+    const result = earlierDone.then(() => this.#next(attempt, { ...options, timeoutMs: endMs - performance.now() }));
     // Keep no results here. Otherwise each promise would keep all earlier ones in memory.
     this.#last = Promise.allSettled([this.#last, result]).then(() => undefined);
     return result;
   }
 
   /**
-   * Ends the session after its pending operations. It is idempotent, unless it fails. `last` gets an unused sequence
-   * number.
+   * Ends the session after its pending operations. It is idempotent, unless it fails. `last` is the final operation,
+   * and gets an unused sequence number.
    */
   end(last: (next: number) => Promise<unknown>): Promise<void> {
     this.#ended = true;
     this.#end ??= this.#last
-      .then(() => (this.#isLost ? undefined : last(this.#sequence + 1)))
+      .then(() => (this.#isFenced ? undefined : last(this.#sequence + 1)))
       .then(
         () => undefined,
         (error: unknown) => {
@@ -103,25 +104,25 @@ export class Sequence {
   }
 
   async #next<Value>(attempt: Attempt<Value>, { retry = false, ...options }: SessionOptions): Promise<Value> {
-    if (this.#isLost) throw retry ? overtakenError() : sequenceReusedError();
-    const pending = this.#sequence > this.#settled;
-    // The operation without an outcome may be that of the earlier holder.
-    if (retry && !pending && !this.#isTakenOver)
+    if (this.#isFenced) throw retry ? overtakenError() : sequenceReusedError();
+    const hasPending = this.#sequence > this.#settled;
+    // In a resumed session, the operation to retry may be the previous holder's.
+    if (retry && !hasPending && !this.#isResumed)
       throw new PolderError(
         'NothingToRetry',
         'There is nothing to retry: the outcome of the session’s last operation is known.',
       );
-    const sequence = retry && pending ? this.#sequence : ++this.#sequence;
-    const isAnyones = retry || this.#isTakenOver;
-    const once = (each: CallOptions, mayBeDone: boolean): Promise<Value> =>
-      attempt(sequence, each, isAnyones ? 'any' : mayBeDone ? 'own' : 'none');
+    const sequence = retry && hasPending ? this.#sequence : ++this.#sequence;
+    const acceptsAnyDuplicate = retry || this.#isResumed;
+    const once = (each: CallOptions, mayHaveApplied: boolean): Promise<Value> =>
+      attempt(sequence, each, acceptsAnyDuplicate ? 'any' : mayHaveApplied ? 'own' : 'none');
     const value = await retryUntilSettled(once, options, retry).catch((error: unknown) => {
-      this.#isLost = !isAnyones && error instanceof OperationError && error.code === 'SessionMisused';
+      this.#isFenced = !acceptsAnyDuplicate && error instanceof OperationError && error.code === 'SessionMisused';
       throw error;
     });
-    this.#settled = this.#isTakenOver ? sequence + HANDOVER_STRIDE : sequence;
+    this.#settled = this.#isResumed ? sequence + HANDOVER_STRIDE : sequence;
     this.#sequence = this.#settled;
-    this.#isTakenOver = false;
+    this.#isResumed = false;
     return value;
   }
 }
@@ -140,8 +141,8 @@ function waitForEarlier(
     const onEnd = (): void => {
       const message =
         'The operation timed out while it waited for earlier ones of its session, so nothing was changed. Try again.';
-      const late = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
-      reject(signal?.aborted === true ? abortError(signal, retry) : late);
+      const timedOut = retry ? timeoutError() : new OperationError('Timeout', 'notApplied', message);
+      reject(signal?.aborted === true ? abortError(signal, retry) : timedOut);
     };
     if (ends.aborted) return onEnd();
     ends.addEventListener('abort', onEnd, { once: true });
@@ -154,10 +155,10 @@ function waitForEarlier(
 
 /**
  * Retries `attempt` until the outcome is known or the timeout expires. `isRetry` says that an earlier call may have
- * taken effect, and `attempt` is told the same about earlier attempts.
+ * taken effect. The second argument of `attempt` says the same about earlier attempts.
  */
 export async function retryUntilSettled<Value>(
-  attempt: (options: CallOptions, mayBeDone: boolean) => Promise<Value>,
+  attempt: (options: CallOptions, mayHaveApplied: boolean) => Promise<Value>,
   options: CallOptions,
   isRetry = false,
 ): Promise<Value> {
@@ -165,14 +166,14 @@ export async function retryUntilSettled<Value>(
   const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const endMs = performance.now() + timeoutMs;
   for (let unknown = isRetry; ; ) {
-    const leftMs = Math.ceil(endMs - performance.now());
+    const remainingMs = Math.ceil(endMs - performance.now());
     try {
-      return await attempt({ timeoutMs: Math.max(1, leftMs), ...(signal === undefined ? {} : { signal }) }, unknown);
+      return await attempt({ timeoutMs: Math.max(1, remainingMs), ...(signal === undefined ? {} : { signal }) }, unknown);
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
       unknown ||= error.outcome === 'unknown';
-      const isOver = performance.now() + RETRY_DELAY_MS >= endMs;
-      if (!RETRYABLE_CODES.has(error.code) || isOver) throw unknown ? asUnknown(error, signal) : error;
+      const isTimedOut = performance.now() + RETRY_DELAY_MS >= endMs;
+      if (!RETRYABLE_CODES.has(error.code) || isTimedOut) throw unknown ? asUnknown(error, signal) : error;
     }
     await sleep(RETRY_DELAY_MS, undefined, { ...(signal === undefined ? {} : { signal }) }).catch(() => {
       if (signal !== undefined) throw unknown ? abortError(signal, true) : abortError(signal, false);
@@ -203,7 +204,7 @@ function asUnknown(error: OperationError, signal: AbortSignal | undefined): Oper
   return error.code === 'Timeout' ? timeoutError() : known;
 }
 
-/** Another operation has this number, so this one was not and will not be executed. */
+/** The error for a reused sequence number. The operation was not and will not be executed. */
 export function sequenceReusedError(): OperationError {
   const message =
     'Another operation of this session has the same number, so nothing was changed. Only one holder may use a session at ' +
@@ -211,7 +212,10 @@ export function sequenceReusedError(): OperationError {
   return new OperationError('SessionMisused', 'notApplied', message);
 }
 
-/** The outcome is unknown, because only the last operation of a session is recorded. */
+/**
+ * The error for an operation that another holder has overtaken. Its outcome is unknown, because only the last operation
+ * of a session is recorded.
+ */
 export function overtakenError(): OperationError {
   const message =
     'Another holder has continued this session, but only one may use it at a time. It is unknown whether this operation was ' +

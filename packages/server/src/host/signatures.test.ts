@@ -17,12 +17,12 @@ beforeEach(() => {
   [checks, isValid] = [0, true];
 });
 
-it('a valid signature is checked once, because view changes repeat it', () => {
+it('a valid signature is verified once, because view changes resend it', () => {
   const { verify } = withSignatureCache(1, keys);
   expect([verify(1, VOTE, SIGNATURE), verify(1, VOTE, SIGNATURE), checks]).toEqual([true, true, 1]);
 });
 
-it('a valid signature says nothing about another member, text or signature', () => {
+it('a cached signature does not match another member, message or signature', () => {
   const { verify } = withSignatureCache(1, keys);
   verify(1, VOTE, SIGNATURE);
   isValid = false;
@@ -33,7 +33,7 @@ it('a valid signature says nothing about another member, text or signature', () 
   expect(verify(1, shifted.subarray(63), shifted.subarray(0, 63)), 'the same bytes, divided elsewhere').toBe(false);
 });
 
-it('a wrong signature is checked each time, and old valid ones are forgotten', () => {
+it('an invalid signature is verified each time, and old valid ones are evicted', () => {
   const { verify } = withSignatureCache(1, keys, 1);
   isValid = false;
   for (let i = 0; i < 2; i++) expect(verify(1, VOTE, SIGNATURE)).toBe(false);
@@ -42,7 +42,7 @@ it('a wrong signature is checked each time, and old valid ones are forgotten', (
   expect(checks).toBe(5);
 });
 
-it('a member does not check its own signatures, which count for nobody else', () => {
+it('a member does not verify its own signatures, which are not valid for other members', () => {
   const { sign, verify } = withSignatureCache(1, keys);
   isValid = false;
   const signature = sign(VOTE);

@@ -1,4 +1,6 @@
-/** The signatures of members that run PBFT: Ed25519. Each member has a private key, and the public keys of all. */
+/**
+ * Ed25519 signatures for members that run PBFT. Each member has its own private key and the public keys of all members.
+ */
 import { createHash, createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import { PolderError, type Signer } from '@polder/core';
 import type { MemberAddresses } from '../base/member-addresses.ts';
@@ -17,33 +19,33 @@ type Signing = Pick<Signer, 'sign' | 'verify'>;
 
 const KEYGEN_HINT =
   'Create one with: openssl genpkey -algorithm ed25519 -out m1.key; its public half: openssl pkey -in m1.key -pubout';
-const PROOF = Buffer.from('polder');
+const SELF_TEST_MESSAGE = Buffer.from('polder');
 const SIGNATURE_BYTES = 64;
 /**
- * Size of the signature cache. A view change resends the votes on each batch since the last checkpoint, which are
- * fewer.
+ * Size of the signature cache. It exceeds the number of votes that a view change resends: those on each batch since the
+ * last checkpoint.
  */
-const VERIFIED_MAX = 16_384;
+const MAX_CACHED_SIGNATURES = 16_384;
 
 /** Throws `InvalidKey`. */
-export function sealsOf(
+export function createSigner(
   { privateKey, publicKeys }: SigningKeys,
   self: MemberAddresses,
   all: readonly MemberAddresses[],
 ): Signer {
-  const own = read('privateKey', () => createPrivateKey(privateKey));
-  const known = new Map(all.map(({ id, name }) => [id, keysOf(name, publicKeys[name])]));
-  const stranger = Object.keys(publicKeys).find((name) => !all.some((member) => member.name === name));
-  if (stranger !== undefined)
-    throw invalid(`publicKeys has a key for ${stranger}, which is not in the list of members`);
-  const signs: Signer['sign'] = (bytes) => sign(null, bytes, own);
-  const verifies: Signer['verify'] = (member, bytes, signature) =>
+  const own = parseKey('privateKey', () => createPrivateKey(privateKey));
+  const known = new Map(all.map(({ id, name }) => [id, parsePublicKeys(name, publicKeys[name])]));
+  const unknownName = Object.keys(publicKeys).find((name) => !all.some((member) => member.name === name));
+  if (unknownName !== undefined)
+    throw invalid(`publicKeys has a key for ${unknownName}, which is not in the list of members`);
+  const signBytes: Signer['sign'] = (bytes) => sign(null, bytes, own);
+  const verifyBytes: Signer['verify'] = (member, bytes, signature) =>
     known.get(member)?.some((key) => verify(null, bytes, key, signature)) === true;
-  if (!verifies(self.id, PROOF, signs(PROOF)))
+  if (!verifyBytes(self.id, SELF_TEST_MESSAGE, signBytes(SELF_TEST_MESSAGE)))
     throw invalid(`The private key does not belong to the public key of ${self.name} in publicKeys`);
   return {
     digest: (bytes) => createHash('sha256').update(bytes).digest('base64url'),
-    ...withSignatureCache(self.id, { sign: signs, verify: verifies }),
+    ...withSignatureCache(self.id, { sign: signBytes, verify: verifyBytes }),
   };
 }
 
@@ -52,7 +54,7 @@ export function sealsOf(
  * of a view change would exceed the timeout, and trigger the next view change. Signatures of member `self` need no
  * verification.
  */
-export function withSignatureCache(self: number, keys: Signing, max = VERIFIED_MAX): Signing {
+export function withSignatureCache(self: number, keys: Signing, max = MAX_CACHED_SIGNATURES): Signing {
   const valid = new Set<string>();
   const remember = (name: string): void => {
     valid.add(name);
@@ -83,11 +85,11 @@ function cacheKey(member: number, bytes: Uint8Array, signature: Uint8Array): str
   return `${member} ${createHash('sha256').update(signature).update(bytes).digest('base64url')}`;
 }
 
-function keysOf(name: string, given: string | readonly string[] | undefined): KeyObject[] {
+function parsePublicKeys(name: string, given: string | readonly string[] | undefined): KeyObject[] {
   const texts = typeof given === 'string' ? [given] : (given ?? []);
   if (texts.length === 0) throw invalid(`publicKeys has no key for ${name}`);
   return texts.map((text) =>
-    read(`publicKeys.${name}`, () =>
+    parseKey(`publicKeys.${name}`, () =>
       text.includes('-----')
         ? createPublicKey(text)
         : createPublicKey({ key: Buffer.from(text, 'base64'), format: 'der', type: 'spki' }),
@@ -95,7 +97,7 @@ function keysOf(name: string, given: string | readonly string[] | undefined): Ke
   );
 }
 
-function read(what: string, create: () => KeyObject): KeyObject {
+function parseKey(what: string, create: () => KeyObject): KeyObject {
   let key: KeyObject;
   try {
     key = create();

@@ -17,7 +17,7 @@ export class StatusWaiters {
   /** Throws `Timeout`, `Aborted`, or `Unknown` if the member stops meanwhile. */
   async until(isOver: Condition, status: DriverStatus, { signal, timeoutMs }: CallOptions): Promise<void> {
     if (isOver(status)) return;
-    const waits = AbortSignal.any([
+    const combinedSignal = AbortSignal.any([
       ...(signal === undefined ? [] : [signal]),
       ...(timeoutMs === undefined ? [] : [AbortSignal.timeout(timerMs(timeoutMs))]),
     ]);
@@ -30,12 +30,12 @@ export class StatusWaiters {
         isOver,
         settle: (isStopped) => {
           this.#watchers.delete(watcher);
-          waits.removeEventListener('abort', onAbort);
+          combinedSignal.removeEventListener('abort', onAbort);
           if (isStopped) reject(stoppedInFlightError(null));
           else resolve();
         },
       };
-      waits.addEventListener('abort', onAbort, { once: true });
+      combinedSignal.addEventListener('abort', onAbort, { once: true });
       this.#watchers.add(watcher);
     });
   }

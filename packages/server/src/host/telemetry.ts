@@ -17,13 +17,13 @@ import type { PeerTransport } from '../transport/peer-transport.ts';
 import { DiskMeter } from './measured-file-system.ts';
 
 export interface MemberTelemetryOptions {
-  /** The member's name and number. */
+  /** The member's name; `member` is its id. */
   readonly name: string;
   readonly member: number;
   readonly status: () => DriverStatus;
   /** The current peers. */
   readonly peers: () => readonly ProbedPeer[];
-  /** Returns the 64-bit id that etcd's clients see for a member's number. */
+  /** Returns the 64-bit id that etcd's clients see for a member. */
   readonly idOf: (member: number) => bigint;
   readonly logger: Pick<Logger, 'info' | 'warn' | 'error'>;
   /** Log requests that take longer than this, with the time that each phase took. Default: 500; Infinity: log none. */
@@ -85,8 +85,8 @@ export class MemberTelemetry {
     const { requests, progress, disk } = this;
     const { waiting, failed, seconds } = requests;
     const { configuration } = this.#options.status();
-    const learns = configuration.members.some(({ id, votes }) => id === this.#options.member && !votes);
-    out.gauge('etcd_server_is_learner', 'Whether this member does not vote. 1 is yes, 0 is no.', learns ? 1 : 0);
+    const isLearner = configuration.members.some(({ id, votes }) => id === this.#options.member && !votes);
+    out.gauge('etcd_server_is_learner', 'Whether this member does not vote. 1 is yes, 0 is no.', isLearner ? 1 : 0);
     out.gauge('etcd_server_proposals_pending', 'Proposals that are waiting for their outcome.', waiting.proposal);
     out.counter(
       'etcd_server_proposals_failed_total',

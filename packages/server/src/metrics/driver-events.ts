@@ -69,11 +69,11 @@ export class DriverEvents {
     }
   }
 
-  #onDamageFound({ code, message, repairs: willRepair }: EventOf<'damageFound'>): void {
+  #onDamageFound({ code, message, repairs }: EventOf<'damageFound'>): void {
     this.#counts.damages++;
-    // Without a repair, the member stops and logs the error itself. Only the message of `CorruptStore` is logged here,
-    // because the advice in the others does not apply during a repair.
-    if (willRepair)
+    // `repairs` says whether a repair follows. Without one, the member stops and logs the error itself. Only the
+    // message of `CorruptStore` is logged, because the advice in the others does not apply during a repair.
+    if (repairs)
       this.#logger.error(
         { code, ...(code === 'CorruptStore' && { cause: message }) },
         'the data is damaged; this member serves nobody until it has repaired it from the leader',
@@ -113,12 +113,12 @@ export class DriverEvents {
   }
 
   write(out: Exposition, { isDiskStalled, isRepairing }: DriverStatus): void {
-    const { stalls, damages, repairs: willRepair, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
+    const { stalls, damages, repairs, sent, abandoned, installed, sentBytes, receivedBytes } = this.#counts;
     out.gauge('polder_disk_stalled', 'Whether a write to the log or the store is overdue.', isDiskStalled ? 1 : 0);
     out.counter('polder_disk_stalls_total', 'Times that the disk has stalled.', stalls);
     out.gauge('polder_store_repairing', 'Whether this member is replacing its damaged data.', isRepairing ? 1 : 0);
     out.counter('polder_store_damages_total', 'Times that this member has found its data damaged.', damages);
-    out.counter('polder_store_repairs_total', 'Completed repairs.', willRepair);
+    out.counter('polder_store_repairs_total', 'Completed repairs.', repairs);
     out.gauge('polder_snapshots_sending', 'Snapshots that are being sent to peers.', this.#sending.size);
     out.counter('polder_snapshots_sent_total', 'Snapshots that were sent to their end.', sent);
     out.counter('polder_snapshots_abandoned_total', 'Transfers that ended before the last chunk.', abandoned);

@@ -35,7 +35,7 @@ import {
   type SessionOptions,
   type SessionToken,
   sequenceReusedError,
-  tokenOf,
+  tokenValidator,
 } from '../host/session.ts';
 import { responseOf } from './kv-errors.ts';
 import { type Bytes, bytesOf, type Span, type TxnInput, txnRequest } from './kv-requests.ts';
@@ -54,7 +54,7 @@ export interface OnceResult {
   readonly responses: TxnResponse['responses'] | null;
 }
 
-const TOKEN = tokenOf(/@\d+$/);
+const TOKEN = tokenValidator(/@\d+$/);
 
 /** Opens a new session, or continues the one of `token`. */
 export async function openStoreSession(

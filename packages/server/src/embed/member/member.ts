@@ -22,13 +22,13 @@ import type { MemberAddresses } from '../../base/member-addresses.ts';
 import type { CallOptions } from '../../host/calls.ts';
 import { Host } from '../../host/host.ts';
 import type { Hosted, StorageLocation } from '../../host/hosted.ts';
-import { linkFaults } from '../../host/links.ts';
+import { createLinkFaults } from '../../host/links.ts';
 import { hostAndPort } from '../../host/membership/cluster-members.ts';
 import { startReplacing } from '../../host/membership/self-replacement.ts';
 import {
   clientHost,
   type EmbeddedOptions,
-  listenOn,
+  resolveBindAddress,
   type MemberEnvironment,
   type Placement,
   resolveOptions,
@@ -390,12 +390,12 @@ async function listen(
     );
   }
   const address = clientHost(self);
-  const bindAddress = listenOn('listenClientUrls', listenClientUrls, certificates.clients) ?? {
+  const bindAddress = resolveBindAddress('listenClientUrls', listenClientUrls, certificates.clients) ?? {
     host: address,
     port: self.clientPort,
   };
   const faults =
-    breakable && host.tcp !== null ? linkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie)) : null;
+    breakable && host.tcp !== null ? createLinkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie)) : null;
   const services: MemberServices = { ...served, membership: host.changes, faults };
   const listener = await startClientListener({
     ...services,

@@ -22,7 +22,7 @@ import { Host, type ProposeOptions } from '../../host/host.ts';
 import type { HostedMachine } from '../../host/hosted.ts';
 import { HostedMember } from '../../host/hosted-member.ts';
 import { type EmbeddedOptions, type MemberEnvironment, type Placement, resolveOptions } from '../../host/options.ts';
-import { type SessionToken, tokenOf } from '../../host/session.ts';
+import { type SessionToken, tokenValidator } from '../../host/session.ts';
 import { machineKind } from '../../storage/disk/state-kind.ts';
 import { type Envelope, encodeEnvelope } from '../sessions/envelope.ts';
 import { type CommandCodec, openSession, ReplicatedSession } from '../sessions/replicated-session.ts';
@@ -170,7 +170,7 @@ const PROPOSE_OPTIONS = fields<CommandOptions>({ ...PROPOSING, waitForCapacity: 
 const CAPACITY_TIMEOUT_MS = 30_000;
 const CAPACITY_POLL_MS = 10;
 const SNAPSHOT_TIMEOUT_MS = 600_000;
-const TOKEN = tokenOf(/^\d+$/);
+const TOKEN = tokenValidator(/^\d+$/);
 
 type ReplicatedHost<View> = Host<Applied, Query<View>, QueryResult, HostedMachine<Applied, Query<View>, QueryResult>>;
 

@@ -2,8 +2,7 @@
  * Finds members whose states have diverged, because they run different state machines or one that is not deterministic.
  * From time to time all members exchange a digest of their state after the same entry:
  *
- * - The leader sends everybody the index of an entry to come, and proposes an entry without effect, so that there is
- * one.
+ * - The leader broadcasts the index of the next entry, and proposes a no-op to ensure that this entry exists.
  * - Each member sends its digest after that entry. A member stops if a majority agrees on another digest than its own.
  *
  * Members of the first release ignore this channel, and the entry does not change their state either.

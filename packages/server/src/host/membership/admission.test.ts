@@ -20,13 +20,13 @@ let admission: Admission;
 let links: ReturnType<Admission['over']>;
 
 const hello = (joins = false): Hello => ({ cluster: 'c', member: 2, directory: 200, to: 1, about: ABOUT, joins });
-const greetingOf = (state: StateKind, supported: number, theirs = 0): Uint8Array =>
-  new Admission({ state, rules: () => new RulesVersion(supported), cluster: () => theirs, logger: silent }).greeting();
+const createGreeting = (state: StateKind, supported: number, clusterId = 0): Uint8Array =>
+  new Admission({ state, rules: () => new RulesVersion(supported), cluster: () => clusterId, logger: silent }).greeting();
 const silent = { debug: () => {}, info: () => {}, warn: () => {} };
 const channelsTo = (peer: number) => sent.filter(({ to }) => to === peer).map(({ channel }) => channel);
 
-/** Connects member 2, receives a frame from it and sends one to it. */
-function passes(): boolean[] {
+/** Receives a frame from member 2 and sends one to it. Returns whether each got through. */
+function exchangeFrames(): boolean[] {
   sent = [];
   const isReceived = admission.receives(2, CHANNELS.replica, FRAME);
   links.send(2, FRAME, CHANNELS.replica);
@@ -63,30 +63,30 @@ function admit(options: ConstructorParameters<typeof Admission>[0]): void {
 describe('the admission of a peer', () => {
   it('drops frames in both directions until the peer has greeted', () => {
     expect(admission.refusal(hello(), null)).toBeNull();
-    expect([passes(), admission.supportOf(2)]).toEqual([[false, false], null]);
+    expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[false, false], null]);
     expect(channelsTo(2)).toEqual([CHANNELS.greetings, CHANNELS.relay]);
-    expect(admission.receives(2, CHANNELS.greetings, greetingOf('store', 1))).toBe(false);
-    expect([passes(), admission.supportOf(2)]).toEqual([[true, true], 1]);
+    expect(admission.receives(2, CHANNELS.greetings, createGreeting('store', 1))).toBe(false);
+    expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 1]);
   });
 
-  it('recognizes the first release by its relay, and accepts it while the cluster uses its rules', () => {
+  it('recognizes the first release by its relay response, and accepts it while the cluster uses its version', () => {
     admission.refusal(hello(), null);
     admission.receives(2, CHANNELS.relay, utf8('{"answers":0,"error":{}}'));
-    expect([passes(), admission.supportOf(2)]).toEqual([[true, true], 0]);
+    expect([exchangeFrames(), admission.supportOf(2)]).toEqual([[true, true], 0]);
     rules.adopt(1);
-    expect(passes()).toEqual([false, false]);
+    expect(exchangeFrames()).toEqual([false, false]);
     expect(hungUp).toEqual([2]);
     expect(warnings).toEqual([expect.stringContaining('Start it with the version of Polder that the others run')]);
     expect(admission.refusal(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
     // The peer may have been replaced meanwhile.
-    expect(admission.refusal(hello(), greetingOf('store', 1))).toBeNull();
-    expect(passes()).toEqual([true, true]);
+    expect(admission.refusal(hello(), createGreeting('store', 1))).toBeNull();
+    expect(exchangeFrames()).toEqual([true, true]);
   });
 
-  it('asks also a leader that adds this member, and is no peer before that', () => {
+  it('also probes a leader that adds this member and is not a peer yet', () => {
     reachable = [];
     admission.refusal(hello(), null);
-    expect(passes()).toEqual([false, false]);
+    expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 1_000;
     expect([admission.receives(2, CHANNELS.replica, FRAME), channelsTo(2).includes(CHANNELS.relay)]).toEqual([
       false,
@@ -94,9 +94,9 @@ describe('the admission of a peer', () => {
     ]);
   });
 
-  it('rejects an earlier version, which answers nothing, and checks again later', () => {
+  it('rejects an earlier version, which never responds, and checks again later', () => {
     admission.refusal(hello(), null);
-    for (let turn = 0; turn < 45; turn++, nowMs += 250) expect(passes()).toEqual([false, false]);
+    for (let round = 0; round < 45; round++, nowMs += 250) expect(exchangeFrames()).toEqual([false, false]);
     expect(warnings[0]).toContain('Run the same version of Polder on every member');
     expect(admission.refusal(hello(), null)).toMatchObject({ code: 'VersionMismatch' });
     nowMs += 10_000;
@@ -104,17 +104,17 @@ describe('the admission of a peer', () => {
   });
 
   it('rejects a member with another kind of state when it connects', () => {
-    const machine = greetingOf('machine', 0);
+    const machine = createGreeting('machine', 0);
     expect(admission.refusal(hello(), machine)).toMatchObject({ code: 'WrongCluster' });
-    expect(passes()).toEqual([false, false]);
+    expect(exchangeFrames()).toEqual([false, false]);
     expect(admission.refusal(hello(), null)?.message).toContain('replicates a state machine (startReplicated)');
   });
 
-  it('accepts a joining member of the first release, which cannot answer yet', () => {
+  it('accepts a joining member of the first release, which cannot respond yet', () => {
     admission.refusal(hello(true), null);
-    expect(passes()).toEqual([true, true]);
+    expect(exchangeFrames()).toEqual([true, true]);
     rules.adopt(1);
-    expect(passes()).toEqual([false, false]);
+    expect(exchangeFrames()).toEqual([false, false]);
   });
 
   it('reports that a new member is too old', async () => {
@@ -125,41 +125,41 @@ describe('the admission of a peer', () => {
 
   it('rejects a member of another cluster with the same name, also if it learns of that only later', () => {
     cluster = 7;
-    expect(admission.refusal(hello(), greetingOf('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
-    expect(admission.refusal(hello(), greetingOf('store', 1, 7))).toBeNull();
+    expect(admission.refusal(hello(), createGreeting('store', 1, 8))).toMatchObject({ code: 'WrongCluster' });
+    expect(admission.refusal(hello(), createGreeting('store', 1, 7))).toBeNull();
     cluster = 0;
-    expect(admission.refusal(hello(), greetingOf('store', 1, 8))).toBeNull();
-    expect(passes()).toEqual([true, true]);
+    expect(admission.refusal(hello(), createGreeting('store', 1, 8))).toBeNull();
+    expect(exchangeFrames()).toEqual([true, true]);
     cluster = 7;
-    expect(passes()).toEqual([false, false]);
+    expect(exchangeFrames()).toEqual([false, false]);
     expect(channelsTo(2)).toContain(CHANNELS.greetings);
     expect(warnings).toEqual([expect.stringContaining('There are two clusters with this name')]);
   });
 
-  it('rejects a second process with the same number as long as the first one runs', () => {
-    const [first, second] = [greetingOf('store', 1), greetingOf('store', 1)];
+  it('rejects a second process with the same id as long as the first one runs', () => {
+    const [first, second] = [createGreeting('store', 1), createGreeting('store', 1)];
     expect(admission.refusal(hello(), first)).toBeNull();
     heard = [2];
     expect(admission.refusal(hello(), first)).toBeNull();
     expect(admission.refusal(hello(), second)?.message).toContain('a copy of its data directory');
-    expect(passes()).toEqual([true, true]);
+    expect(exchangeFrames()).toEqual([true, true]);
     heard = [];
     expect(admission.refusal(hello(), second)).toBeNull();
   });
 
-  it('lets a new member of PBFT talk to nobody if one in its list has another cluster, or has not greeted yet', () => {
+  it('keeps a new PBFT member silent while a listed peer has another cluster or has not greeted yet', () => {
     const members = [1, 2, 3].map((id) => ({ id }));
     const logger = { ...silent, warn: (_: object, message: string) => warnings.push(message) };
     const others = { members, self: { id: 1 }, timing: { electionTimeoutUs: 1_000_000 }, logger, nowMs: () => nowMs };
     admit({ ...others, state: 'store', rules: () => rules, cluster: () => cluster, consensus: 'pbft' });
-    admission.refusal(hello(), greetingOf('store', 1));
-    expect(passes()).toEqual([false, false]);
+    admission.refusal(hello(), createGreeting('store', 1));
+    expect(exchangeFrames()).toEqual([false, false]);
     nowMs += 3_000;
-    expect(passes()).toEqual([true, true]);
-    admission.refusal({ ...hello(), member: 3 }, greetingOf('store', 1, 7));
-    expect(passes()).toEqual([false, false]);
+    expect(exchangeFrames()).toEqual([true, true]);
+    admission.refusal({ ...hello(), member: 3 }, createGreeting('store', 1, 7));
+    expect(exchangeFrames()).toEqual([false, false]);
     expect(warnings).toEqual([expect.stringContaining('Member 3 has data of a cluster')]);
     cluster = 9;
-    expect(passes()).toEqual([true, true]);
+    expect(exchangeFrames()).toEqual([true, true]);
   });
 });

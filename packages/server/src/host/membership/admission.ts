@@ -40,8 +40,8 @@ import type { PeerTransport } from '../../transport/peer-transport.ts';
 const LEGACY_PROBE = utf8('{"asks":0}');
 const PROBE_INTERVAL_MS = 250;
 const MAX_PROBES = 40;
-/** Bounds the table, which also holds former members and unknown processes with made-up numbers. */
-const PEERS_MAX = 1_000;
+/** Bounds the table, which also holds former members and unknown processes with arbitrary ids. */
+const MAX_PEERS = 1_000;
 /** How long a rejection is cached. After that, the peer is checked again. */
 const REJECTION_TTL_MS = 5_000;
 /** Number of election timeouts for which a new PBFT member waits for the greetings of the others. */
@@ -64,7 +64,7 @@ interface Greeting {
   /** A random id of the peer's incarnation. Earlier releases do not send it. */
   readonly process: number | undefined;
   /**
-   * The directory for which the peer requests a new member number, or 0. Releases without replacement do not send it.
+   * The directory id for which the peer requests a new member id, or 0. Releases without replacement do not send it.
    */
   readonly appliesFor?: number | undefined;
   /** The leader's replacement notice for the member with this name. */
@@ -75,7 +75,7 @@ type NamedNotice = ReplacementNotice & { readonly name: string };
 
 /** The state of this member's own replacement. */
 interface Newcomer {
-  /** Whether this member has no number yet, and so must not talk to any peer. */
+  /** Whether this member has no id yet, and so must not talk to any peer. */
   readonly isApplicant: boolean;
   readonly appliesFor: number;
   onNotice(notice: ReplacementNotice): void;
@@ -85,8 +85,8 @@ const NO_RULES: Rules = { first: 0, agreed: 0, supported: 0 };
 
 interface Peer {
   /**
-   * Whether the peer was started to join. Under the first release such a peer knows no members yet, and responds to
-   * none.
+   * Whether the peer was started to join. Under the first release, a joining peer knows no members yet and responds to
+   * nobody.
    */
   readonly joins: boolean;
   greeting: Greeting | null;
@@ -100,7 +100,7 @@ export interface AdmissionOptions {
   readonly state: StateKind;
   /** Indexes of log entries that this member skips. Default: none. */
   readonly skips?: readonly number[];
-  /** Returns undefined if this kind of state has only rules version 0. */
+  /** Returns undefined if this kind of state has only state-machine version 0. */
   readonly rules: () => Rules | undefined;
   /** Returns this member's cluster id. Omit it if the protocol needs none. */
   readonly cluster?: () => number | undefined;
@@ -139,7 +139,7 @@ export class Admission implements RulesPeers {
     this.#startedMs = this.#nowMs();
   }
 
-  /** Returns the same transport, limited to peers that may talk to this member. */
+  /** Wraps the transport so that it exchanges frames only with admitted peers. */
   over(transport: Transport): Transport {
     this.#transport = transport;
     return {
@@ -166,7 +166,7 @@ export class Admission implements RulesPeers {
     };
   }
 
-  /** Returns the newest version of the rules that a connected peer can execute, or null if it is unknown. */
+  /** Returns the newest state-machine version that a connected peer supports, or null if it is unknown. */
   supportOf(peer: number): number | null {
     if (this.#transport?.reachable().includes(peer) !== true) return null;
     return this.#peers.get(peer)?.greeting?.supported ?? null;
@@ -191,15 +191,15 @@ export class Admission implements RulesPeers {
     if (this.#transport !== null) this.#greetAgain(this.#transport);
   }
 
-  /** Tells all peers which cluster this member belongs to now. */
+  /** Greets all peers again, with this member's current cluster id. */
   #greetAgain(transport: Transport): void {
     this.#greetedCluster = this.#cluster;
     for (const peer of transport.reachable()) this.#greet(peer);
   }
 
   onAgreed(version: number): void {
-    const then = 'programs that do not know it can no longer be members';
-    this.#options.logger.info({ version }, `the cluster has agreed on version ${version} of its rules: ${then}`);
+    const consequence = 'programs that do not know it can no longer be members';
+    this.#options.logger.info({ version }, `the cluster has agreed on version ${version} of its rules: ${consequence}`);
   }
 
   /** Makes greetings report this member's own replacement, and passes the leader's notices on to it. */
@@ -207,7 +207,7 @@ export class Admission implements RulesPeers {
     this.#newcomer = newcomer;
   }
 
-  /** Whether a peer is connected, has entries, and does not ask to be replaced. */
+  /** Whether a peer is connected, has log entries, and is not requesting a replacement. */
   isSettledMember(id: number): boolean {
     const { cluster, appliesFor = 0 } = this.#peers.get(id)?.greeting ?? {};
     const hasEntries = cluster !== 0 && cluster !== CLUSTER_ID_UNREAD;
@@ -215,8 +215,8 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether a peer runs this member's version. For a disconnected peer, that is certain if the cluster's rules exclude
-   * earlier ones.
+   * Whether a peer runs this member's version. A disconnected peer certainly does if the cluster has agreed on that
+   * version.
    */
   runsSameVersion(id: number): boolean {
     if (this.#transport?.reachable().includes(id) !== true) return this.#rules.agreed === this.#rules.supported;
@@ -227,7 +227,10 @@ export class Admission implements RulesPeers {
     return greeting?.appliesFor !== undefined && greeting.supported === this.#rules.supported;
   }
 
-  /** Sends a replacement notice for the member `name` to an address. Returns who responded, or null. */
+  /**
+   * Sends a replacement notice for the member `name` to an address. Returns a description of the process that
+   * responded, or null.
+   */
   async notify(address: Address, name: string, notice: ReplacementNotice, timeoutMs: number) {
     const ours = this.greeting(false, { ...notice, name });
     const found = await this.#transport?.ask(address, timeoutMs, ours).catch(() => undefined);
@@ -262,23 +265,23 @@ export class Admission implements RulesPeers {
     const notice = greeting?.notice;
     if (notice !== undefined && notice.name === this.#options.self?.name) this.#newcomer?.onNotice(notice);
     if (to === ANYONE) return null;
-    if (this.#newcomer?.isApplicant === true) return beingReplaced(this.#options.self?.name);
-    const present = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
+    if (this.#newcomer?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
+    const connectedProcess = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
     // A second process must not displace the one that is connected.
-    if (present !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcess(member);
+    if (connectedProcess !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcessRejection(member);
     const refusal =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
     if (refusal === null || greeting !== null) {
       // Peers that are still connected will be asked to greet again.
-      if (this.#peers.size >= PEERS_MAX) this.#peers.clear();
+      if (this.#peers.size >= MAX_PEERS) this.#peers.clear();
       this.#peers.set(member, { ...newPeer(joins), greeting, refusal, refusedMs: this.#nowMs() });
     }
     return refusal;
   }
 
-  /** Returns the rejection for peers that dial this member under its new number, which they learn before it does. */
+  /** Returns the rejection for peers that dial this member under its new id, which they learn before it does. */
   renumbering(): HandshakeRejection | null {
-    return (this.#newcomer?.appliesFor ?? 0) === 0 ? null : beingReplaced(this.#options.self?.name);
+    return (this.#newcomer?.appliesFor ?? 0) === 0 ? null : beingReplacedRejection(this.#options.self?.name);
   }
 
   /** Returns whether a frame may be passed on to the other parts of this member. */
@@ -305,15 +308,15 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether frames may be exchanged with a peer. `speaks` is true if one has just arrived from it: the member that adds
-   * this one is not a known peer before that.
+   * Whether frames may be exchanged with a peer. `isInbound` is true if a frame has just arrived from it. That matters
+   * for the leader that adds this member, which is not a known peer until then.
    */
-  #isAdmitted(id: number, speaks = false): boolean {
+  #isAdmitted(id: number, isInbound = false): boolean {
     const peer = this.#peer(id);
     if (this.#cachedRejection(peer) !== null || this.#isHeldBack) return false;
     if (peer.greeting === null) {
       if (peer.joins && this.#rules.agreed === this.#rules.first) return true;
-      if (speaks || this.#transport?.reachable().includes(id) === true) this.#ask(id, peer);
+      if (isInbound || this.#transport?.reachable().includes(id) === true) this.#requestGreeting(id, peer);
       return false;
     }
     const refusal = this.#checkGreeting(id, peer.greeting);
@@ -322,23 +325,23 @@ export class Admission implements RulesPeers {
   }
 
   /**
-   * Whether a new PBFT member must stay silent, because it might found a second cluster. It also waits for the
+   * Whether a new PBFT member must stay silent, because it might bootstrap a second cluster. It also waits for the
    * greetings of the others, but only briefly for those that are down.
    */
   get #isHeldBack(): boolean {
     const { consensus, members = [], self, timing } = this.#options;
     if (!protocolOf(consensus).signs || this.#cluster !== 0) return false;
-    const founded = fixedClusterId(members.map(({ id }) => id));
+    const ownClusterId = fixedClusterId(members.map(({ id }) => id));
     const others = members.filter(({ id }) => id !== self?.id);
-    const elsewhere = others.find(({ id }) =>
-      areDifferentClusters(this.#peers.get(id)?.greeting?.cluster ?? 0, founded),
+    const foreignMember = others.find(({ id }) =>
+      areDifferentClusters(this.#peers.get(id)?.greeting?.cluster ?? 0, ownClusterId),
     );
-    if (elsewhere !== undefined) {
-      this.#warnings.warn({ code: 'NotAdded', peer: elsewhere.id }, notAdded(elsewhere.id));
+    if (foreignMember !== undefined) {
+      this.#warnings.warn({ code: 'NotAdded', peer: foreignMember.id }, notAddedMessage(foreignMember.id));
       return true;
     }
-    const isPatient = this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
-    return others.some(({ id }) => this.#isStillLoading(id) || (isPatient && this.#peer(id).greeting === null));
+    const isInGracePeriod = this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
+    return others.some(({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#peer(id).greeting === null));
   }
 
   /** Whether the peer is still loading its log, and so does not know its cluster yet. If so, greets it again. */
@@ -364,7 +367,7 @@ export class Admission implements RulesPeers {
   }
 
   /** Asks a peer for its greeting. Frames from and to it are dropped meanwhile; the protocols retransmit them. */
-  #ask(id: number, peer: Peer): void {
+  #requestGreeting(id: number, peer: Peer): void {
     const nowMs = this.#nowMs();
     if (nowMs < peer.askedMs + PROBE_INTERVAL_MS) return;
     peer.askedMs = nowMs;
@@ -401,9 +404,9 @@ export class Admission implements RulesPeers {
       return { code: 'VersionMismatch', message: `${why}. Start it with the version of Polder that the others run.` };
     }
     const { skips: own = [] } = this.#options;
-    const odd = [...own, ...skips].find((index) => own.includes(index) !== skips.includes(index));
-    if (odd !== undefined) {
-      const why = `Only one of member ${id} and this one skips entry ${odd}, so their states would differ`;
+    const mismatch = [...own, ...skips].find((index) => own.includes(index) !== skips.includes(index));
+    if (mismatch !== undefined) {
+      const why = `Only one of member ${id} and this one skips entry ${mismatch}, so their states would differ`;
       return { code: 'VersionMismatch', message: `${why}. Start all members with the same skipEntries.` };
     }
     if (state === null || isSameState(state, this.#options.state)) return null;
@@ -434,25 +437,25 @@ export class Admission implements RulesPeers {
   }
 }
 
-function beingReplaced(name = 'That member'): HandshakeRejection {
+function beingReplacedRejection(name = 'That member'): HandshakeRejection {
   const message = `${name} has lost data and is being replaced. It connects once the leader has admitted it with a new number.`;
   return { code: 'DirectoryMismatch', message, isExpected: true };
 }
 
-function notAdded(peer: number): string {
+function notAddedMessage(peer: number): string {
   const why = `Member ${peer} has data of a cluster that this new member is not in, so this one founds no other cluster`;
   const how = 'PBFT cannot add members: create a cluster on empty directories and restore a backup there';
   return `${why}. ${how}. Or start this member without member ${peer} in its list.`;
 }
 
-function secondProcess(member: number): HandshakeRejection {
+function secondProcessRejection(member: number): HandshakeRejection {
   const why = `Another process is already connected as member ${member}. Either this one has a copy of its data directory`;
   const how = 'or both were given the same number. Together they would break the cluster, so stop one of them';
   return { code: 'DirectoryMismatch', message: `${why}, ${how}.` };
 }
 
 /** Returns the cluster id that a member with this status puts in its greetings. */
-export function clusterIn({ phase, cluster = 0 }: Pick<DriverStatus, 'phase' | 'cluster'>): number {
+export function greetingClusterId({ phase, cluster = 0 }: Pick<DriverStatus, 'phase' | 'cluster'>): number {
   return phase === 'opening' ? CLUSTER_ID_UNREAD : cluster;
 }
 

@@ -28,10 +28,10 @@ async function stop(): Promise<void> {
 }
 
 /** The client ports that each member lists. */
-const listed = () => running.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
+const listedPorts = () => running.map(({ membership }) => membership.list().map(({ clientPort }) => clientPort));
 const portOf = ({ clientUrl }: Member): number => Number(new URL(clientUrl ?? '').port);
 
-it('all members may move at once, and then list their new client addresses', async () => {
+it('all members may change their addresses together, and then list the new client addresses', async () => {
   const options = (name: string): MemberOptions => ({ dataDirectory: join(directory, name) });
   await start(await loopbackMembers(3), options);
   await running[0]?.put('a', '1');
@@ -39,21 +39,21 @@ it('all members may move at once, and then list their new client addresses', asy
   const moved = await loopbackMembers(3);
   await start(moved, options);
   const ports = moved.map(({ clientPort }) => clientPort);
-  await expect.poll(listed, { timeout: 60_000 }).toEqual([ports, ports, ports]);
+  await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
 it('members that let the system choose a port list it', async () => {
   await start([{ name: 'alone', id: 1, clientPort: 0 }], () => ({}));
-  expect(listed()).toEqual([running.map(portOf)]);
+  expect(listedPorts()).toEqual([running.map(portOf)]);
   await stop();
   const members = [1, 2, 3].map((id) => ({ name: `m${id}`, id, clientPort: 0 }));
   const network = new LocalNetwork();
   await start(members, () => ({ network }));
   const ports = running.map(portOf);
-  await expect.poll(listed, { timeout: 60_000 }).toEqual([ports, ports, ports]);
+  await expect.poll(listedPorts, { timeout: 60_000 }).toEqual([ports, ports, ports]);
 });
 
-it('the options say where clients find the members of a cluster that cannot change', () => {
+it('with a fixed membership, client addresses come from the options', () => {
   const given = [1, 2].map((id) => {
     return { id, name: `m${id}`, peerHost: 'h', peerPort: id, clientHost: 'new', clientPort: id };
   });
@@ -62,19 +62,19 @@ it('the options say where clients find the members of a cluster that cannot chan
     const rest = { directory: id, votes: true, voted: false, leaves: false };
     return { id, context: encodeMemberContext(context), ...rest };
   });
-  const listOf = (isFixed: boolean): string[] => {
+  const listClientHosts = (isFixed: boolean): string[] => {
     const schemes = { clients: 'http', peers: 'http' } as const;
     const list = new ClusterMembers({ cluster: 'c', member: 1, schemes, given, isFixed, onPeers: () => undefined });
     list.observe({ members, joint: false, nextMember: 3 });
     return list.members.map(({ clientHost }) => clientHost);
   };
-  expect([listOf(true), listOf(false)]).toEqual([
+  expect([listClientHosts(true), listClientHosts(false)]).toEqual([
     ['new', 'new'],
     ['new', 'old'],
   ]);
 });
 
-it('a member that waits prints a command that a shell takes as it is, whatever its name contains', () => {
+it('a waiting member prints a command that is safely quoted for the shell, whatever its name', () => {
   const given = ['old', "new'; echo $(id)"].map((name, at) => {
     return { id: at + 1, name, peerHost: 'h', peerPort: at + 1, clientHost: 'c', clientPort: at + 1 };
   });

@@ -12,7 +12,7 @@ export interface NumberedMember extends MemberContext {
   readonly id: number;
 }
 
-/** `number` counts from 1 within the cluster. `id` is the 64-bit id that etcd's clients see. */
+/** `number` is the small member id within the cluster, starting at 1. `id` is the 64-bit id that etcd's clients see. */
 export interface StoreMember {
   readonly number: number;
   readonly id: bigint;
@@ -48,19 +48,17 @@ export type Scheme = 'http' | 'https';
 export interface ClusterMembersOptions {
   readonly cluster: string;
   readonly member: number;
-  /** This member's data directory. */
+  /** Id of this member's data directory. */
   readonly directory?: number;
   /** Whether this member was started to be added to a running cluster. Default: no. */
   readonly joins?: boolean;
-  /** Schemes of this member, which all members share: they all use TLS, or none does. */
+  /** URL schemes of this member, which all members share: they all use TLS, or none does. */
   readonly schemes: { readonly clients: Scheme; readonly peers: Scheme };
   /** The members from this process's options, used until a configuration is known. */
   readonly given: readonly NumberedMember[];
   /** Whether the membership is fixed. All client addresses then come from the options. Default: false. */
   readonly isFixed?: boolean;
-  /**
-   * Called once with this member's number when it belongs to a cluster. Its data is bound to that number from then on.
-   */
+  /** Called once with this member's id when it belongs to a cluster. Its data is bound to that id from then on. */
   readonly onNumbered?: (number: number) => void;
   /** Called with the addresses of the other members. */
   readonly onPeers: (peers: readonly PeerAddress[]) => void;
@@ -77,7 +75,7 @@ export class ClusterMembers {
   #configuration: Configuration | null = null;
   #members: readonly ClusterMember[] = [];
   #storeMembers: readonly StoreMember[] = [];
-  #isNumbered = false;
+  #isIdRecorded = false;
   /** Whether this member is added to a running cluster. The log that it replays may name a predecessor with its name and address. */
   #isAdded: boolean;
   /** Instructions for adding this member, once it has found that its cluster exists without it. */
@@ -105,7 +103,7 @@ export class ClusterMembers {
     return this.#members.find((member) => member.id === id);
   }
 
-  /** Returns a name for log messages. A removed member has only a number. */
+  /** Returns a name for log messages. A removed member has only an id. */
   nameOf(id: number): string {
     const known = this.byId(id);
     // A member that has not started yet has no name.
@@ -117,7 +115,7 @@ export class ClusterMembers {
     return this.#configuration === null ? this.#options.joins === true : this.#members.length === 0;
   }
 
-  /** What a `LocalNetwork` tells others about this member, at any time. */
+  /** How a `LocalNetwork` introduces this member to others. `joins` is evaluated on each access. */
   get introduction(): Pick<Hello, 'member' | 'about' | 'joins'> {
     const { member, given } = this.#options;
     const isWaiting = (): boolean => this.waits;
@@ -154,56 +152,56 @@ export class ClusterMembers {
   }
 
   /**
-   * Explains why this member waits, and how to add it. `told` is the cluster member that reported this, and `number`
-   * the lowest free member number, or 0 if unknown.
+   * Explains why this member waits, and how to add it. `reporter` is the cluster member that reported this, and
+   * `number` the lowest free member id, or 0 if unknown.
    */
-  adviseToAdd(told: number, number: number): string {
-    this.#advice = this.#adviceToAdd(told, number);
+  adviseToAdd(reporter: number, number: number): string {
+    this.#advice = this.#formatAdvice(reporter, number);
     return this.#advice;
   }
 
-  #adviceToAdd(told: number, number: number): string {
+  #formatAdvice(reporter: number, number: number): string {
     const { given, member } = this.#options;
-    const cluster = given.find(({ id }) => id === told);
-    const [name, teller] = [this.nameOf(member), cluster?.name ?? 'another member of its list'];
-    const why = `${name} founds no cluster, because ${teller} belongs to one already. It waits to be added.`;
+    const cluster = given.find(({ id }) => id === reporter);
+    const [name, reporterName] = [this.nameOf(member), cluster?.name ?? 'another member of its list'];
+    const why = `${name} founds no cluster, because ${reporterName} belongs to one already. It waits to be added.`;
     const otherwise =
       'To found a new cluster instead, start all its members with another cluster name and empty data directories.';
     if (number > member) {
       const how = `Its number ${member} was used before: start it on an empty directory with join and the number ${number}.`;
       return `${why} ${how} ${otherwise}`;
     }
-    // Member numbers are assigned in ascending order.
+    // Member ids are assigned in ascending order.
     const added = given.filter(({ id }) => id >= (number || member) && id <= member);
     const how = given.some(({ clientPort }) => clientPort !== 0)
-      ? added.map((each) => this.#command(each, cluster)).join(' && ')
+      ? added.map((each) => this.#formatAddCommand(each, cluster)).join(' && ')
       : added.map((each) => formatAddCalls(each, cluster?.name ?? 'member')).join(' ');
     return `${why} Run: ${how} (${otherwise})`;
   }
 
-  #command({ name, peerHost, peerPort }: NumberedMember, cluster: NumberedMember | undefined): string {
+  #formatAddCommand({ name, peerHost, peerPort }: NumberedMember, cluster: NumberedMember | undefined): string {
     const endpoint = cluster === undefined ? 'HOST:PORT' : hostAndPort(cluster.clientHost, cluster.clientPort);
     const url = `${this.#options.schemes.peers}://${hostAndPort(peerHost, peerPort)}`;
     return `polder member add ${shellWord(name)} --endpoints ${shellWord(endpoint)} --peer-url ${shellWord(url)}`;
   }
 
   /**
-   * Called after each tick; a changed configuration is a new object. `isFounded` is true if it comes from a cluster's
-   * log rather than from the startup options. Throws `OtherNumber` if the member has a different number there, which
-   * the next start then uses.
+   * Called after each tick; a changed configuration is a new object. `isFromLog` is true if it comes from a cluster's
+   * log rather than from the startup options. Throws `OtherNumber` if the member has a different id there, which the
+   * next start then uses.
    */
-  observe(configuration: Configuration, isFounded = false): boolean {
+  observe(configuration: Configuration, isFromLog = false): boolean {
     const isChanged = this.#observe(configuration);
     this.#isAdded ||= this.waits;
-    if (isFounded && !this.#isNumbered) this.#keepNumber();
+    if (isFromLog && !this.#isIdRecorded) this.#recordMemberId();
     return isChanged;
   }
 
-  #keepNumber(): void {
-    this.#isNumbered = true;
+  #recordMemberId(): void {
+    this.#isIdRecorded = true;
     const { member, directory, onNumbered } = this.#options;
     const self = this.given(member);
-    // The configuration names the directories of added members. First members are known only by name and address.
+    // The configuration has the directory ids of added members. Initial members are known only by name and address.
     const isOwn = (each: ClusterMember): boolean =>
       each.directory === 0
         ? !this.#isAdded && each.name === self?.name && this.#hasOwnAddress(each)
@@ -223,7 +221,7 @@ export class ClusterMembers {
   #observe(configuration: Configuration): boolean {
     if (configuration === this.#configuration) return false;
     this.#configuration = configuration;
-    this.#list(configuration);
+    this.#rebuildMembers(configuration);
     this.#options.onPeers(this.peers());
     return true;
   }
@@ -231,7 +229,7 @@ export class ClusterMembers {
   /** Must be called once this member listens for clients at a port that the system has chosen. */
   servesClientsOn(port: number): void {
     this.#clientPort = port;
-    if (this.#configuration !== null) this.#list(this.#configuration);
+    if (this.#configuration !== null) this.#rebuildMembers(this.#configuration);
   }
 
   /** Returns this member's client address if the configuration advertises a different one. */
@@ -239,7 +237,7 @@ export class ClusterMembers {
     const own = this.#clientAddress(this.#options.member);
     const listed = this.#configuration?.members.find(({ id }) => id === this.#options.member);
     if (own === null || listed === undefined) return null;
-    const { clientHost, clientPort } = this.#contextOf(listed.id, listed.context);
+    const { clientHost, clientPort } = this.#decodeContext(listed.id, listed.context);
     return clientHost === own.host && clientPort === own.port ? null : own;
   }
 
@@ -264,9 +262,9 @@ export class ClusterMembers {
     return port === 0 || WILDCARD_HOSTS.includes(host) ? null : { host, port };
   }
 
-  #list(configuration: Configuration): void {
-    this.#members = configuration.members.map((member) => this.#member(member));
-    this.#storeMembers = this.#members.map((member) => storeMember(this.#options, member));
+  #rebuildMembers(configuration: Configuration): void {
+    this.#members = configuration.members.map((member) => this.#toClusterMember(member));
+    this.#storeMembers = this.#members.map((member) => toStoreMember(this.#options, member));
   }
 
   /** Returns the other members. Until a configuration is known, these are the ones from the options. */
@@ -283,22 +281,25 @@ export class ClusterMembers {
       });
   }
 
-  #member({ id, directory, context, votes, leaves }: ConfiguredMember): ClusterMember {
+  #toClusterMember({ id, directory, context, votes, leaves }: ConfiguredMember): ClusterMember {
     const client = id === this.#options.member || this.isFixed ? this.#clientAddress(id) : null;
     const address = client === null ? {} : { clientHost: client.host, clientPort: client.port };
-    return { ...this.#contextOf(id, context), ...address, id, directory, votes, leaves };
+    return { ...this.#decodeContext(id, context), ...address, id, directory, votes, leaves };
   }
 
-  #contextOf(id: number, context: Uint8Array): MemberContext {
+  #decodeContext(id: number, context: Uint8Array): MemberContext {
     try {
       return decodeMemberContext(context);
     } catch {
-      const nowhere = { name: `member-${id}`, peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
-      return this.given(id) ?? nowhere;
+      const placeholder = { name: `member-${id}`, peerHost: '', peerPort: 0, clientHost: '', clientPort: 0 };
+      return this.given(id) ?? placeholder;
     }
   }
 
-  /** Returns a member from this process's options. Its own client port is the one on which it listens. */
+  /**
+   * Returns a member from this process's options. For this member, the client port is the one that it actually listens
+   * on.
+   */
   given(id: number): NumberedMember | undefined {
     const given = this.#options.given.find((member) => member.id === id);
     if (given === undefined || id !== this.#options.member || this.#clientPort === null) return given;
@@ -306,24 +307,23 @@ export class ClusterMembers {
   }
 }
 
-/** Returns the calls with which a program adds a member. `cluster` is a variable for a member of the cluster. */
+/** Formats the API calls that add a member. `cluster` is the name of a variable that holds a cluster member. */
 function formatAddCalls({ name, peerHost, peerPort }: NumberedMember, cluster: string): string {
   const joiner = peerPort === 0 ? `{ name: '${name}' }` : `{ peerHost: '${peerHost}', peerPort: ${peerPort} }`;
   return `await ${cluster}.membership.add(${joiner}); await ${cluster}.membership.promote('${name}');`;
 }
 
 /**
- * Returns the options with the member number that the data directory records. An operator may have inserted a new
- * member into the list and renumbered it. The other numbers are then wrong too, so the member takes its peers from its
- * log.
+ * Returns the options with the member id that the data directory records. An operator may have inserted a new member
+ * into the list and renumbered it. The other ids are then wrong too, so the member takes its peers from its log.
  */
-export function withOwnNumber<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
+export function withRecordedId<Options extends Pick<ResolvedOptions, 'self' | 'members' | 'logger'>>(
   options: Options,
   { number = options.self.id, replaces = false }: Pick<Identity, 'directory' | 'number' | 'replaces'>,
 ): Options {
   const { self, logger } = options;
   const own = { ...self, id: number };
-  // After a replacement the list still has the original numbers, and need not be edited.
+  // After a replacement the list still has the original ids, and need not be edited.
   if (replaces) return { ...options, self: own, members: [own] };
   if (number === self.id) return options;
   const why = `${self.name} is member ${number} of its cluster, but the list gives it the number ${self.id}`;
@@ -331,15 +331,15 @@ export function withOwnNumber<Options extends Pick<ResolvedOptions, 'self' | 'me
   return { ...options, self: own, members: [own] };
 }
 
-/** Encodes the initial members for the first configuration. */
-export function contextOf(given: readonly NumberedMember[]): (id: number) => Uint8Array {
+/** Returns a function that encodes the addresses of an initial member for the first configuration. */
+export function initialContextEncoder(given: readonly NumberedMember[]): (id: number) => Uint8Array {
   return (id) => {
     const member = given.find((each) => each.id === id);
     return member === undefined ? new Uint8Array(0) : encodeMemberContext(member);
   };
 }
 
-function storeMember({ cluster, schemes }: ClusterMembersOptions, member: ClusterMember): StoreMember {
+function toStoreMember({ cluster, schemes }: ClusterMembersOptions, member: ClusterMember): StoreMember {
   return {
     number: member.id,
     id: memberId64(cluster, member.id),

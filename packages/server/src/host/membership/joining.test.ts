@@ -1,4 +1,4 @@
-/** Which processes a leader adds, and how etcd's clients learn why a change failed. */
+/** Tests which processes a leader adds, and the errors that etcd's clients get for a failed change. */
 import { MemberRemoveRequest } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode } from '@polder/client/grpc/status';
 import { assert, type DriverStatus, type MembershipChange, PolderError, RESERVED_FOR_LEARNER } from '@polder/core';
@@ -11,7 +11,7 @@ import { ClusterMembers } from './cluster-members.ts';
 import { MembershipService, type MembershipServiceOptions } from './membership-service.ts';
 import type { MembershipRequest } from './request.ts';
 
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 const contextOf = (name: string, peerPort: number) => ({
   name,
   peerHost: 'h',
@@ -24,7 +24,7 @@ function configured(id: number, name: string, directory: number, votes: boolean)
   return { id, directory, context: encodeMemberContext(contextOf(name, id)), votes, voted: false, leaves: false };
 }
 
-/** Member 2 was removed, 3 is a learner, and number 4 is reserved. Each member's port is its number. */
+/** Member 2 was removed, 3 is a learner, and id 4 is reserved. Each member's port equals its id. */
 const CONFIGURATION = {
   members: [
     configured(1, 'a', 10, true),
@@ -35,11 +35,11 @@ const CONFIGURATION = {
   nextMember: 5,
 };
 
-function processOf(member: number, name: string, more: Partial<Hello> = {}): Hello {
+function helloFrom(member: number, name: string, more: Partial<Hello> = {}): Hello {
   return { cluster: 'test', member, directory: 99, to: 1, about: contextOf(name, member), joins: true, ...more };
 }
 
-/** Member 1 as the leader. `found` is the process at every address, or null if there is none. */
+/** Creates member 1 as the leader. `found` is the process that responds at every address, or null if none does. */
 function leaderThatFinds(found: Hello | null, options: Partial<MembershipServiceOptions> = {}) {
   const changes: MembershipChange[] = [];
   const schemes = { clients: 'http', peers: 'http' } as const;
@@ -67,32 +67,32 @@ function leaderThatFinds(found: Hello | null, options: Partial<MembershipService
     ...options,
   });
   onTestFinished(() => service.end());
-  return { changes, perform: (request: MembershipRequest, signal = NEVER) => service.perform(request, signal) };
+  return { changes, perform: (request: MembershipRequest, signal = NEVER_ABORTED) => service.perform(request, signal) };
 }
 
 const add = (port: number): MembershipRequest => ({ type: 'add', host: 'h', port });
 
 describe('a leader', () => {
   test.each([
-    ['was not started to join', processOf(5, 'e', { joins: false }), 'NotJoining'],
-    ['has the number of a removed member', processOf(2, 'b'), 'NotJoining'],
-    ['has the number of a member, and another data directory', processOf(3, 'e'), 'NotJoining'],
-    ['has a reserved number, and was not started to join', processOf(4, 'd', { joins: false }), 'NotJoining'],
-    ['has a reserved number, and the name of a member', processOf(4, 'c'), 'InvalidChange'],
+    ['was not started to join', helloFrom(5, 'e', { joins: false }), 'NotJoining'],
+    ['has the number of a removed member', helloFrom(2, 'b'), 'NotJoining'],
+    ['has the number of a member, and another data directory', helloFrom(3, 'e'), 'NotJoining'],
+    ['has a reserved number, and was not started to join', helloFrom(4, 'd', { joins: false }), 'NotJoining'],
+    ['has a reserved number, and the name of a member', helloFrom(4, 'c'), 'InvalidChange'],
   ])('does not add a process that %s', async (_, found, code) => {
     const { perform, changes } = leaderThatFinds(found);
     await expect(perform(add(found.member))).rejects.toMatchObject({ code });
     expect(changes).toEqual([]);
   });
 
-  test('binds a reserved number to the data directory of the process that has it', async () => {
-    const { perform, changes } = leaderThatFinds(processOf(4, 'd'));
+  test('binds a reserved id to the data directory of the process that claims it', async () => {
+    const { perform, changes } = leaderThatFinds(helloFrom(4, 'd'));
     expect(await perform(add(4))).toBe(4);
     expect(changes).toEqual([{ type: 'claim', id: 4, directory: 99, context: encodeMemberContext(contextOf('d', 4)) }]);
   });
 
   test('changes nothing when an addition or a reservation is retried', async () => {
-    const running = leaderThatFinds(processOf(3, 'c', { directory: 30 }));
+    const running = leaderThatFinds(helloFrom(3, 'c', { directory: 30 }));
     const absent = leaderThatFinds(null);
     expect(await running.perform(add(3))).toBe(3);
     expect(await absent.perform({ type: 'add', host: 'h', port: 4, keepsPlaceFor: 'learner' })).toBe(4);
@@ -105,7 +105,7 @@ describe('a leader', () => {
       stop.abort();
       return false;
     };
-    const { perform, changes } = leaderThatFinds(processOf(5, 'e'), { mayChange });
+    const { perform, changes } = leaderThatFinds(helloFrom(5, 'e'), { mayChange });
     await expect(perform(add(5), stop.signal)).rejects.toMatchObject({ code: 'ChangeUnderWay' });
     expect(changes).toEqual([]);
   });
@@ -132,5 +132,5 @@ test.each([
   const method = new Map(clusterMethods(new MemoryStore(), membership)).get('/etcdserverpb.Cluster/MemberRemove');
   assert(method?.type === 'unary', 'a removal is a unary call');
   const request = MemberRemoveRequest.encode({ ID: MEMBER_ID }).finish();
-  await expect(method.handle(request, NEVER, null, {})).rejects.toMatchObject({ code, message });
+  await expect(method.handle(request, NEVER_ABORTED, null, {})).rejects.toMatchObject({ code, message });
 });

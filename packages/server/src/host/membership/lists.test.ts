@@ -1,4 +1,4 @@
-/** Members that are started with lists that do not fit, with real sockets and files. */
+/** Tests members that start with inconsistent member lists, with real sockets and files. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { freePort } from '@polder/test-support/ports';
@@ -8,7 +8,7 @@ import { NAMES, optionsOf, publicKeys } from '../../testing/pbft.test-support.ts
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 25_000, proposalTimeoutUs: 5_000_000 };
 
-interface Listed {
+interface ListedMember {
   readonly name: string;
   readonly id: number;
   readonly peerPort: number;
@@ -25,12 +25,12 @@ afterEach(async () => {
   await stop(...running.keys());
 });
 
-async function listed(count: number): Promise<Listed[]> {
+async function createMemberList(count: number): Promise<ListedMember[]> {
   const names = NAMES.slice(0, count);
   return Promise.all(names.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })));
 }
 
-async function start(name: string, members: readonly Listed[], options: Partial<MemberOptions> = {}): Promise<Member> {
+async function start(name: string, members: readonly ListedMember[], options: Partial<MemberOptions> = {}): Promise<Member> {
   const common = { timing: TIMING, ...options, dataDirectory: join(directory, name) };
   const member = await startMember({ ...common, name, members });
   running.set(name, member);
@@ -43,31 +43,31 @@ async function stop(...names: readonly string[]): Promise<void> {
 }
 
 const asText = (value: Uint8Array | null | undefined): string => new TextDecoder().decode(value ?? new Uint8Array(0));
-const valueOf = async (member: Member | undefined, key: string): Promise<string> =>
+const readValue = async (member: Member | undefined, key: string): Promise<string> =>
   asText((await member?.get(key))?.value);
-const registerOf = async (member: Member): Promise<string> => asText((await member.registers.read('register')).value);
+const readRegister = async (member: Member): Promise<string> => asText((await member.registers.read('register')).value);
 
 const isWaiting = (member: Member): boolean => member.membership.list().length === 0;
 
 describe.each(['raft', 'paxos'] as const)(
-  'a cluster of %s whose list grows before its members are added',
+  'a %s cluster whose member list grows before the new members are added',
   (consensus) => {
     it('keeps its keys and registers, and the new members say how to add them', async () => {
-      const list = await listed(3);
+      const list = await createMemberList(3);
       const alone = await start('a', list.slice(0, 1), { consensus });
       await alone.put('key', 'old');
       await alone.registers.write('register', 'old');
       await stop('a');
 
-      // The advice comes when a request has timed out. Reads at c can time out too on a busy machine, so they are retried.
+      // The advice is part of a timeout error. Reads at c can time out too on a busy machine, so they are retried.
       const timingOf = (name: string) => (name === 'c' ? { ...TIMING, proposalTimeoutUs: 1_000_000 } : TIMING);
       const [a, b, c] = await Promise.all(
         list.map(({ name }) => start(name, list, { consensus, timing: timingOf(name) })),
       );
       if (a === undefined || b === undefined || c === undefined) throw new Error('all were started');
       await expect.poll(() => [b, c].map(isWaiting)).toEqual([true, true]);
-      expect(await valueOf(a, 'key')).toBe('old');
-      expect(await registerOf(a)).toBe('old');
+      expect(await readValue(a, 'key')).toBe('old');
+      expect(await readRegister(a)).toBe('old');
       await a.put('more', 'new');
       const advice = `await a.membership.add({ peerHost: '127.0.0.1', peerPort: ${list[1]?.peerPort} }); await a.membership.promote('b');`;
       await expect(c.put('key', 'lost')).rejects.toMatchObject({
@@ -79,14 +79,14 @@ describe.each(['raft', 'paxos'] as const)(
         await a.membership.add({ peerPort });
         await a.membership.promote(name);
       }
-      await expect.poll(() => valueOf(c, 'key')).toBe('old');
-      await expect.poll(() => valueOf(c, 'more')).toBe('new');
-      await expect.poll(() => registerOf(c).catch(() => null)).toBe('old');
+      await expect.poll(() => readValue(c, 'key')).toBe('old');
+      await expect.poll(() => readValue(c, 'more')).toBe('new');
+      await expect.poll(() => readRegister(c).catch(() => null)).toBe('old');
       expect(c.membership.list().map(({ votes }) => votes)).toEqual([true, true, true]);
     });
 
-    it('keeps its keys if the new members were faster, and both clusters go on', async () => {
-      const list = await listed(4);
+    it('keeps its keys if the new members bootstrapped first, and both clusters keep running', async () => {
+      const list = await createMemberList(4);
       const alone = await start('a', list.slice(0, 1), { consensus });
       await alone.put('key', 'old');
       await stop('a');
@@ -94,23 +94,23 @@ describe.each(['raft', 'paxos'] as const)(
       await others[0]?.put('key', 'new');
       const a = await start('a', list, { consensus });
       await a.put('more', 'old');
-      expect([await valueOf(a, 'key'), await valueOf(others[1], 'key')]).toEqual(['old', 'new']);
+      expect([await readValue(a, 'key'), await readValue(others[1], 'key')]).toEqual(['old', 'new']);
     });
 
-    it('keeps its keys and serves them if a new member has taken its number in the list', async () => {
-      const list = await listed(2);
-      const [a, b] = [{ ...list[0], id: 1 } as Listed, { ...list[1], id: 1 } as Listed];
+    it('keeps and serves its keys if a new member has taken its id in the list', async () => {
+      const list = await createMemberList(2);
+      const [a, b] = [{ ...list[0], id: 1 } as ListedMember, { ...list[1], id: 1 } as ListedMember];
       await (await start('a', [a], { consensus })).put('key', 'old');
       await stop('a');
       const again = await start('a', [b, { ...a, id: 2 }], { consensus });
-      expect(await valueOf(again, 'key')).toBe('old');
+      expect(await readValue(again, 'key')).toBe('old');
       expect(again.membership.list().map(({ name, id }) => [name, id])).toEqual([['a', 1]]);
     });
   },
 );
 
-it('members that run PBFT keep their keys if their list grows, and the new ones found no other cluster', async () => {
-  const list = await listed(4);
+it('PBFT members keep their keys if their list grows, and the new ones bootstrap no second cluster', async () => {
+  const list = await createMemberList(4);
   const pbft = (name: string, names: readonly string[]) => {
     const { signing, consensus } = optionsOf(name);
     const known = Object.fromEntries(names.map((each) => [each, publicKeys[each] ?? '']));
@@ -120,8 +120,8 @@ it('members that run PBFT keep their keys if their list grows, and the new ones 
   await alone.put('key', 'old');
   await stop('a');
   const [a, b] = await Promise.all(list.map(({ name }) => start(name, list, pbft(name, NAMES))));
-  expect(await valueOf(a, 'key')).toBe('old');
+  expect(await readValue(a, 'key')).toBe('old');
   await expect(b?.put('key', 'new', { timeoutMs: 2_500 })).rejects.toThrow();
   await a?.put('more', 'old');
-  expect(await valueOf(a, 'more')).toBe('old');
+  expect(await readValue(a, 'more')).toBe('old');
 });

@@ -20,14 +20,14 @@ const hello = (id: number): Hello => {
 };
 const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', member: 3 }], waits: false };
 
-/** The leader of three members. It answers each change with the next outcome in the list; null: not at all. */
+/** Creates the leader of three members. Each change gets the next outcome in the list; null means no response. */
 function leader(
-  answers: (Rejection | 'changed' | null)[],
+  outcomes: (Rejection | 'changed' | null)[],
   role: DriverStatus['role'] = 'leader',
   ask = (): Promise<Hello> => Promise.reject(new Error('nobody is asked')),
   learners: readonly number[] = [],
 ) {
-  const asked: (readonly MembershipChange[])[] = [];
+  const requested: (readonly MembershipChange[])[] = [];
   const added = learners.map((id) => ({ ...member(id), votes: false }));
   const configuration = {
     members: [...[1, 2, 3].map(member), ...added],
@@ -53,27 +53,27 @@ function leader(
       status: () => status,
       transferLeadership: () => undefined,
       changeMembership: (changes) => {
-        asked.push(changes);
-        const [id, answer] = [asked.length, answers[asked.length - 1] ?? null];
-        const outcome = answer === 'changed' ? ({ type: 'changed', index: 9 } as const) : null;
+        requested.push(changes);
+        const [id, next] = [requested.length, outcomes[requested.length - 1] ?? null];
+        const outcome = next === 'changed' ? ({ type: 'changed', index: 9 } as const) : null;
         if (outcome !== null) queueMicrotask(() => service.onChanged(id, outcome));
-        else if (answer !== null && answer !== 'changed') {
-          queueMicrotask(() => service.onChanged(id, { type: 'rejected', reason: answer }));
+        else if (next !== null && next !== 'changed') {
+          queueMicrotask(() => service.onChanged(id, { type: 'rejected', reason: next }));
         }
         return id;
       },
     }),
   });
-  return { service, asked };
+  return { service, asked: requested };
 }
 
-const soon = (): AbortSignal => AbortSignal.timeout(60);
+const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 describe('a change of the membership at the leader', () => {
   it('waits until an earlier change is complete', async () => {
-    const { service, asked } = leader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
+    const { service, asked: requested } = leader(['ChangeUnderWay', 'ChangeUnderWay', 'changed']);
     expect(await service.perform(REMOVE, AbortSignal.timeout(5_000))).toBe(3);
-    expect(asked).toHaveLength(3);
+    expect(requested).toHaveLength(3);
   });
 
   it('waits for a learner to catch up only if requested', async () => {
@@ -82,68 +82,68 @@ describe('a change of the membership at the leader', () => {
     expect(await service.perform({ ...REMOVE, waits: true }, AbortSignal.timeout(5_000))).toBe(3);
   });
 
-  it('removes nobody before the guard allows it, but makes new voters meanwhile', async () => {
-    const { service, asked } = leader(['changed', 'changed'], 'leader', undefined, [4]);
-    const refusals = ['not yet', null];
-    service.guardWith((staying) => (staying.join() === '1,2,4' ? (refusals.shift() ?? null) : 'wrong members'));
+  it('removes nobody before the guard allows it, but promotes learners meanwhile', async () => {
+    const { service, asked: requested } = leader(['changed', 'changed'], 'leader', undefined, [4]);
+    const guardResults = ['not yet', null];
+    service.guardWith((staying) => (staying.join() === '1,2,4' ? (guardResults.shift() ?? null) : 'wrong members'));
     const changes = [
       { type: 'promote', member: 4 },
       { type: 'remove', member: 3 },
     ] as const;
     await service.perform({ type: 'change', changes, waits: false }, AbortSignal.timeout(5_000));
     const promote = { type: 'promote', id: 4 };
-    expect(asked).toEqual([[promote], [promote, { type: 'remove', id: 3 }]]);
+    expect(requested).toEqual([[promote], [promote, { type: 'remove', id: 3 }]]);
   });
 
-  it('is never repeated if its outcome is unknown (R23)', async () => {
-    const { service, asked } = leader(['Unknown', 'changed']);
-    await expect(service.perform(REMOVE, soon())).rejects.toMatchObject({ code: 'Unknown' });
-    expect(asked).toHaveLength(1);
+  it('is never retried if its outcome is unknown (R23)', async () => {
+    const { service, asked: requested } = leader(['Unknown', 'changed']);
+    await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Unknown' });
+    expect(requested).toHaveLength(1);
   });
 
   it('ends with Timeout when the time is up, and with Unknown when the member stops; both mean "unknown" (R23)', async () => {
     const { service } = leader([]);
-    await expect(service.perform(REMOVE, soon())).rejects.toMatchObject({ code: 'Timeout' });
+    await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
     const pending = service.perform(REMOVE, AbortSignal.timeout(5_000));
     service.end();
     await expect(pending).rejects.toMatchObject({ code: 'Unknown' });
-    await expect(service.perform(REMOVE, soon())).rejects.toMatchObject({ code: 'Stopped' });
+    await expect(service.perform(REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Stopped' });
   });
 
   it('does not wait for a successor when the member stops (R23)', async () => {
     const { service } = leader([]);
-    const time = new AbortController();
-    const transfer = service.perform({ type: 'transfer', to: 2 }, time.signal);
+    const controller = new AbortController();
+    const transfer = service.perform({ type: 'transfer', to: 2 }, controller.signal);
     service.end();
     await expect(transfer).rejects.toMatchObject({ code: 'Unknown' });
   });
 
-  it('has no effect if its time is up before it begins', async () => {
-    const { service, asked } = leader(['changed', 'changed']);
+  it('has no effect if it times out before it starts', async () => {
+    const { service, asked: requested } = leader(['changed', 'changed']);
     await expect(service.perform(REMOVE, AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
-    const time = new AbortController();
+    const controller = new AbortController();
     const adding = leader(['changed'], 'leader', async () => {
-      time.abort();
+      controller.abort();
       return hello(4);
     });
     const add: MembershipRequest = { type: 'add', host: 'h', port: 4 };
-    await expect(adding.service.perform(add, time.signal)).rejects.toMatchObject({ code: 'Aborted' });
-    expect([asked, adding.asked]).toEqual([[], []]);
+    await expect(adding.service.perform(add, controller.signal)).rejects.toMatchObject({ code: 'Aborted' });
+    expect([requested, adding.asked]).toEqual([[], []]);
   });
 
-  it('says with which number to start a new member that does not run', async () => {
+  it('names the id with which to start a new member that is not running', async () => {
     const nobody = new PolderError('NotReachable', 'h:4: no member of this cluster answers');
     const { service } = leader([], 'leader', () => Promise.reject(nobody));
-    await expect(service.perform({ type: 'add', host: 'h', port: 4 }, soon())).rejects.toMatchObject({
+    await expect(service.perform({ type: 'add', host: 'h', port: 4 }, shortTimeout())).rejects.toMatchObject({
       code: 'NotReachable',
       message: `${nobody.message}. If it does not run yet, start it with --join and the number 4.`,
     });
   });
 
   it('names the leader at a follower that cannot forward it', async () => {
-    const { service, asked } = leader([], 'follower');
-    await expect(service.perform(REMOVE, soon())).rejects.toThrow('member 2, is not connected');
-    await expect(service.perform(REMOVE, soon(), true)).rejects.toThrow('Only the leader (m2)');
-    expect(asked).toEqual([]);
+    const { service, asked: requested } = leader([], 'follower');
+    await expect(service.perform(REMOVE, shortTimeout())).rejects.toThrow('member 2, is not connected');
+    await expect(service.perform(REMOVE, shortTimeout(), true)).rejects.toThrow('Only the leader (m2)');
+    expect(requested).toEqual([]);
   });
 });

@@ -25,7 +25,7 @@ import { Relay, type RelayOptions } from './relay.ts';
 import type { MembershipRequest, NumberedChange } from './request.ts';
 
 const RETRY_MS = 25;
-const ASK_TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 
 type AddRequest = Extract<MembershipRequest, { type: 'add' }>;
 type Address = Pick<AddRequest, 'host' | 'port'>;
@@ -102,8 +102,8 @@ export class MembershipService {
   }
 
   /**
-   * Resolves with the number of the changed member, or of the new leader. A request that another member has `forwarded`
-   * is not forwarded again.
+   * Resolves with the id of the changed member, or of the new leader. A request that another member has `forwarded` is
+   * not forwarded again.
    */
   async perform(request: MembershipRequest, signal: AbortSignal, forwarded = false): Promise<number> {
     for (;;) {
@@ -111,9 +111,9 @@ export class MembershipService {
         return await this.#attempt(request, signal, forwarded);
       } catch (error) {
         const code = error instanceof PolderError ? error.code : '';
-        const later = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !forwarded);
-        const behind = code === 'LearnerBehind' && request.type === 'change' && request.waits;
-        if ((!later && !behind) || this.#ended || !(await sleepUnlessAborted(RETRY_MS, signal))) throw error;
+        const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !forwarded);
+        const waitsForLearner = code === 'LearnerBehind' && request.type === 'change' && request.waits;
+        if ((!isRetryable && !waitsForLearner) || this.#ended || !(await sleepUnlessAborted(RETRY_MS, signal))) throw error;
       }
     }
   }
@@ -144,7 +144,7 @@ export class MembershipService {
       const needs = 'Try again when a majority of the voters is running and connected.';
       throw new PolderError('NoLeader', `This member knows no leader, so nothing was changed. ${needs}`);
     }
-    if (role === 'leader') return this.#lead(request, signal);
+    if (role === 'leader') return this.#performAsLeader(request, signal);
     if (!forwarded) return this.#forward(leader, request, signal);
     const name = this.#options.clusterMembers.nameOf(leader);
     throw new PolderError(
@@ -160,21 +160,21 @@ export class MembershipService {
   async #forward(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const removed = request.type === 'change' ? request.changes.filter(({ type }) => type === 'remove') : [];
     if (!removed.some(({ member }) => member === leader)) return this.#relay.ask(leader, request, signal);
-    const answered = new AbortController();
+    const settled = new AbortController();
     const isDone = (): boolean => {
       const { configuration, configurationIndex, commitIndex } = this.#options.driver().status();
       const isRemoved = removed.every(({ member }) => memberOf(configuration, member) === undefined);
       return isRemoved && !configuration.joint && configurationIndex <= commitIndex;
     };
-    const seen = (async () => {
-      while (!isDone()) if (!(await sleepUnlessAborted(RETRY_MS, answered.signal))) return new Promise<never>(() => {});
+    const removalSeen = (async () => {
+      while (!isDone()) if (!(await sleepUnlessAborted(RETRY_MS, settled.signal))) return new Promise<never>(() => {});
       return leader;
     })();
-    const asked = AbortSignal.any([signal, answered.signal]);
-    return Promise.race([this.#relay.ask(leader, request, asked), seen]).finally(() => answered.abort());
+    const relaySignal = AbortSignal.any([signal, settled.signal]);
+    return Promise.race([this.#relay.ask(leader, request, relaySignal), removalSeen]).finally(() => settled.abort());
   }
 
-  async #lead(request: MembershipRequest, signal: AbortSignal): Promise<number> {
+  async #performAsLeader(request: MembershipRequest, signal: AbortSignal): Promise<number> {
     switch (request.type) {
       case 'add':
         return this.#add(request, signal);
@@ -200,18 +200,18 @@ export class MembershipService {
     const isRemoved = (id: number): boolean => changes.some((change) => change.type === 'remove' && change.id === id);
     const staying = members.filter(({ id }) => !isRemoved(id));
     if (staying.length === members.length) return this.#change(changes, signal);
-    const left = changes.filter(({ type, id }) => type !== 'promote' || !staying.some((m) => m.id === id && m.votes));
-    this.#check(left);
+    const remaining = changes.filter(({ type, id }) => type !== 'promote' || !staying.some((m) => m.id === id && m.votes));
+    this.#check(remaining);
     const why = this.#guard(staying.map(({ id }) => id));
-    const now = why === null ? left : left.filter(({ type }) => type === 'promote');
-    if (now.length > 0) await this.#change(now, signal);
+    const allowed = why === null ? remaining : remaining.filter(({ type }) => type === 'promote');
+    if (allowed.length > 0) await this.#change(allowed, signal);
     if (why !== null) throw new PolderError('ChangeUnderWay', why);
   }
 
   // ── changes ─────────────────────────────────────────────────────────────────────────────────────────────────
 
   async #add({ host, port, keepsPlaceFor }: AddRequest, signal: AbortSignal): Promise<number> {
-    const found = await this.#options.transport.ask({ host, port }, ASK_TIMEOUT_MS).catch((error: unknown) => {
+    const found = await this.#options.transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch((error: unknown) => {
       if (!(error instanceof PolderError && error.code === 'NotReachable')) throw error;
       if (keepsPlaceFor !== undefined) return null;
       const how = `If it does not run yet, start it with --join and the number ${this.#configuration().nextMember}.`;
@@ -247,12 +247,12 @@ export class MembershipService {
     return id;
   }
 
-  /** Reserves a slot: adds a learner with a number and an address, whose process has not started yet. */
+  /** Reserves a slot: adds a learner with an id and an address, whose process has not started yet. */
   async #reserveSlot({ host, port }: Address, forLearner: boolean, signal: AbortSignal): Promise<number> {
-    const kept = this.#options.clusterMembers.members.find(
+    const reserved = this.#options.clusterMembers.members.find(
       ({ peerHost, peerPort }) => peerHost === host && peerPort === port,
     );
-    if (kept !== undefined && isUnclaimed(kept)) return kept.id;
+    if (reserved !== undefined && isUnclaimed(reserved)) return reserved.id;
     const { nextMember: id } = this.#configuration();
     const directory = forLearner ? RESERVED_FOR_LEARNER : RESERVED_FOR_VOTER;
     const context = encodeMemberContext({ name: '', peerHost: host, peerPort: port, clientHost: '', clientPort: 0 });
@@ -303,7 +303,7 @@ export class MembershipService {
   async #probeAddress(id: number, host: string, port: number): Promise<MemberContext | null> {
     const { member, clusterMembers, transport } = this.#options;
     if (id === member) return clusterMembers.given(id) ?? null;
-    const found = await transport.ask({ host, port }, ASK_TIMEOUT_MS).catch(() => null);
+    const found = await transport.ask({ host, port }, PROBE_TIMEOUT_MS).catch(() => null);
     return found?.member === id ? found.about : null;
   }
 
@@ -316,7 +316,7 @@ export class MembershipService {
       throw new PolderError('ChangeUnderWay', `The membership was not changed: ${why}. ${how}`);
     }
     this.#check(changes);
-    const outcome = await this.#outcomeOf(changes, signal);
+    const outcome = await this.#proposeChanges(changes, signal);
     if (outcome.type === 'changed') return;
     const { reason } = outcome;
     // The change was valid a moment ago, so another one must have come first.
@@ -334,20 +334,20 @@ export class MembershipService {
     const next = applyChanges(configuration, changes);
     if (!next.joint) return;
     const { transport, member, clusterMembers } = this.#options;
-    const there = new Set([member, ...transport.reachable()]);
-    const away = changes.find(({ type, id }) => type === 'promote' && !there.has(id));
-    if (away !== undefined) {
-      const why = `${clusterMembers.nameOf(away.id)} is not connected, so it has not caught up. Try again later.`;
+    const connected = new Set([member, ...transport.reachable()]);
+    const disconnected = changes.find(({ type, id }) => type === 'promote' && !connected.has(id));
+    if (disconnected !== undefined) {
+      const why = `${clusterMembers.nameOf(disconnected.id)} is not connected, so it has not caught up. Try again later.`;
       throw new PolderError('LearnerBehind', `The membership was not changed: ${why}`);
     }
     const voters = next.members.filter(({ votes }) => votes).map(({ id }) => id);
-    const started = voters.filter((id) => there.has(id)).length;
+    const started = voters.filter((id) => connected.has(id)).length;
     if (started * 2 > voters.length) return;
     const why = `only ${started} of the ${voters.length} new voters are connected, and a majority is needed.`;
     throw new PolderError('NotEnoughStarted', `The membership was not changed: ${why}`);
   }
 
-  #outcomeOf(changes: readonly MembershipChange[], signal: AbortSignal): Promise<ChangeOutcome> {
+  #proposeChanges(changes: readonly MembershipChange[], signal: AbortSignal): Promise<ChangeOutcome> {
     return new Promise((resolve, reject) => {
       const id = this.#options.driver().changeMembership(changes);
       const settle = (outcome: ChangeOutcome): void => {
@@ -385,11 +385,11 @@ export class MembershipService {
     if (!mayVote(this.#configuration(), to)) {
       throw new PolderError('BadTransferee', `${clusterMembers.nameOf(to)} is not a voter, so it cannot lead.`);
     }
-    for (let turn = 0; ; turn++) {
+    for (let attempt = 0; ; attempt++) {
       if (this.#ended) throw new PolderError('Unknown', 'This member stopped. Run "polder status" to see the leader.');
       const { leader, role } = driver().status();
       if (role !== 'leader' && leader !== 0) return leader;
-      if (role === 'leader' && turn % 10 === 0) driver().transferLeadership(to);
+      if (role === 'leader' && attempt % 10 === 0) driver().transferLeadership(to);
       schedule();
       if (!(await sleepUnlessAborted(RETRY_MS, signal))) {
         throw new PolderError(

@@ -68,15 +68,15 @@ function start(self: NumberedMember, members: NumberedMember[], joins: boolean):
   return startTrackedMember(options, { sizes: SIZES });
 }
 
-/** Returns a member that serves requests. */
-async function founded(): Promise<{ self: NumberedMember; member: Member }> {
+/** Bootstraps a single-member cluster, and waits until it serves requests. */
+async function bootstrap(): Promise<{ self: NumberedMember; member: Member }> {
   const self = await addresses(1);
   const member = await start(self, [self], false);
   await put(member, 'first', '1');
   return { self, member };
 }
 
-async function joined(id: number, name?: string): Promise<{ self: NumberedMember; member: Member }> {
+async function startJoiner(id: number, name?: string): Promise<{ self: NumberedMember; member: Member }> {
   const self = await addresses(id, name);
   return { self, member: await start(self, [self], true) };
 }
@@ -109,8 +109,8 @@ async function get(member: Member, key: string): Promise<string | undefined> {
 }
 
 async function list(member: Member): Promise<MemberListResponse['members']> {
-  const answer = await call(member, 'Cluster/MemberList', MemberListRequest.encode({ linearizable: true }).finish());
-  return MemberListResponse.decode(answer).members;
+  const decoded = await call(member, 'Cluster/MemberList', MemberListRequest.encode({ linearizable: true }).finish());
+  return MemberListResponse.decode(decoded).members;
 }
 
 const peerUrl = ({ peerPort }: NumberedMember): string => `http://127.0.0.1:${peerPort}`;
@@ -120,14 +120,14 @@ async function add(at: Member, self: NumberedMember, isLearner: boolean) {
   return MemberAddResponse.decode(await call(at, 'Cluster/MemberAdd', request));
 }
 
-async function idOf(at: Member, name: string): Promise<bigint> {
+async function findId(at: Member, name: string): Promise<bigint> {
   const found = (await list(at)).find((each) => each.name === name);
   if (found === undefined) throw new Error(`no member ${name}`);
   return found.ID;
 }
 
 async function remove(at: Member, name: string): Promise<void> {
-  await call(at, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: await idOf(at, name) }).finish());
+  await call(at, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: await findId(at, name) }).finish());
 }
 
 async function perform(at: Member, request: MembershipRequest) {
@@ -136,9 +136,9 @@ async function perform(at: Member, request: MembershipRequest) {
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ request, timeoutMs: 40_000 }),
   });
-  const answer = (await response.json()) as { member?: number; error?: { code: string; message: string } };
-  if (answer.error?.code === 'Unknown') throw Object.assign(new Error(answer.error.message), answer.error);
-  return answer;
+  const decoded = (await response.json()) as { member?: number; error?: { code: string; message: string } };
+  if (decoded.error?.code === 'Unknown') throw Object.assign(new Error(decoded.error.message), decoded.error);
+  return decoded;
 }
 
 async function status(at: Member): Promise<{ peersReachable: string[] }> {
@@ -146,10 +146,10 @@ async function status(at: Member): Promise<{ peersReachable: string[] }> {
 }
 
 describe('a cluster that grows and shrinks', () => {
-  it('adds a running process as a learner by a snapshot, then as a voter, with all earlier data', async () => {
-    const { member: one } = await founded();
+  it('adds a running process as a learner through a snapshot, then promotes it, with all earlier data', async () => {
+    const { member: one } = await bootstrap();
     for (let n = 0; n < 20; n++) await put(one, `key ${n}`, `${n}`);
-    const { self, member: two } = await joined(2);
+    const { self, member: two } = await startJoiner(2);
     expect((await add(one, self, true)).member).toMatchObject({ name: 'm2', isLearner: true });
     expect([await get(two, 'first'), await get(two, 'key 7'), await get(two, 'key 19')]).toEqual(['1', '7', '19']);
     const files = await readdir(join(directory, 'm2-2'));
@@ -166,8 +166,8 @@ describe('a cluster that grows and shrinks', () => {
   });
 
   it('accepts changes at any member, and removes its leader, which stops with Removed', async () => {
-    const { member: one } = await founded();
-    const [two, three] = [await joined(2), await joined(3)];
+    const { member: one } = await bootstrap();
+    const [two, three] = [await startJoiner(2), await startJoiner(3)];
     await add(one, two.self, false);
     await add(two.member, three.self, false);
     await remove(three.member, 'm1');
@@ -181,8 +181,8 @@ describe('a cluster that grows and shrinks', () => {
   });
 
   it('knows its members after a restart, even if all initial ones were replaced', async () => {
-    const { member: one } = await founded();
-    const [two, three] = [await joined(2), await joined(3)];
+    const { member: one } = await bootstrap();
+    const [two, three] = [await startJoiner(2), await startJoiner(3)];
     await add(one, two.self, false);
     await add(one, three.self, false);
     await remove(one, 'm1');
@@ -193,10 +193,10 @@ describe('a cluster that grows and shrinks', () => {
     expect(await get(again[1] as Member, 'later')).toBe('3');
   });
 
-  it('replaces a member in one step, and accepts its name again with another number', async () => {
-    const { member: one } = await founded();
-    const before = await idOf(one, 'm1');
-    const two = await joined(2, 'new');
+  it('replaces a member in one step, and accepts its name again with another id', async () => {
+    const { member: one } = await bootstrap();
+    const before = await findId(one, 'm1');
+    const two = await startJoiner(2, 'new');
     await add(one, two.self, true);
     const changes = [
       { type: 'promote', member: 2 },
@@ -204,15 +204,15 @@ describe('a cluster that grows and shrinks', () => {
     ] as const;
     expect(await perform(one, { type: 'change', changes, waits: true })).toEqual({ member: 2 });
     await one.stopped;
-    const back = await joined(3, 'm1');
+    const back = await startJoiner(3, 'm1');
     await add(two.member, back.self, false);
     expect(await get(back.member, 'first')).toBe('1');
-    expect(await idOf(back.member, 'm1')).not.toBe(before);
+    expect(await findId(back.member, 'm1')).not.toBe(before);
   });
 
   it('stops an added member whose directory was emptied with DirectoryReplaced (R26)', async () => {
-    const { member: one } = await founded();
-    const two = await joined(2);
+    const { member: one } = await bootstrap();
+    const two = await startJoiner(2);
     await add(one, two.self, true);
     await two.member.close();
     await rm(join(directory, 'm2-2'), { recursive: true });
@@ -220,11 +220,11 @@ describe('a cluster that grows and shrinks', () => {
     expect(await wiped.stopped).toMatchObject({ code: 'DirectoryReplaced' });
   });
 
-  it('reserves a place without a vote for a member that starts later, and gives it to one directory (R26)', async () => {
-    const { member: one } = await founded();
+  it('reserves a non-voting slot for a member that starts later, and binds it to one directory (R26)', async () => {
+    const { member: one } = await bootstrap();
     const late = await addresses(2);
-    const { member: place } = await add(one, late, false);
-    expect(place).toMatchObject({ name: '', isLearner: true, peerURLs: [peerUrl(late)], clientURLs: [] });
+    const { member: slot } = await add(one, late, false);
+    expect(slot).toMatchObject({ name: '', isLearner: true, peerURLs: [peerUrl(late)], clientURLs: [] });
     await put(one, 'meanwhile', '1');
     expect(
       await perform(one, { type: 'change', changes: [{ type: 'promote', member: 2 }], waits: false }),
@@ -233,7 +233,7 @@ describe('a cluster that grows and shrinks', () => {
     });
 
     const two = await start(late, [late], true);
-    const vote = async () => (await list(one)).find(({ ID }) => ID === place?.ID);
+    const vote = async () => (await list(one)).find(({ ID }) => ID === slot?.ID);
     await expect.poll(vote).toMatchObject({ name: 'm2', isLearner: false });
     expect(await get(two, 'meanwhile')).toBe('1');
 
@@ -243,8 +243,8 @@ describe('a cluster that grows and shrinks', () => {
   });
 
   it('adds a member that is down, which then starts without the option to join', async () => {
-    const { member: one } = await founded();
-    const { self, member: two } = await joined(2);
+    const { member: one } = await bootstrap();
+    const { self, member: two } = await startJoiner(2);
     await two.close();
     await add(one, self, true);
     const again = await start(self, [self], false);
@@ -252,16 +252,16 @@ describe('a cluster that grows and shrinks', () => {
     expect(again.status().role).toBe('follower');
   });
 
-  it('can remove a reserved place', async () => {
-    const { member: one } = await founded();
-    const { member: place } = await add(one, await addresses(2), true);
-    await call(one, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: place?.ID ?? 0n }).finish());
+  it('can remove a reserved slot', async () => {
+    const { member: one } = await bootstrap();
+    const { member: slot } = await add(one, await addresses(2), true);
+    await call(one, 'Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: slot?.ID ?? 0n }).finish());
     expect(await list(one)).toHaveLength(1);
   });
 
   it('lists the members’ real client addresses, also after they have changed', async () => {
-    const { self: first, member: one } = await founded();
-    const two = await joined(2);
+    const { self: first, member: one } = await bootstrap();
+    const two = await startJoiner(2);
     await add(one, two.self, false);
     const { clientPort } = await addresses(2);
     await two.member.close();
@@ -272,11 +272,11 @@ describe('a cluster that grows and shrinks', () => {
   });
 
   it('follows a member to another address', async () => {
-    const { self: first, member: one } = await founded();
-    const two = await joined(2);
+    const { self: first, member: one } = await bootstrap();
+    const two = await startJoiner(2);
     await add(one, two.self, false);
     const moved = await addresses(2);
-    const request = { ID: await idOf(one, 'm2'), peerURLs: [peerUrl(moved)] };
+    const request = { ID: await findId(one, 'm2'), peerURLs: [peerUrl(moved)] };
     await call(one, 'Cluster/MemberUpdate', MemberUpdateRequest.encode(request).finish());
     await two.member.close();
     const again = await start(moved, [moved, first], true);
@@ -287,8 +287,8 @@ describe('a cluster that grows and shrinks', () => {
 });
 
 describe('a change of the membership', () => {
-  it('is rejected with advice if the process does not run, has its own cluster, or a used number or name', async () => {
-    const { member: one } = await founded();
+  it('is rejected with advice if the process is down, has its own cluster, or reuses an id or name', async () => {
+    const { member: one } = await bootstrap();
     const nobody = await addresses(2);
     const absent = { type: 'add', host: '127.0.0.1', port: nobody.peerPort } as const;
     expect(await perform(one, absent)).toMatchObject({ error: { code: 'NotReachable' } });
@@ -297,7 +297,7 @@ describe('a change of the membership', () => {
     await expect(add(one, founder, true)).rejects.toMatchObject({
       message: expect.stringContaining('There are two clusters with this name'),
     });
-    const namesake = await joined(3, 'm1');
+    const namesake = await startJoiner(3, 'm1');
     await expect(add(one, namesake.self, true)).rejects.toMatchObject({
       message: expect.stringContaining('another name'),
     });
@@ -309,8 +309,8 @@ describe('a change of the membership', () => {
   });
 
   it('has etcd’s messages for unknown members, existing voters, known addresses and a lost majority', async () => {
-    const { self, member: one } = await founded();
-    const ID = await idOf(one, 'm1');
+    const { self, member: one } = await bootstrap();
+    const ID = await findId(one, 'm1');
     const failures: [string, Uint8Array, string][] = [
       ['Cluster/MemberRemove', MemberRemoveRequest.encode({ ID: 5n }).finish(), 'etcdserver: member not found'],
       ['Cluster/MemberPromote', MemberPromoteRequest.encode({ ID }).finish(), 'can only promote a learner member'],
@@ -323,20 +323,20 @@ describe('a change of the membership', () => {
     ];
     for (const [path, message, text] of failures) await expect(call(one, path, message)).rejects.toThrow(text);
     await expect(add(one, self, true)).rejects.toThrow('etcdserver: Peer URLs already exists');
-    const [two, three] = [await joined(2), await joined(3)];
+    const [two, three] = [await startJoiner(2), await startJoiner(3)];
     await add(one, two.self, false);
     await add(one, three.self, true);
     await three.member.close();
     const moved = MemberUpdateRequest.encode({ ID, peerURLs: [peerUrl(two.self)] }).finish();
     await expect(call(one, 'Cluster/MemberUpdate', moved)).rejects.toThrow('etcdserver: Peer URLs already exists');
-    const promoted = MemberPromoteRequest.encode({ ID: await idOf(one, 'm3') }).finish();
+    const promoted = MemberPromoteRequest.encode({ ID: await findId(one, 'm3') }).finish();
     await expect(call(one, 'Cluster/MemberPromote', promoted)).rejects.toThrow('which is in sync with leader');
     expect(await get(two.member, 'first')).toBe('1');
   });
 
   it('is rejected with etcd’s message if it would leave no majority of connected voters', async () => {
-    const { member: one } = await founded();
-    const [two, three] = [await joined(2), await joined(3)];
+    const { member: one } = await bootstrap();
+    const [two, three] = [await startJoiner(2), await startJoiner(3)];
     for (const { self } of [two, three]) await add(one, self, false);
     expect(await get(three.member, 'first'), 'it knows by then that it is a member').toBe('1');
     await three.member.close();
@@ -349,10 +349,10 @@ describe('a change of the membership', () => {
   });
 
   it('transfers leadership to the requested member', async () => {
-    const { member: one } = await founded();
-    const two = await joined(2);
+    const { member: one } = await bootstrap();
+    const two = await startJoiner(2);
     await add(one, two.self, false);
-    await call(one, 'Maintenance/MoveLeader', MoveLeaderRequest.encode({ targetID: await idOf(one, 'm2') }).finish());
+    await call(one, 'Maintenance/MoveLeader', MoveLeaderRequest.encode({ targetID: await findId(one, 'm2') }).finish());
     expect(await perform(one, { type: 'transfer', to: 1 })).toEqual({ member: 1 });
     expect(await perform(two.member, { type: 'transfer', to: 0 })).toEqual({ member: 2 });
   });

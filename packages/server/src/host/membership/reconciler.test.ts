@@ -11,7 +11,7 @@ import { ClusterMembers } from './cluster-members.ts';
 import { MembershipReconciler } from './reconciler.ts';
 import type { MembershipRequest } from './request.ts';
 
-const LOOK_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 function member(id: number, directory: number, votes: boolean, clientPort = 0): ConfiguredMember {
   const about = { name: directory < RESERVED_FOR_VOTER ? `m${id}` : '', clientHost: 'h', clientPort };
@@ -19,8 +19,8 @@ function member(id: number, directory: number, votes: boolean, clientPort = 0): 
   return { id, directory, context, votes, voted: false, leaves: false };
 }
 
-/** Member 1 of a cluster that the test changes directly. */
-function keeper() {
+/** Creates the reconciler of member 1, in a cluster whose configuration the test sets directly. */
+function createReconciler() {
   const clusterMembers = new ClusterMembers({
     cluster: 'test',
     schemes: { clients: 'http', peers: 'http' },
@@ -43,12 +43,12 @@ function keeper() {
   const next = async (now: DriverStatus['role'], ...others: readonly ConfiguredMember[]): Promise<void> => {
     role = now;
     clusterMembers.observe({ members: [member(1, 5, true), ...others], joint: false, nextMember: 9 });
-    await vi.advanceTimersByTimeAsync(LOOK_MS);
+    await vi.advanceTimersByTimeAsync(CHECK_INTERVAL_MS);
   };
   const follow = async (now: number, ...members: readonly ConfiguredMember[]): Promise<void> => {
     leader = now;
     clusterMembers.observe({ members, joint: false, nextMember: 9 });
-    await vi.advanceTimersByTimeAsync(10 * LOOK_MS);
+    await vi.advanceTimersByTimeAsync(10 * CHECK_INTERVAL_MS);
   };
   return { upkeep, clusterMembers, asked, next, follow };
 }
@@ -56,8 +56,8 @@ function keeper() {
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-it('a new leader promotes a member whose place was reserved for a voter, and no other learner', async () => {
-  const { upkeep, asked, next } = keeper();
+it('a new leader promotes a member whose slot was reserved for a voter, and no other learner', async () => {
+  const { upkeep, asked, next } = createReconciler();
   await next(
     'follower',
     member(2, RESERVED_FOR_VOTER, false),
@@ -76,8 +76,8 @@ it('a new leader promotes a member whose place was reserved for a voter, and no 
   upkeep.end();
 });
 
-it('tells each leader a few times at which port it serves clients, until the configuration has it', async () => {
-  const { upkeep, clusterMembers, asked, follow } = keeper();
+it('announces its client port to each leader a few times, until the configuration has it', async () => {
+  const { upkeep, clusterMembers, asked, follow } = createReconciler();
   const [alone, other] = [member(1, 5, true), member(2, 6, true)];
   await follow(2, alone, other);
   expect(asked, 'it does not listen yet').toEqual([]);
@@ -97,8 +97,8 @@ it('tells each leader a few times at which port it serves clients, until the con
   upkeep.end();
 });
 
-it('tells the others its new address once nobody answers at the old one', async () => {
-  const { upkeep, asked, follow } = keeper();
+it('announces its new peer address once nobody responds at the old one', async () => {
+  const { upkeep, asked, follow } = createReconciler();
   const moved = {
     ...member(1, 5, true),
     context: encodeMemberContext({ name: 'm1', peerHost: 'old', peerPort: 9, clientHost: 'h', clientPort: 0 }),

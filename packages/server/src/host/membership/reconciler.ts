@@ -14,9 +14,9 @@ import type { ClusterMember, ClusterMembers } from './cluster-members.ts';
 import type { MembershipRequest } from './request.ts';
 
 const CHECK_EVERY_MS = 1_000;
-const ASK_TIMEOUT_MS = 2_000;
+const PROBE_TIMEOUT_MS = 2_000;
 const STEP_TIMEOUT_MS = 30_000;
-const MOVE_EVERY_MS = 5_000;
+const READDRESS_INTERVAL_MS = 5_000;
 /**
  * Maximum requests to one leader to update this member's client address. A leader of an earlier release accepts them,
  * but keeps the old address if it does not find the member at its old peer address.
@@ -39,15 +39,15 @@ export class MembershipReconciler {
   readonly #timer: NodeJS.Timeout;
   readonly #ended = new AbortController();
   #isChecking = false;
-  #moveAfterMs = 0;
+  #nextReaddressMs = 0;
   /** The leader that was last asked to update this member's client address, or 0 if no request is outstanding. */
-  #askedLeader = 0;
+  #announcedToLeader = 0;
   #announcementsLeft = 0;
   /**
    * Members whose slot was reserved for a voter. Every member tracks them, because the leader may fail before they
    * catch up.
    */
-  readonly #voters = new Set<number>();
+  readonly #pendingVoters = new Set<number>();
   /** The last message that was logged for each reserved slot. */
   readonly #logged = new Map<number, string>();
 
@@ -64,41 +64,41 @@ export class MembershipReconciler {
 
   async #check(): Promise<void> {
     const { status, clusterMembers } = this.#options;
-    for (const { id, directory } of clusterMembers.members) if (directory === RESERVED_FOR_VOTER) this.#voters.add(id);
+    for (const { id, directory } of clusterMembers.members) if (directory === RESERVED_FOR_VOTER) this.#pendingVoters.add(id);
     const { leader, role } = status();
     if (leader === 0 || this.#isChecking) return;
     this.#isChecking = true;
     try {
-      await this.#announce(leader);
-      await this.#move();
+      await this.#announceClientAddress(leader);
+      await this.#updatePeerAddress();
       if (role !== 'leader') return;
       await Promise.all(clusterMembers.members.filter(isUnclaimed).map((slot) => this.#fillSlot(slot)));
-      for (const id of this.#voters) await this.#promote(id);
+      for (const id of this.#pendingVoters) await this.#promote(id);
     } finally {
       this.#isChecking = false;
     }
   }
 
   /** Updates this member's client address in the configuration, as etcd's members do when they start. */
-  async #announce(leader: number): Promise<void> {
+  async #announceClientAddress(leader: number): Promise<void> {
     const { member, clusterMembers, perform, logger } = this.#options;
     const [known, client] = [clusterMembers.byId(member), clusterMembers.unannounced()];
     if (client === null) {
-      if (this.#askedLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
-      this.#askedLeader = 0;
+      if (this.#announcedToLeader !== 0) logger.info({}, "updated this member's client address in the configuration");
+      this.#announcedToLeader = 0;
       return;
     }
     // A single member has no peer that would advertise the address.
     if (known === undefined || clusterMembers.members.length === 1) return;
-    if (this.#askedLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
-    this.#askedLeader = leader;
+    if (this.#announcedToLeader !== leader) this.#announcementsLeft = MAX_ANNOUNCEMENTS;
+    this.#announcedToLeader = leader;
     if (this.#announcementsLeft === 0) return;
     this.#announcementsLeft--;
     const request = { type: 'readdress', member, host: known.peerHost, port: known.peerPort, client } as const;
     try {
       await perform(request, this.#stepSignal());
     } catch (error) {
-      logger.warn({}, `cannot update this member's client address in the configuration: ${reasonOf(error)}`);
+      logger.warn({}, `cannot update this member's client address in the configuration: ${errorMessage(error)}`);
     }
   }
 
@@ -106,23 +106,23 @@ export class MembershipReconciler {
    * Updates this member's address after it has moved. The configured one may differ from its own for a good reason, for example because
    * others reach it through a gateway. So it is replaced only if this member is not found there.
    */
-  async #move(): Promise<void> {
+  async #updatePeerAddress(): Promise<void> {
     const { member, clusterMembers, transport, perform, logger } = this.#options;
     const moved = clusterMembers.unannouncedPeer();
     const known = clusterMembers.byId(member);
-    if (moved === null || known === undefined || performance.now() < this.#moveAfterMs) return;
-    this.#moveAfterMs = performance.now() + MOVE_EVERY_MS;
+    if (moved === null || known === undefined || performance.now() < this.#nextReaddressMs) return;
+    this.#nextReaddressMs = performance.now() + READDRESS_INTERVAL_MS;
     const { own, listed } = moved;
     // Peers could not reach a loopback address.
     if (listed !== null && isLoopback(own.host) && !isLoopback(listed.host)) return;
-    const found = listed === null ? null : await transport.ask(listed, ASK_TIMEOUT_MS).catch(() => null);
+    const found = listed === null ? null : await transport.ask(listed, PROBE_TIMEOUT_MS).catch(() => null);
     if (found?.member === member) return;
     const client = { host: known.clientHost || own.host, port: known.clientPort };
     try {
       await perform({ type: 'readdress', member, ...own, client }, this.#stepSignal());
       logger.info({}, `the other members now know this one by ${own.host}:${own.port}`);
     } catch (error) {
-      logger.warn({}, `cannot update this member's address in the configuration: ${reasonOf(error)}`);
+      logger.warn({}, `cannot update this member's address in the configuration: ${errorMessage(error)}`);
     }
   }
 
@@ -130,14 +130,14 @@ export class MembershipReconciler {
     const { transport, claim, logger } = this.#options;
     const { id, peerHost: host, peerPort: port } = slot;
     try {
-      const found = await transport.ask({ host, port }, ASK_TIMEOUT_MS);
+      const found = await transport.ask({ host, port }, PROBE_TIMEOUT_MS);
       await claim(slot, found, this.#stepSignal());
       logger.info({ peer: id }, `${found.about.name} has started and claimed the slot reserved for member ${id}`);
     } catch (error) {
-      const why = reasonOf(error);
+      const why = errorMessage(error);
       // This is expected while the process for the slot has not started.
-      const isAway = error instanceof PolderError && error.code === 'NotReachable';
-      if (!isAway && this.#logged.get(id) !== why)
+      const isNotStarted = error instanceof PolderError && error.code === 'NotReachable';
+      if (!isNotStarted && this.#logged.get(id) !== why)
         logger.warn({ peer: id }, `the slot reserved for member ${id} is still unclaimed: ${why}`);
       this.#logged.set(id, why);
     }
@@ -147,7 +147,7 @@ export class MembershipReconciler {
   async #promote(id: number): Promise<void> {
     const { clusterMembers, perform, logger } = this.#options;
     const member = clusterMembers.byId(id);
-    if (member === undefined || member.votes) this.#voters.delete(id);
+    if (member === undefined || member.votes) this.#pendingVoters.delete(id);
     else if (!isUnclaimed(member)) {
       const changes = [{ type: 'promote', member: id }] as const;
       const done = await perform({ type: 'change', changes, waits: false }, this.#stepSignal()).catch(() => null);
@@ -164,6 +164,6 @@ function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || host.startsWith('127.');
 }
 
-function reasonOf(error: unknown): string {
+function errorMessage(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -5,8 +5,8 @@ import type { MembershipRequest } from './request.ts';
 
 const REMOVE: MembershipRequest = { type: 'change', changes: [{ type: 'remove', member: 3 }], waits: false };
 
-/** Follower 2, and leader 1, which handles forwarded requests with this function. */
-function linked(perform: (request: MembershipRequest) => Promise<number>) {
+/** Connects follower 2 with leader 1, which handles forwarded requests with `perform`. */
+function connectRelays(perform: (request: MembershipRequest) => Promise<number>) {
   const receive = new Map<number, (from: number, directory: number, frame: Uint8Array) => void>();
   const members = new Set([1, 2]);
   const reachable = new Set([1, 2]);
@@ -24,24 +24,24 @@ function linked(perform: (request: MembershipRequest) => Promise<number>) {
   return { follower: relay(2), members, reachable, receive };
 }
 
-const soon = (): AbortSignal => AbortSignal.timeout(60);
+const shortTimeout = (): AbortSignal => AbortSignal.timeout(60);
 
 test('the leader executes a follower’s request, and its errors keep their codes', async () => {
-  const asked: MembershipRequest[] = [];
-  const { follower } = linked(async (request) => {
-    asked.push(request);
-    if (asked.length === 1) return 3;
+  const requests: MembershipRequest[] = [];
+  const { follower } = connectRelays(async (request) => {
+    requests.push(request);
+    if (requests.length === 1) return 3;
     throw new PolderError('MemberNotFound', 'there is no member with number 3');
   });
   expect(await follower.ask(1, REMOVE, AbortSignal.timeout(5_000))).toBe(3);
-  expect(asked).toEqual([REMOVE]);
+  expect(requests).toEqual([REMOVE]);
   await expect(follower.ask(1, REMOVE, AbortSignal.timeout(5_000))).rejects.toMatchObject({ code: 'MemberNotFound' });
 });
 
 test('nothing was changed if the leader was not connected; the outcome is unknown if it disconnected or was slow (R23)', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
-  const { follower, reachable } = linked(() => new Promise(() => undefined));
-  await expect(follower.ask(1, REMOVE, soon())).rejects.toMatchObject({ code: 'Timeout' });
+  const { follower, reachable } = connectRelays(() => new Promise(() => undefined));
+  await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
   const stopped = follower.ask(1, REMOVE, AbortSignal.timeout(5_000));
   follower.end();
   await expect(stopped).rejects.toMatchObject({ code: 'Unknown' });
@@ -49,32 +49,32 @@ test('nothing was changed if the leader was not connected; the outcome is unknow
   reachable.delete(1);
   vi.advanceTimersByTime(10_000);
   await expect(broken).rejects.toMatchObject({ code: 'Unknown' });
-  await expect(follower.ask(1, REMOVE, soon())).rejects.toMatchObject({ code: 'NotLeader' });
+  await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'NotLeader' });
   vi.useRealTimers();
 });
 
-test('bytes that are no text are ignored', () => {
-  const { receive } = linked(async () => 1);
+test('invalid UTF-8 is ignored', () => {
+  const { receive } = connectRelays(async () => 1);
   expect(() => receive.get(1)?.(2, 0, Uint8Array.of(0xff))).not.toThrow();
 });
 
-test('the answer of a leader that has removed itself is accepted', async () => {
+test('the response of a leader that has removed itself is accepted', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   let done: (member: number) => void = () => undefined;
   const performed = new Promise<number>((resolve) => {
     done = resolve;
   });
-  const { follower, reachable } = linked(() => performed);
-  const answer = follower.ask(1, REMOVE, AbortSignal.timeout(60_000));
+  const { follower, reachable } = connectRelays(() => performed);
+  const response = follower.ask(1, REMOVE, AbortSignal.timeout(60_000));
   reachable.delete(1);
   vi.advanceTimersByTime(1_000);
   done(1);
-  expect(await answer).toBe(1);
+  expect(await response).toBe(1);
   vi.useRealTimers();
 });
 
-test('requests from processes that are no members are ignored', async () => {
-  const { follower, members } = linked(() => Promise.reject(new Error('it was asked')));
+test('requests from non-members are ignored', async () => {
+  const { follower, members } = connectRelays(() => Promise.reject(new Error('it was asked')));
   members.delete(2);
-  await expect(follower.ask(1, REMOVE, soon())).rejects.toMatchObject({ code: 'Timeout' });
+  await expect(follower.ask(1, REMOVE, shortTimeout())).rejects.toMatchObject({ code: 'Timeout' });
 });

@@ -15,7 +15,7 @@ const CHECK_EVERY_MS = 500;
  * Number of consecutive checks without a connection to the leader after which its response counts as lost. A removed
  * leader disconnects soon after its last response.
  */
-const GONE_CHECKS = 6;
+const MAX_DISCONNECTED_CHECKS = 6;
 
 export interface RelayOptions {
   readonly openChannel: (
@@ -37,11 +37,11 @@ interface RelayResponse {
 export class Relay {
   readonly #options: RelayOptions;
   readonly #network: Network;
-  readonly #waiting = new Map<number, (answer: RelayResponse) => void>();
+  readonly #waiting = new Map<number, (response: RelayResponse) => void>();
   /**
    * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
    */
-  #nextNumber = randomInt(2 ** 47);
+  #nextRequestId = randomInt(2 ** 47);
 
   constructor(options: RelayOptions) {
     this.#options = options;
@@ -53,22 +53,22 @@ export class Relay {
    * `Timeout`.
    */
   async ask(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
-    const isThere = (): boolean => this.#options.reachable().includes(leader);
-    if (!isThere()) throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
-    const number = this.#nextNumber++;
+    const isConnected = (): boolean => this.#options.reachable().includes(leader);
+    if (!isConnected()) throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
+    const number = this.#nextRequestId++;
     const { member, error } = await new Promise<RelayResponse>((resolve) => {
-      const settle = (answer: RelayResponse): void => {
+      const settle = (response: RelayResponse): void => {
         this.#waiting.delete(number);
         clearInterval(timer);
         signal.removeEventListener('abort', onAbort);
-        resolve(answer);
+        resolve(response);
       };
       const onAbort = (): void => settle(noResponse('Timeout'));
-      let gone = 0;
+      let disconnectedChecks = 0;
       const timer = setInterval(() => {
-        gone = isThere() ? 0 : gone + 1;
+        disconnectedChecks = isConnected() ? 0 : disconnectedChecks + 1;
         // A response that was lost with its connection is not retransmitted.
-        if (gone === GONE_CHECKS) settle(noResponse('Unknown'));
+        if (disconnectedChecks === MAX_DISCONNECTED_CHECKS) settle(noResponse('Unknown'));
       }, CHECK_EVERY_MS);
       signal.addEventListener('abort', onAbort, { once: true });
       this.#waiting.set(number, settle);
@@ -88,13 +88,13 @@ export class Relay {
 
   #onFrame(from: number, frame: Uint8Array): void {
     const json = decodeStrictUtf8(frame) ?? '';
-    const { asks, ...answer } = parseFrame(json);
-    if (answer.answers !== undefined) return this.#waiting.get(answer.answers)?.(answer as RelayResponse);
+    const { asks, ...response } = parseFrame(json);
+    if (response.answers !== undefined) return this.#waiting.get(response.answers)?.(response as RelayResponse);
     if (asks === undefined || !this.#options.isMember(from)) return;
-    void this.#answer(json).then((outcome) => this.#send(from, { answers: asks, ...outcome }));
+    void this.#execute(json).then((outcome) => this.#send(from, { answers: asks, ...outcome }));
   }
 
-  async #answer(json: string): Promise<Omit<RelayResponse, 'answers'>> {
+  async #execute(json: string): Promise<Omit<RelayResponse, 'answers'>> {
     try {
       const { request, timeoutMs } = parseMembershipCall(json);
       return { member: await this.#options.perform(request, AbortSignal.timeout(timeoutMs)) };

@@ -1,6 +1,6 @@
 /**
  * Runs core's `Replacements` in a host. The leader probes the address of each inactive member, sends the process there
- * a notice of what the configuration says about that member, and admits it if it asks to be replaced.
+ * a notice with that member's entry in the configuration, and admits the process if it requests a replacement.
  */
 import {
   isCatchingUp,
@@ -75,7 +75,7 @@ export class ReplacementService {
     });
   }
 
-  /** Whether this member must hear from a listed member before it founds a cluster. */
+  /** Whether this member must hear from a listed member before it bootstraps a cluster. */
   awaits(isConnected: boolean): boolean {
     return mayReplaceItself(this.#host.options) ? REPLACEMENT_RULES.awaits(isConnected) : isConnected;
   }
@@ -188,7 +188,7 @@ export class ReplacementService {
   async #step(): Promise<void> {
     const { options, clusterMembers } = this.#host;
     this.#isStepping = true;
-    // One change per check, because each step is derived from the present configuration.
+    // One change per check, because each step is derived from the current configuration.
     for (const step of this.#replacements.nextSteps(this.#host.nowUs(), this.#host.status())) {
       if ((await this.#change([step])) !== null) continue;
       if (step.type === 'promote') {

@@ -35,7 +35,7 @@ describe('a request to change the membership', () => {
     expect(() => parse(request)).toThrow(expect.objectContaining({ code: 'InvalidRequest' }));
   });
 
-  it.each([0, -1, 60_001, '5'])('that would wait %s ms is refused', (timeoutMs) => {
+  it.each([0, -1, 60_001, '5'])('with a timeout of %s ms is rejected', (timeoutMs) => {
     expect(() => parse({ type: 'transfer', to: 0 }, { timeoutMs })).toThrow('timeoutMs must be from 1 to 60000');
   });
 });

@@ -8,8 +8,8 @@ export interface MembershipCall {
   readonly timeoutMs: number;
 }
 
-const TIMEOUT_MS_DEFAULT = 5_000;
-const TIMEOUT_MS_MAX = 60_000;
+const DEFAULT_TIMEOUT_MS = 5_000;
+const MAX_TIMEOUT_MS = 60_000;
 
 /** Throws `InvalidRequest`. */
 export function parseMembershipCall(json: string): MembershipCall {
@@ -19,28 +19,28 @@ export function parseMembershipCall(json: string): MembershipCall {
   } catch (cause) {
     throw new PolderError('InvalidRequest', 'the body is not JSON', { cause });
   }
-  const { request, timeoutMs = TIMEOUT_MS_DEFAULT } = object(value, 'the body');
-  if (typeof timeoutMs !== 'number' || !(timeoutMs > 0 && timeoutMs <= TIMEOUT_MS_MAX)) {
-    throw invalid(`timeoutMs must be from 1 to ${TIMEOUT_MS_MAX}`);
+  const { request, timeoutMs = DEFAULT_TIMEOUT_MS } = requireObject(value, 'the body');
+  if (typeof timeoutMs !== 'number' || !(timeoutMs > 0 && timeoutMs <= MAX_TIMEOUT_MS)) {
+    throw invalid(`timeoutMs must be from 1 to ${MAX_TIMEOUT_MS}`);
   }
-  return { request: parseRequest(object(request, 'request')), timeoutMs };
+  return { request: parseRequest(requireObject(request, 'request')), timeoutMs };
 }
 
 function parseRequest(request: Record<string, unknown>): MembershipRequest {
   switch (request['type']) {
     case 'add':
-      return { type: 'add', ...address(request), ...parseReservation(request['keepsPlaceFor']) };
+      return { type: 'add', ...parseAddress(request), ...parseReservation(request['keepsPlaceFor']) };
     case 'change':
-      return { type: 'change', changes: changes(request['changes']), waits: request['waits'] === true };
+      return { type: 'change', changes: parseChanges(request['changes']), waits: request['waits'] === true };
     case 'readdress':
       return {
         type: 'readdress',
-        member: memberNumber(request['member']),
-        ...address(request),
-        ...(request['client'] === undefined ? {} : { client: address(object(request['client'], 'client')) }),
+        member: parseMemberId(request['member']),
+        ...parseAddress(request),
+        ...(request['client'] === undefined ? {} : { client: parseAddress(requireObject(request['client'], 'client')) }),
       };
     case 'transfer':
-      return { type: 'transfer', to: request['to'] === 0 ? 0 : memberNumber(request['to']) };
+      return { type: 'transfer', to: request['to'] === 0 ? 0 : parseMemberId(request['to']) };
     default:
       throw invalid('request.type must be add, change, readdress or transfer');
   }
@@ -52,20 +52,20 @@ function parseReservation(value: unknown): { keepsPlaceFor?: 'voter' | 'learner'
   return { keepsPlaceFor: value };
 }
 
-function changes(value: unknown): NumberedChange[] {
+function parseChanges(value: unknown): NumberedChange[] {
   if (!Array.isArray(value) || value.length === 0 || value.length > CONFIGURED_MEMBERS_MAX) {
     throw invalid(`changes must be an array of 1 to ${CONFIGURED_MEMBERS_MAX} items`);
   }
   return value.map((each: unknown) => {
-    const { type, member } = object(each, 'a change');
+    const { type, member } = requireObject(each, 'a change');
     if (type !== 'promote' && type !== 'demote' && type !== 'remove') {
       throw invalid('a change’s type must be promote, demote or remove');
     }
-    return { type, member: memberNumber(member) };
+    return { type, member: parseMemberId(member) };
   });
 }
 
-function address({ host, port }: Record<string, unknown>): { host: string; port: number } {
+function parseAddress({ host, port }: Record<string, unknown>): { host: string; port: number } {
   if (typeof host !== 'string' || host === '' || host.length > 255) throw invalid('host must be a name or an address');
   // On a `LocalNetwork` the name is the address, and the port is 0.
   if (!Number.isInteger(port) || (port as number) < 0 || (port as number) > 65_535)
@@ -73,12 +73,12 @@ function address({ host, port }: Record<string, unknown>): { host: string; port:
   return { host, port: port as number };
 }
 
-function memberNumber(value: unknown): number {
+function parseMemberId(value: unknown): number {
   if (!Number.isSafeInteger(value) || (value as number) < 1) throw invalid('member must be a positive integer');
   return value as number;
 }
 
-function object(value: unknown, what: string): Record<string, unknown> {
+function requireObject(value: unknown, what: string): Record<string, unknown> {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid(`${what} must be an object`);
   return value as Record<string, unknown>;
 }

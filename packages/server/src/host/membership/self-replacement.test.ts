@@ -1,4 +1,4 @@
-/** Members that lose their data and come back under the same name and address, with real sockets and files. */
+/** Tests members that lose their data and rejoin under the same name and address, with real sockets and files. */
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeEpochChange } from '@polder/core';
@@ -11,16 +11,16 @@ import { type Member, type MemberOptions, optionsToRejoin, startMember, text } f
 import { Host } from '../host.ts';
 
 const TIMING = { electionTimeoutUs: 500_000, heartbeatUs: 50_000, proposalTimeoutUs: 5_000_000 };
-const PATIENT = { timeout: 60_000, interval: 50 };
+const POLL_OPTIONS = { timeout: 60_000, interval: 50 };
 const NAMES = ['a', 'b', 'c'];
 
 type Settings = Omit<MemberOptions, 'name' | 'members'>;
 
-/** Three members, each of which is started again as `polder serve` does it. */
+/** Three members, each of which restarts automatically as under `polder serve`. */
 class Cluster {
   readonly root = temporaryDirectory();
   readonly running = new Map<string, Member>();
-  /** The code of the error with which each member has stopped for good. */
+  /** The error code of each member that has stopped permanently. */
   readonly failures = new Map<string, string>();
   readonly logs: string[] = [];
   readonly #runs = new Map<string, { stop: AbortController; done: Promise<void> }>();
@@ -77,22 +77,22 @@ class Cluster {
     return member;
   }
 
-  /** Waits until all three vote under these numbers, and have the data. */
+  /** Waits until all three are voters with these ids, and have the data. */
   async expectVoters(numbers: Record<string, number>): Promise<void> {
     const votersAt = (name: string) => {
       const voters = this.running.get(name)?.membership.list() ?? [];
       return this.failures.get(name) ?? Object.fromEntries(voters.map((each) => [each.name, each.votes && each.id]));
     };
-    await expect.poll(() => NAMES.map(votersAt), PATIENT).toEqual(NAMES.map(() => numbers));
+    await expect.poll(() => NAMES.map(votersAt), POLL_OPTIONS).toEqual(NAMES.map(() => numbers));
     for (const name of NAMES) {
       const read = async () => [await this.member(name).get('key'), await this.member(name).registers.read('register')];
       const values = async () => (await read()).map((found) => text(found?.value ?? new Uint8Array(0)));
-      await expect.poll(values, PATIENT).toEqual(['kept', 'kept']);
+      await expect.poll(values, POLL_OPTIONS).toEqual(['kept', 'kept']);
     }
   }
 
   async expectLog(pattern: RegExp): Promise<void> {
-    await expect.poll(() => this.logs.some((line) => pattern.test(line)), PATIENT).toBe(true);
+    await expect.poll(() => this.logs.some((line) => pattern.test(line)), POLL_OPTIONS).toBe(true);
   }
 
   setAside(name: string): string[] {
@@ -104,13 +104,13 @@ let current: Cluster | undefined;
 
 afterEach(() => current?.stop(...NAMES));
 
-async function founded(settings: Settings = { autoReplace: true }, intervalMs = 0): Promise<Cluster> {
+async function bootstrap(settings: Settings = { autoReplace: true }, intervalMs = 0): Promise<Cluster> {
   const cluster = new Cluster(settings, intervalMs);
   current = cluster;
   cluster.list = await Promise.all(NAMES.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })));
   for (const name of NAMES) cluster.start(name);
-  await expect.poll(async () => cluster.member('a').put('key', 'kept'), PATIENT).toBeDefined();
-  await expect.poll(async () => cluster.member('a').registers.write('register', 'kept'), PATIENT).toBeDefined();
+  await expect.poll(async () => cluster.member('a').put('key', 'kept'), POLL_OPTIONS).toBeDefined();
+  await expect.poll(async () => cluster.member('a').registers.write('register', 'kept'), POLL_OPTIONS).toBeDefined();
   await cluster.expectVoters({ a: 1, b: 2, c: 3 });
   return cluster;
 }
@@ -122,25 +122,25 @@ function damage(path: string): void {
 
 describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
   it('an operator can remove and add a member under its name and address, twice', async () => {
-    const cluster = await founded({ consensus });
-    // More than one message, so that the newcomer sees the old configuration first.
+    const cluster = await bootstrap({ consensus });
+    // Write more than fits into one message, so that the new member sees the old configuration first.
     for (let i = 0; i < 20; i++) await cluster.member('a').put(`large-${i}`, 'x'.repeat(100_000));
     const peerPort = cluster.list[2]?.peerPort ?? 0;
     for (const id of [4, 5]) {
       await cluster.wipe('c');
       const { membership } = cluster.member('a');
-      await membership.remove('c', { timeoutMs: PATIENT.timeout });
+      await membership.remove('c', { timeoutMs: POLL_OPTIONS.timeout });
       cluster.start('c', { join: true }, [{ name: 'c', id, peerPort }]);
-      await expect.poll(() => membership.add({ peerPort }), PATIENT).toMatchObject({ id });
+      await expect.poll(() => membership.add({ peerPort }), POLL_OPTIONS).toMatchObject({ id });
       await cluster.stop('c');
       cluster.start('c', { join: true }, [{ name: 'c', id, peerPort }]);
-      await membership.promote('c', { timeoutMs: PATIENT.timeout });
+      await membership.promote('c', { timeoutMs: POLL_OPTIONS.timeout });
       await cluster.expectVoters({ a: 1, b: 2, c: id });
     }
   });
 
-  it('every member can be wiped in turn, and all restart with their first list', async () => {
-    const cluster = await founded({ consensus, autoReplace: true });
+  it('every member can be wiped in turn, and all restart with their initial list', async () => {
+    const cluster = await bootstrap({ consensus, autoReplace: true });
     const numbers = { a: 1, b: 2, c: 3 };
     for (const [i, name] of ['c', 'b', 'a', 'c'].entries()) {
       await cluster.wipe(name);
@@ -153,7 +153,7 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
   });
 
   it('a leader replaces itself when its directory is moved, and again when the old one comes back', async () => {
-    const cluster = await founded({ consensus, autoReplace: true });
+    const cluster = await bootstrap({ consensus, autoReplace: true });
     const name = cluster.member('a').leader()?.name ?? 'a';
     renameSync(cluster.path(name), cluster.path('volume'));
     await cluster.expectVoters({ a: 1, b: 2, c: 3, [name]: 4 });
@@ -165,25 +165,25 @@ describe.each(['raft', 'paxos'] as const)('with %s', (consensus) => {
 });
 
 describe('a member that may replace itself', () => {
-  it('leaves logs that ask nothing of an operator', async () => {
-    const cluster = await founded();
+  it('logs nothing that requires an operator', async () => {
+    const cluster = await bootstrap();
     await cluster.wipe('c');
     cluster.logs.length = 0;
-    const awaited = vi.spyOn(Host.prototype, 'propose');
-    onTestFinished(() => awaited.mockRestore());
+    const proposeSpy = vi.spyOn(Host.prototype, 'propose');
+    onTestFinished(() => proposeSpy.mockRestore());
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
-    // A move of the registers has no result, so waiting for one would end as a slow request.
-    const [move] = encodeEpochChange({ epoch: 0, first: [], voting: [] });
-    expect(awaited.mock.calls.filter(([command]) => command[0] === move)).toEqual([]);
+    // An epoch change of the registers has no result, so awaiting one would be logged as a slow request.
+    const [epochChangeTag] = encodeEpochChange({ epoch: 0, first: [], voting: [] });
+    expect(proposeSpy.mock.calls.filter(([command]) => command[0] === epochChangeTag)).toEqual([]);
     expect(
       cluster.logs.filter((line) => /"stack"|--replace|Start it again|Check the peer|"peer rejected: c /.test(line)),
     ).toEqual([]);
     await cluster.expectLog(/replacement: The leader has admitted this member with the new number 4\. The next start/);
   });
 
-  it('keeps a damaged log or identity aside, and at most two sets of files', async () => {
-    const cluster = await founded();
+  it('quarantines a damaged log or identity, and keeps at most two sets of files', async () => {
+    const cluster = await bootstrap();
     for (const [i, file] of ['log-1.wal', 'identity.json', 'log-1.wal'].entries()) {
       await cluster.stop('c');
       damage(cluster.path('c', file));
@@ -195,17 +195,17 @@ describe('a member that may replace itself', () => {
     expect(cluster.setAside('c')).toHaveLength(2);
   });
 
-  it('keeps the majority when the registers of two members are damaged at once', async () => {
-    const cluster = await founded();
+  it('keeps the majority when the registers of two members are damaged simultaneously', async () => {
+    const cluster = await bootstrap();
     await cluster.stop('b', 'c');
     for (const name of ['b', 'c']) damage(cluster.path(name, 'registers', 'log-1.wal'));
     for (const name of ['b', 'c']) cluster.start(name);
     await cluster.expectLog(/asking the leader to replace/);
-    await expect.poll(async () => cluster.member('a').put('more', 'written'), PATIENT).toBeDefined();
+    await expect.poll(async () => cluster.member('a').put('more', 'written'), POLL_OPTIONS).toBeDefined();
   });
 
   it('is replaced when the log of its registers is damaged or deleted', async () => {
-    const cluster = await founded();
+    const cluster = await bootstrap();
     await cluster.stop('c');
     damage(cluster.path('c', 'registers', 'log-1.wal'));
     cluster.start('c');
@@ -216,7 +216,7 @@ describe('a member that may replace itself', () => {
   });
 
   it('waits if it was replaced within the hour, also after all members have restarted', async () => {
-    const cluster = await founded({ autoReplace: true }, 3_600_000);
+    const cluster = await bootstrap({ autoReplace: true }, 3_600_000);
     await cluster.wipe('c');
     cluster.start('c');
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
@@ -227,28 +227,28 @@ describe('a member that may replace itself', () => {
     expect(cluster.member('a').membership.nextMember).toBe(5);
   });
 
-  it('founds no second cluster with another empty member', async () => {
-    const cluster = await founded();
+  it('bootstraps no second cluster with another empty member', async () => {
+    const cluster = await bootstrap();
     await cluster.stop('a');
     for (const name of ['b', 'c']) await cluster.wipe(name);
     for (const name of ['b', 'c']) cluster.start(name);
-    await expect.poll(() => cluster.running.size, PATIENT).toBe(2);
+    await expect.poll(() => cluster.running.size, POLL_OPTIONS).toBe(2);
     await expect(cluster.member('b').put('key', 'other')).rejects.toMatchObject({ outcome: 'notApplied' });
     cluster.start('a');
     for (const name of ['b', 'c']) await cluster.expectLog(new RegExp(`"member":"${name}","code":"AwaitsAdmission"`));
-    await expect.poll(() => cluster.running.get('a')?.membership.nextMember, PATIENT).toBe(4);
+    await expect.poll(() => cluster.running.get('a')?.membership.nextMember, POLL_OPTIONS).toBe(4);
   });
 
   it('recognizes an old directory as superseded, not as removed, while there is no leader', async () => {
-    const cluster = await founded();
+    const cluster = await bootstrap();
     renameSync(cluster.path('c'), cluster.path('volume'));
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
     await cluster.stop('b');
     await cluster.wipe('c');
-    await expect.poll(() => cluster.member('a').leader(), PATIENT).toBeNull();
+    await expect.poll(() => cluster.member('a').leader(), POLL_OPTIONS).toBeNull();
     renameSync(cluster.path('volume'), cluster.path('c'));
     cluster.start('c');
-    await expect.poll(() => cluster.setAside('c'), PATIENT).toEqual(['replaced-1']);
+    await expect.poll(() => cluster.setAside('c'), POLL_OPTIONS).toEqual(['replaced-1']);
     cluster.start('b');
     await cluster.expectVoters({ a: 1, b: 2, c: 5 });
   });
@@ -259,11 +259,11 @@ describe('a member that may replace itself', () => {
       ...(await authority.issue(host, { hosts: [host] })),
       trustedCaFile: authority.caFile,
     });
-    const cluster = await founded({ autoReplace: true, peerTls: await tlsFor('127.0.0.1') });
+    const cluster = await bootstrap({ autoReplace: true, peerTls: await tlsFor('127.0.0.1') });
     await cluster.wipe('c');
     cluster.start('c', { replace: true, peerTls: await tlsFor('elsewhere.invalid') });
-    // A start ends once the member is admitted, or has waited through several of the leader's probes.
-    await expect.poll(() => cluster.running.has('c'), PATIENT).toBe(true);
+    // Startup resolves once the member is admitted, or has waited through several of the leader's probes.
+    await expect.poll(() => cluster.running.has('c'), POLL_OPTIONS).toBe(true);
     await cluster.expectLog(/certificate is for DNS:elsewhere.invalid/);
     expect(cluster.member('a').membership.nextMember).toBe(4);
     await cluster.stop('c');
@@ -271,10 +271,10 @@ describe('a member that may replace itself', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
-  it('waits while it runs another version than the others', async () => {
-    const cluster = await founded({ autoReplace: true, storage: 'memory' });
+  it('waits while it runs a different version than the others', async () => {
+    const cluster = await bootstrap({ autoReplace: true, storage: 'memory' });
     await cluster.wipe('c');
-    // Only the newcomer has a store on disk, so only it claims newer rules.
+    // Only the new member has a store on disk, so only it reports a newer state-machine version.
     const newer = vi.spyOn(DurableKvStateMachine.prototype, 'rules', 'get');
     onTestFinished(() => newer.mockRestore());
     newer.mockReturnValue({ first: 0, agreed: 0, supported: 1_000 });
@@ -285,22 +285,22 @@ describe('a member that may replace itself', () => {
     await cluster.expectVoters({ a: 1, b: 2, c: 4 });
   });
 
-  it('stays away when an operator has removed it', async () => {
-    const cluster = await founded();
+  it('does not rejoin after an operator has removed it', async () => {
+    const cluster = await bootstrap();
     await cluster.member('a').membership.remove('c');
-    await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('Removed');
+    await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('Removed');
     expect(cluster.setAside('c')).toEqual([]);
   });
 });
 
 describe('without autoReplace', () => {
   it('a member stops when its directory is deleted, and one start with replace brings it back', async () => {
-    const cluster = await founded({});
+    const cluster = await bootstrap({});
     for (const id of [4, 5]) {
       rmSync(cluster.path('c'), { recursive: true });
-      await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('DirectoryLost');
+      await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('DirectoryLost');
       cluster.start('c');
-      await expect.poll(() => cluster.failures.get('c'), PATIENT).toBe('DirectoryReplaced');
+      await expect.poll(() => cluster.failures.get('c'), POLL_OPTIONS).toBe('DirectoryReplaced');
       cluster.start('c', { replace: true });
       await cluster.expectVoters({ a: 1, b: 2, c: id });
       await cluster.stop('c');

@@ -12,16 +12,16 @@ import type { Host } from '../host.ts';
 import type { EmbeddedOptions, HostOptions } from '../options.ts';
 
 /** Errors after which a directory can never take part again. */
-const UNUSABLE = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
-/** An empty directory needs three starts. More consecutive starts than this mean that the disk loses writes. */
-const STARTS_MAX = 6;
+const UNUSABLE_DIRECTORY_CODES = [...LOG_DAMAGE, 'CorruptIdentity', 'CorruptSnapshot', 'DirectoryReplaced'];
+/** Maximum consecutive starts. An empty directory needs three; many more mean that the disk loses writes. */
+const MAX_STARTS = 6;
 const POLL_MS = 20;
 /**
  * How long startup waits to hear whether an empty directory is rejected. The leader probes such members every second.
  */
-const VERDICT_MS = 1_500;
-/** How long startup waits for a new member number. */
-const ADMISSION_MS = 10_000;
+const VERDICT_TIMEOUT_MS = 1_500;
+/** How long startup waits for a new member id. */
+const ADMISSION_TIMEOUT_MS = 10_000;
 /**
  * How long a removed member waits to hear that it has a successor, which means that it was replaced, not removed by an
  * operator.
@@ -50,10 +50,10 @@ export class ReplacementStop extends PolderError {
 }
 
 export function isUnusableDirectory({ code }: PolderError): boolean {
-  return UNUSABLE.includes(code);
+  return UNUSABLE_DIRECTORY_CODES.includes(code);
 }
 
-/** Without peers, nobody could admit this member again, and its files are the only copy of the data. */
+/** Without peers, nobody could readmit this member, and its files are the only copy of the data. */
 export function mayReplaceItself({ autoReplace, replace }: Settings, hasPeers = true): boolean {
   return replace === true || (autoReplace === true && hasPeers);
 }
@@ -82,16 +82,16 @@ export function optionsToRejoin<Options extends Settings>(options: Options, erro
 }
 
 /** Starts a member, and restarts it for each step of its replacement. */
-export async function startReplacing<Options extends Settings, Started>(
+export async function startReplacing<Options extends Settings, Result>(
   options: Options,
-  start: (options: Options) => Promise<Started>,
-): Promise<Started> {
+  start: (options: Options) => Promise<Result>,
+): Promise<Result> {
   for (let starts = 1, current = options; ; starts++) {
     try {
       return await start(current);
     } catch (error) {
       const next = optionsToRejoin(current, error);
-      if (next === null || starts === STARTS_MAX) throw error;
+      if (next === null || starts === MAX_STARTS) throw error;
       current = next;
     }
   }
@@ -100,7 +100,7 @@ export async function startReplacing<Options extends Settings, Started>(
 export class SelfReplacement {
   readonly #host: ReplacedHost;
   readonly #disk: FileDisk;
-  /** Whether this member has no number yet, and so talks to no peer. */
+  /** Whether this member has no id yet, and so talks to no peer. */
   readonly isApplicant: boolean;
   #appliesWhileRunning = false;
   #successor: 'none' | 'writing' | 'durable' = 'none';
@@ -121,7 +121,7 @@ export class SelfReplacement {
     host.options.logger.warn({ code: 'AwaitsAdmission' }, `replacement: ${waits}`);
   }
 
-  /** The directory for which this member requests a new number, or 0. */
+  /** The directory id for which this member requests a new member id, or 0. */
   get appliesFor(): number {
     const { directory, successor = 0 } = this.#disk.identity;
     if (this.isApplicant) return directory;
@@ -157,8 +157,8 @@ export class SelfReplacement {
   }
 
   /**
-   * This fails if the whole directory is gone. Otherwise the leader would admit a directory that never exists, and
-   * block further replacements for an hour.
+   * Durably records the id of the successor directory. This fails if the whole directory is gone; otherwise the leader
+   * would admit a directory that never exists, and block further replacements for an hour.
    */
   async #recordSuccessor(): Promise<void> {
     this.#successor = 'writing';
@@ -226,7 +226,7 @@ export class SelfReplacement {
     this.#hasStarted = true;
     if (!this.isApplicant && !this.#isEnabled) return;
     const isSettled = (): boolean => this.#isClosed || this.#failure !== null || this.#host.status().lastIndex > 0;
-    await until(isSettled, this.isApplicant ? ADMISSION_MS : VERDICT_MS);
+    await until(isSettled, this.isApplicant ? ADMISSION_TIMEOUT_MS : VERDICT_TIMEOUT_MS);
   }
 
   async #linger(): Promise<void> {
@@ -236,7 +236,7 @@ export class SelfReplacement {
   }
 }
 
-async function until(isOver: () => boolean, timeoutMs: number): Promise<void> {
+async function until(condition: () => boolean, timeoutMs: number): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
-  while (!isOver() && performance.now() < deadlineMs) await sleep(POLL_MS);
+  while (!condition() && performance.now() < deadlineMs) await sleep(POLL_MS);
 }

@@ -39,26 +39,26 @@ function build() {
   return { disk, sink, failures, world };
 }
 
-const turnOf = (sink: RecordingSink): Promise<void> =>
+const waitForTick = (sink: RecordingSink): Promise<void> =>
   new Promise((resolve) => {
     sink.onTurn = resolve;
   });
 
-test('simultaneous events are handled in one turn, later ones in another', async () => {
+test('simultaneous events are handled in one tick, later ones in another', async () => {
   const { disk, sink, world } = build();
   world.onFrame(2, 200, new Uint8Array(3));
   disk.deliver(7, { type: 'done' });
   world.run(() => sink.events.push('proposal'));
   expect(sink.events).not.toContain('turn');
-  await turnOf(sink);
+  await waitForTick(sink);
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
   disk.deliver(8, { type: 'done' });
-  await turnOf(sink);
+  await waitForTick(sink);
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve))); // no turn without a cause
   expect(sink.events).toEqual(['frame 2 3 200', 'disk 7 done', 'proposal', 'turn', 'disk 8 done', 'turn']);
 });
 
-test('no events reach the driver after a turn has thrown', async () => {
+test('no events reach the driver after a tick has thrown', async () => {
   const { disk, sink, failures, world } = build();
   sink.onTurn = () => {
     throw new Error('a bug');
@@ -98,7 +98,7 @@ test('the clock wakes once, and not before the latest requested time', async () 
   expect(wakes).toBe(2);
 });
 
-test('random numbers stay below their bound, and concerns do not affect each other', () => {
+test('random numbers stay below their bound, and streams do not affect each other', () => {
   const first = new RealRandom(42);
   const second = new RealRandom(42);
   for (let i = 0; i < 100; i++) second.below(1, 10);

@@ -27,7 +27,7 @@ export interface EventSink {
 
 export class RealClock implements Clock {
   readonly #wake: () => void;
-  #wantedUs = Number.POSITIVE_INFINITY;
+  #deadlineUs = Number.POSITIVE_INFINITY;
   #timer: NodeJS.Timeout | null = null;
   #timerUs = Number.POSITIVE_INFINITY;
 
@@ -45,7 +45,7 @@ export class RealClock implements Clock {
   }
 
   wakeAt(monotonicUs: number): void {
-    this.#wantedUs = monotonicUs;
+    this.#deadlineUs = monotonicUs;
     if (monotonicUs === Number.POSITIVE_INFINITY) return this.#cancel();
     // Keep a timer that fires earlier and check again then. So a deadline that only moves later needs no new timer.
     if (this.#timer !== null && this.#timerUs <= monotonicUs) return;
@@ -54,8 +54,8 @@ export class RealClock implements Clock {
   }
 
   #arm(): void {
-    const delayMs = Math.ceil((this.#wantedUs - this.monotonicUs()) / 1_000);
-    this.#timerUs = this.#wantedUs;
+    const delayMs = Math.ceil((this.#deadlineUs - this.monotonicUs()) / 1_000);
+    this.#timerUs = this.#deadlineUs;
     this.#timer = setTimeout(() => this.#onTimer(), Math.min(Math.max(delayMs, 0), MAX_TIMEOUT_MS));
   }
 
@@ -66,16 +66,16 @@ export class RealClock implements Clock {
 
   #onTimer(): void {
     this.#timer = null;
-    if (this.monotonicUs() < this.#wantedUs) return this.#arm();
-    this.#wantedUs = Number.POSITIVE_INFINITY;
+    if (this.monotonicUs() < this.#deadlineUs) return this.#arm();
+    this.#deadlineUs = Number.POSITIVE_INFINITY;
     this.#wake();
   }
 }
 
-/** Random numbers seeded by the system. Each concern has its own stream, as in the simulator. */
+/** Random numbers seeded by the system. Each `concern` is an independent stream, as in the simulator. */
 export class RealRandom implements Random {
   readonly #seed: number;
-  readonly #drawn = new Map<number, number>();
+  readonly #drawCounts = new Map<number, number>();
 
   constructor(seed: number = randomInt(2 ** 32)) {
     this.#seed = seed;
@@ -83,8 +83,8 @@ export class RealRandom implements Random {
 
   below(concern: number, bound: number): number {
     assert(bound > 0, 'the bound is positive');
-    const n = this.#drawn.get(concern) ?? 0;
-    this.#drawn.set(concern, n + 1);
+    const n = this.#drawCounts.get(concern) ?? 0;
+    this.#drawCounts.set(concern, n + 1);
     return scaled(draw(this.#seed, concern, 0, n), bound);
   }
 }
