@@ -7,7 +7,7 @@
  *        │
  *        └────────► alone: no leader is found for longer than an election takes. Stale reads are then served
  *
- * A member that repairs its state begins again.
+ * A member that repairs its state starts over.
  */
 import { performance } from 'node:perf_hooks';
 import { type DriverStatus, mayVote, memberOf, votingSets } from '@polder/core';

@@ -1,6 +1,6 @@
 /**
- * Finds out whether this member is cut off from the majority. The protocol waits for a leader until a request's time is
- * up, but clients should not: another member may serve them.
+ * Detects whether this member is cut off from the majority. The protocol waits for a leader until a request times
+ * out, but clients should not: another member may serve them.
  *
  *              hears no majority for an election timeout, or no leader for three
  *   in contact ──────────────────────────────────────────────────────────────────► cut off

@@ -41,20 +41,20 @@ export class RegistersEngine {
   readonly #world: RealWorld;
   readonly #host: RegistersHost;
   readonly #disk: FileDisk | MemoryDisk;
-  readonly #measured: MeasuredDisk;
-  #opened: ((error: Error | null) => void) | null = null;
+  readonly #measuredDisk: MeasuredDisk;
+  #onOpened: ((error: Error | null) => void) | null = null;
 
   private constructor(memberHost: MemberHost, disk: FileDisk | MemoryDisk, options: EngineOptions) {
     const { self } = memberHost.options;
     const { first, buckets = [], initial = {}, network, onAnswer, onFailure } = options;
     const fail = (error: unknown): void => {
-      if (this.#opened === null) onFailure(asError(error));
-      else this.#opened(asError(error));
+      if (this.#onOpened === null) onFailure(asError(error));
+      else this.#onOpened(asError(error));
     };
     this.#disk = disk;
     if (disk instanceof FileDisk) disk.onLost(fail);
-    this.#measured = new MeasuredDisk(disk);
-    this.#world = new RealWorld({ network, disk: this.#measured, onFailure: fail });
+    this.#measuredDisk = new MeasuredDisk(disk);
+    this.#world = new RealWorld({ network, disk: this.#measuredDisk, onFailure: fail });
     this.#host = new RegistersHost({
       buckets,
       initial: initialData(initial),
@@ -122,7 +122,7 @@ export class RegistersEngine {
     this.#world.schedule();
   }
 
-  /** Moves the registers to a new membership epoch. */
+  /** Switches the registers to a new membership epoch. */
   move(membership: Membership): void {
     this.#host.move(membership);
     this.#world.schedule();
@@ -145,7 +145,7 @@ export class RegistersEngine {
 
   /** Size of the registers' files. */
   get sizeBytes(): number {
-    return this.#measured.sizeBytes;
+    return this.#measuredDisk.sizeBytes;
   }
 
   async stop(): Promise<void> {
@@ -155,6 +155,6 @@ export class RegistersEngine {
 
   #tick(): void {
     this.#host.turn();
-    if (this.#opened !== null && this.#host.status().phase === 'running') this.#opened(null);
+    if (this.#onOpened !== null && this.#host.status().phase === 'running') this.#onOpened(null);
   }
 }

@@ -22,10 +22,10 @@ export class RegisterError extends OperationError {
     outcome: ErrorOutcome,
     { message, reached = [], tag = null }: Partial<Pick<RegisterError, 'message' | 'reached' | 'tag'>> = {},
   ) {
-    const known = outcome === 'notApplied' ? 'Nothing was changed.' : 'The request may or may not take effect.';
-    const repeat =
+    const outcomeText = outcome === 'notApplied' ? 'Nothing was changed.' : 'The request may or may not take effect.';
+    const retryHint =
       tag === null ? '' : ` To retry the write without applying it twice, send it as a strong write with tag ${tag}.`;
-    super(code, outcome, `${describe(code, message)} ${known}${repeat}`);
+    super(code, outcome, `${describe(code, message)} ${outcomeText}${retryHint}`);
     this.reached = reached;
     this.tag = tag;
   }

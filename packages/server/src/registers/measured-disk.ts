@@ -11,7 +11,7 @@ export class MeasuredDisk implements CompletingDisk {
   readonly #sizes = new Map<string, number>();
   #sizeBytes = 0;
   /** Pending `size` operations by token. They reveal the sizes of files from before the start. */
-  readonly #asked = new Map<number, string>();
+  readonly #pendingSizes = new Map<number, string>();
 
   constructor(disk: CompletingDisk) {
     this.#disk = disk;
@@ -28,8 +28,8 @@ export class MeasuredDisk implements CompletingDisk {
 
   onComplete(deliver: (token: number, result: DiskResult) => void): void {
     this.#disk.onComplete((token, result) => {
-      const file = this.#asked.get(token);
-      this.#asked.delete(token);
+      const file = this.#pendingSizes.get(token);
+      this.#pendingSizes.delete(token);
       if (file !== undefined && result.type === 'size') this.#set(file, result.sizeBytes);
       deliver(token, result);
     });
@@ -52,7 +52,7 @@ export class MeasuredDisk implements CompletingDisk {
       case 'remove':
         return this.#forget(operation.file);
       case 'size':
-        this.#asked.set(token, operation.file);
+        this.#pendingSizes.set(token, operation.file);
         return;
       case 'sync':
       case 'syncDirectory':

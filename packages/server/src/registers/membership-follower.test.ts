@@ -4,12 +4,15 @@ import { MembershipFollower } from './membership-follower.ts';
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** Returns the leader's view of a cluster whose voters are `members`, while its registers have only `voters`. */
-function leaderOf({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
+/**
+ * Creates the `MembershipFollower` of a leader whose cluster has the voters `members`, while its registers have only
+ * `voters`.
+ */
+function createLeader({ members, voters, voting }: Record<'members' | 'voters' | 'voting', number[]>) {
   const configuration = { joint: false, members: members.map((id) => ({ id, votes: true, directory: id - 1 })) };
   const machine = { registers: { epoch: 1, first: [1], members, voters, before: [1] }, rules: { agreed: 2 } };
   const submit = vi.fn();
-  const following = new MembershipFollower(
+  const follower = new MembershipFollower(
     { machine, submit, status: () => ({ role: 'leader', configuration }) as never },
     1,
     {
@@ -19,33 +22,33 @@ function leaderOf({ members, voters, voting }: Record<'members' | 'voters' | 'vo
       leave() {},
     },
   );
-  onTestFinished(() => following.stop());
-  following.check();
-  return { following, machine, submit };
+  onTestFinished(() => follower.stop());
+  follower.check();
+  return { following: follower, machine, submit };
 }
 
 describe('while the registers have fewer voters than the cluster', () => {
   it('no live voter is removed, so that they do not end up with a dead majority', () => {
-    const { following, machine } = leaderOf({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const { following: follower, machine } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     vi.advanceTimersByTime(10_000);
-    expect(following.whyRemovalMustWait([1, 3, 4])).toContain('Nobody was removed yet');
+    expect(follower.whyRemovalMustWait([1, 3, 4])).toContain('Nobody was removed yet');
     machine.registers = { ...machine.registers, epoch: 3, voters: [1, 2, 3, 4] };
-    expect(following.whyRemovalMustWait([1, 2, 3])).toBeNull();
+    expect(follower.whyRemovalMustWait([1, 2, 3])).toBeNull();
   });
 
   it('a voter that stays silent can be removed', () => {
-    const { following } = leaderOf({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
-    expect(following.whyRemovalMustWait([1, 3])).toContain('Nobody was removed yet');
+    const { following: follower } = createLeader({ members: [1, 2, 3], voters: [1, 2], voting: [1] });
+    expect(follower.whyRemovalMustWait([1, 3])).toContain('Nobody was removed yet');
     vi.advanceTimersByTime(3_000);
-    expect(following.whyRemovalMustWait([1, 3])).toBeNull();
+    expect(follower.whyRemovalMustWait([1, 3])).toBeNull();
   });
 
   it('the leader proposes once per epoch, and again as soon as the next one has begun', () => {
-    const { following, machine, submit } = leaderOf({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
-    following.check();
+    const { following: follower, machine, submit } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    follower.check();
     expect(submit).toHaveBeenCalledTimes(1);
     machine.registers = { ...machine.registers, epoch: 2, voters: [1, 2, 3] };
-    following.check();
+    follower.check();
     expect(submit).toHaveBeenCalledTimes(2);
   });
 });

@@ -15,15 +15,15 @@ import type { HostStatus } from '@polder/core/registers';
 const CHECK_EVERY_MS = 250;
 /** Delay before a proposal is retried in the same epoch, because it may have been lost. */
 const RETRY_MS = 2_000;
-const OTHERS_AFTER_MS = 5_000;
+const NON_LEADER_DELAY_MS = 5_000;
 /** Time that a live voter may need to be heard in a new epoch. */
 const SILENT_AFTER_MS = 3_000;
 /** Maximum time for which a membership change waits until the registers have caught up with the previous one. */
 const MAX_WAIT_MS = 60_000;
-/** From this version of the rules on, the cluster's state includes the members of the registers. */
-const RULES = 2;
+/** From this state-machine version on, the cluster's state includes the members of the registers. */
+const MIN_RULES_VERSION = 2;
 
-/** What the registers need of the cluster. */
+/** The parts of the cluster that the registers need. */
 export interface FollowedCluster {
   readonly machine: { readonly registers: Membership | null; readonly rules: Pick<Rules, 'agreed'> };
   status(): Pick<DriverStatus, 'role' | 'leader' | 'configuration'>;
@@ -100,8 +100,8 @@ export class MembershipFollower {
    */
   #shouldPropose(): boolean {
     const nowMs = performance.now();
-    const isTime = this.#cluster.status().role === 'leader' || nowMs >= this.#changedMs + OTHERS_AFTER_MS;
-    return isTime && this.#cluster.machine.rules.agreed >= RULES && nowMs >= this.#retryAtMs;
+    const isDue = this.#cluster.status().role === 'leader' || nowMs >= this.#changedMs + NON_LEADER_DELAY_MS;
+    return isDue && this.#cluster.machine.rules.agreed >= MIN_RULES_VERSION && nowMs >= this.#retryAtMs;
   }
 
   #propose({ epoch, first }: Membership, voting: readonly number[]): void {
@@ -116,8 +116,8 @@ export class MembershipFollower {
   whyRemovalMustWait(members: readonly number[]): string | null {
     this.check();
     const status = this.#registers.status();
-    const isOver = performance.now() >= this.#changedMs + MAX_WAIT_MS;
-    if (isOver || status === null || status.phase !== 'running' || this.#cluster.machine.rules.agreed < RULES)
+    const hasTimedOut = performance.now() >= this.#changedMs + MAX_WAIT_MS;
+    if (hasTimedOut || status === null || status.phase !== 'running' || this.#cluster.machine.rules.agreed < MIN_RULES_VERSION)
       return null;
     const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
     if (isSafe && !this.#awaitsVoters(status, members)) return null;
@@ -125,9 +125,9 @@ export class MembershipFollower {
   }
 
   /**
-   * Whether the removal must wait until the registers have all voters of the cluster. They gain one per epoch, so quick
-   * replacements could leave them so few that one dead member costs them their quorum. A member that stays silent may be
-   * removed meanwhile, because it may be what keeps them from gaining voters.
+   * Whether the removal must wait until the registers have all voters of the cluster. They gain one voter per epoch, so
+   * quick replacements could leave them with so few that one dead member costs them their quorum. A silent member may
+   * be removed meanwhile, because it may be what prevents them from gaining voters.
    */
   #awaitsVoters({ membership, voting }: HostStatus, staying: readonly number[]): boolean {
     const next = nextMembership(membership, this.#cluster.status().configuration);

@@ -13,7 +13,7 @@ interface RegistersSample {
   readonly sizeBytes: number;
 }
 
-/** Measures one request. Exactly one of these methods ends it. */
+/** Measures one request. Exactly one of these methods is called when it ends. */
 export interface RequestMeter {
   answered(level: Level): void;
   failed(outcome: 'notApplied' | 'unknown'): void;
@@ -21,19 +21,19 @@ export interface RequestMeter {
 
 export class RegisterMetrics {
   readonly #seconds = new Map(LEVELS.map((level) => [level, new Histogram(REQUEST_SECONDS)] as const));
-  readonly #ended = new Map<
+  readonly #requestCounts = new Map<
     string,
     { level: Level; operation: RegisterRequest['type']; outcome: Outcome; count: number }
   >();
 
   begin({ level, type: operation }: RegisterRequest): RequestMeter {
-    const beganMs = performance.now();
+    const startedMs = performance.now();
     const end = (outcome: Outcome): void => {
-      this.#seconds.get(level)?.observe((performance.now() - beganMs) / 1_000);
+      this.#seconds.get(level)?.observe((performance.now() - startedMs) / 1_000);
       const key = `${level} ${operation} ${outcome}`;
-      const series = this.#ended.get(key) ?? { level, operation, outcome, count: 0 };
+      const series = this.#requestCounts.get(key) ?? { level, operation, outcome, count: 0 };
       series.count++;
-      this.#ended.set(key, series);
+      this.#requestCounts.set(key, series);
     };
     return { answered: (served) => end(served === level ? 'ok' : 'degraded'), failed: end };
   }
@@ -43,7 +43,7 @@ export class RegisterMetrics {
     out.counter(
       'polder_registers_requests_total',
       'Finished requests, by requested level, operation and outcome.',
-      [...this.#ended.values()].map(({ count, ...labels }) => [labels, count] as const),
+      [...this.#requestCounts.values()].map(({ count, ...labels }) => [labels, count] as const),
     );
     out.histogram(
       'polder_registers_request_seconds',

@@ -16,7 +16,7 @@ import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, RegisterError } from './error.ts';
 import type { RegistersService } from './registers-service.ts';
-import { type RegistersStatus, statusOf } from './registers-status.ts';
+import { type RegistersStatus, buildRegistersStatus } from './registers-status.ts';
 import { formatTag, parseTag } from './tag.ts';
 
 export type WeakerLevel = Exclude<Level, 'strong'>;
@@ -30,23 +30,23 @@ interface RequestOptions {
   readonly token?: Uint8Array;
 }
 
-interface Weaker {
+interface WeakerOptions {
   /** Default: eventual. */
   readonly level?: WeakerLevel;
 }
 
-interface Strong {
+interface StrongOptions {
   readonly level: 'strong';
   /** Weaker level to fall back to if no quorum has responded after half of the timeout. */
   readonly degradeTo?: WeakerLevel;
 }
 
-export type RegisterReadOptions = RequestOptions & ((Weaker & { readonly degradeTo?: never }) | Strong);
+export type RegisterReadOptions = RequestOptions & ((WeakerOptions & { readonly degradeTo?: never }) | StrongOptions);
 
 export type RegisterWriteOptions = RequestOptions &
   (
-    | (Weaker & { readonly degradeTo?: never; readonly tag?: never })
-    | (Strong & { readonly tag?: never })
+    | (WeakerOptions & { readonly degradeTo?: never; readonly tag?: never })
+    | (StrongOptions & { readonly tag?: never })
     /** `tag` retries an earlier write whose outcome was unknown. */
     | { readonly level: 'strong'; readonly degradeTo?: never; readonly tag?: string }
   );
@@ -74,7 +74,7 @@ export interface RegisterSiblings extends Service {
 }
 
 /** Siblings have no newest value, so there is no strong level. */
-export type SiblingReadOptions = RequestOptions & Weaker;
+export type SiblingReadOptions = RequestOptions & WeakerOptions;
 
 export type SiblingWriteOptions = RequestOptions & {
   /** Default: eventual. */
@@ -90,42 +90,42 @@ export interface RegisterRange extends Service {
 }
 
 const DEFAULT_LIMIT = 1_000;
-const NOTHING_SEEN = new Uint8Array(0);
+const EMPTY_CONTEXT = new Uint8Array(0);
 
 const BYTES = kind(isUint8Array, 'a Uint8Array from an earlier response');
 const VALUE: Kind = (value, name) => (isUint8Array(value) ? null : TEXT(value, name));
 /** `parseTerms` validates the levels. */
 const REQUEST_FIELDS = { ...WAIT_OPTIONS, token: BYTES, level: ANYTHING, degradeTo: ANYTHING };
-const READING = fields<RegisterReadOptions>(REQUEST_FIELDS);
-const RANGING = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
-const WRITING = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: TEXT });
-const WRITING_SIBLINGS = fields<SiblingWriteOptions>({ ...REQUEST_FIELDS, context: BYTES });
+const READ_OPTIONS = fields<RegisterReadOptions>(REQUEST_FIELDS);
+const RANGE_OPTIONS = fields<RegisterRangeOptions>({ ...REQUEST_FIELDS, limit: COUNT });
+const WRITE_OPTIONS = fields<RegisterWriteOptions>({ ...REQUEST_FIELDS, tag: TEXT });
+const SIBLING_WRITE_OPTIONS = fields<SiblingWriteOptions>({ ...REQUEST_FIELDS, context: BYTES });
 
 export class RegistersClient {
   readonly #service: RegistersService | null;
   readonly #addressesOf: (id: number) => MemberAddresses | null;
   readonly #self: number;
-  readonly #admit: (request: RegisterRequest) => void;
+  readonly #authorize: (request: RegisterRequest) => void;
 
   /**
-   * `service` is null if this member has no registers; requests then fail. `admit` throws if a request is not
+   * `service` is null if this member has no registers; requests then fail. `authorize` throws if a request is not
    * permitted.
    */
   constructor(
     service: RegistersService | null,
     addressesOf: (id: number) => MemberAddresses | null,
     self: number,
-    admit: (request: RegisterRequest) => void = () => undefined,
+    authorize: (request: RegisterRequest) => void = () => undefined,
   ) {
     this.#service = service;
     this.#addressesOf = addressesOf;
     this.#self = self;
-    this.#admit = admit;
+    this.#authorize = authorize;
   }
 
   /** Returns the same registers with a check of permissions. */
-  guarded(admit: (request: RegisterRequest) => void): RegistersClient {
-    return new RegistersClient(this.#service, this.#addressesOf, this.#self, admit);
+  guarded(authorize: (request: RegisterRequest) => void): RegistersClient {
+    return new RegistersClient(this.#service, this.#addressesOf, this.#self, authorize);
   }
 
   /** Throws `RegisterError`. If the outcome is unknown, the error contains the tag for a retry. */
@@ -142,21 +142,21 @@ export class RegistersClient {
   /** Throws `RegisterError`. */
   async read(key: string, options: RegisterReadOptions = {}): Promise<RegisterRead> {
     checkArgument(TEXT, key, 'key');
-    checkArgument(READING, options, 'options');
-    const answer = await this.#send({ type: 'read', key, ...parseTerms(options) }, options.signal);
-    assert(answer.type === 'read', 'a read is answered as one');
-    const { type: _, tag, ...rest } = answer;
+    checkArgument(READ_OPTIONS, options, 'options');
+    const response = await this.#send({ type: 'read', key, ...parseTerms(options) }, options.signal);
+    assert(response.type === 'read', 'a read is answered as one');
+    const { type: _, tag, ...rest } = response;
     return { ...rest, tag: tag === null ? null : formatTag(tag) };
   }
 
   /** Reads a key that keeps siblings. Throws `RegisterError`. */
   async siblings(key: string, options: SiblingReadOptions = {}): Promise<RegisterSiblings> {
     checkArgument(TEXT, key, 'key');
-    checkArgument(READING, options, 'options');
-    const asked = parseSiblingTerms(options, options.level);
-    const answer = await this.#send({ type: 'readSiblings', key, ...asked }, options.signal);
-    assert(answer.type === 'siblings', 'siblings are answered as such');
-    const { type: _, siblings, ...rest } = answer;
+    checkArgument(READ_OPTIONS, options, 'options');
+    const terms = parseSiblingTerms(options, options.level);
+    const response = await this.#send({ type: 'readSiblings', key, ...terms }, options.signal);
+    assert(response.type === 'siblings', 'siblings are answered as such');
+    const { type: _, siblings, ...rest } = response;
     return { ...rest, siblings: siblings.map(({ value, tag }) => ({ value, tag: formatTag(tag) })) };
   }
 
@@ -178,18 +178,18 @@ export class RegistersClient {
   /** Returns the keys with this prefix in ascending order. Throws `RegisterError`. */
   async range(prefix: string, options: RegisterRangeOptions = {}): Promise<RegisterRange> {
     checkArgument(TEXT, prefix, 'prefix');
-    checkArgument(RANGING, options, 'options');
+    checkArgument(RANGE_OPTIONS, options, 'options');
     const { limit = DEFAULT_LIMIT } = options;
-    const answer = await this.#send({ type: 'range', prefix, limit, ...parseTerms(options) }, options.signal);
-    assert(answer.type === 'range', 'a range is answered as one');
-    const { type: _, entries, ...rest } = answer;
+    const response = await this.#send({ type: 'range', prefix, limit, ...parseTerms(options) }, options.signal);
+    assert(response.type === 'range', 'a range is answered as one');
+    const { type: _, entries, ...rest } = response;
     return { ...rest, entries: entries.map(({ key, value, tag }) => ({ key, value, tag: formatTag(tag) })) };
   }
 
   /** The current state of this member's registers. Throws `NotServed`. */
   status(): RegistersStatus {
     if (this.#service?.isMember !== true) throw new RegisterError('NotServed', 'notApplied');
-    return statusOf(this.#service, this.#addressesOf, this.#self);
+    return buildRegistersStatus(this.#service, this.#addressesOf, this.#self);
   }
 
   /** Returns why the registers have failed, or null if they work or this member has none. */
@@ -199,26 +199,26 @@ export class RegistersClient {
 
   async #write(key: string, value: Uint8Array | null, options: RegisterWriteOptions): Promise<RegisterWritten> {
     checkArgument(TEXT, key, 'key');
-    checkArgument(WRITING, options, 'options');
+    checkArgument(WRITE_OPTIONS, options, 'options');
     const tag: Tag | null = options.tag === undefined ? null : parseTag(options.tag);
     const request = { type: 'write', key, value, tag, ...parseTerms(options) } as const;
-    const answer = await this.#send(request, options.signal, options.tag);
-    assert(answer.type === 'written', 'a write is answered as one');
-    const { type: _, ...rest } = answer;
-    return { ...rest, tag: formatTag(answer.tag) };
+    const response = await this.#send(request, options.signal, options.tag);
+    assert(response.type === 'written', 'a write is answered as one');
+    const { type: _, ...rest } = response;
+    return { ...rest, tag: formatTag(response.tag) };
   }
 
   async #writeSibling(key: string, value: Uint8Array | null, options: SiblingWriteOptions): Promise<RegisterWritten> {
     checkArgument(TEXT, key, 'key');
-    checkArgument(WRITING_SIBLINGS, options, 'options');
-    const { context = NOTHING_SEEN, signal } = options;
-    const asked = parseSiblingTerms(options, options.level);
-    if ((asked.level as WeakerLevel) === 'weak')
+    checkArgument(SIBLING_WRITE_OPTIONS, options, 'options');
+    const { context = EMPTY_CONTEXT, signal } = options;
+    const terms = parseSiblingTerms(options, options.level);
+    if ((terms.level as WeakerLevel) === 'weak')
       throw invalidRequest('siblings must be written at level eventual or causal');
-    const answer = await this.#send({ type: 'writeSibling', key, value, context, ...asked }, signal);
-    assert(answer.type === 'written', 'a write is answered as one');
-    const { type: _, ...rest } = answer;
-    return { ...rest, tag: formatTag(answer.tag) };
+    const response = await this.#send({ type: 'writeSibling', key, value, context, ...terms }, signal);
+    assert(response.type === 'written', 'a write is answered as one');
+    const { type: _, ...rest } = response;
+    return { ...rest, tag: formatTag(response.tag) };
   }
 
   async #send(
@@ -226,7 +226,7 @@ export class RegistersClient {
     signal: AbortSignal | undefined,
     retriedTag?: string,
   ): ReturnType<RegistersService['ask']> {
-    this.#admit(request);
+    this.#authorize(request);
     return deepClone(await this.#requireService(retriedTag).ask(deepClone(request), signal));
   }
 
@@ -238,22 +238,22 @@ export class RegistersClient {
   }
 }
 
-function checkArgument(of: Kind, value: unknown, name: string): void {
-  const wrong = of(value, name);
-  if (wrong !== null) throw invalidRequest(wrong);
+function checkArgument(expectedKind: Kind, value: unknown, name: string): void {
+  const problem = expectedKind(value, name);
+  if (problem !== null) throw invalidRequest(problem);
 }
 
-/** Throws `SiblingsOnly` for the level strong, which only callers without types can pass. */
-function parseSiblingTerms<Asked extends WeakerLevel>(
+/** Throws `SiblingsOnly` for the level strong, which only untyped callers can pass. */
+function parseSiblingTerms<RequestedLevel extends WeakerLevel>(
   options: RequestOptions,
-  level: Asked | undefined,
-): SiblingTerms & { level: Asked } {
-  const asked = parseTerms({ ...options, ...(level === undefined ? {} : { level }) });
-  if (asked.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
-  return { ...asked, level: asked.level as Asked, degradeTo: null };
+  level: RequestedLevel | undefined,
+): SiblingTerms & { level: RequestedLevel } {
+  const terms = parseTerms({ ...options, ...(level === undefined ? {} : { level }) });
+  if (terms.level === 'strong') throw new RegisterError('SiblingsOnly', 'notApplied');
+  return { ...terms, level: terms.level as RequestedLevel, degradeTo: null };
 }
 
-/** Throws `InvalidRequest`, which only callers without types can cause. */
+/** Throws `InvalidRequest`, which only untyped callers can cause. */
 function parseTerms({ level = DEFAULT_LEVEL, degradeTo, timeoutMs, token }: RegisterReadOptions): Terms {
   for (const each of [level, degradeTo ?? level]) {
     if (!LEVELS.includes(each))

@@ -1,4 +1,4 @@
-/** Tests the registers' gRPC service with a client that was made only from the documented proto file. */
+/** Tests the registers' gRPC service with a client that is generated only from the documented proto file. */
 
 import { fileURLToPath } from 'node:url';
 import { credentials, loadPackageDefinition, type Metadata, status } from '@grpc/grpc-js';
@@ -15,7 +15,7 @@ import { type Member } from '../index.ts';
 import { startRegistersCluster } from '../testing/registers.ts';
 import { RegisterError } from './error.ts';
 
-interface Answer {
+interface RpcResponse {
   readonly served: { readonly level: string; readonly reached: readonly string[]; readonly token?: Buffer };
   readonly tag?: string;
   readonly value?: Buffer;
@@ -27,29 +27,29 @@ interface Answer {
   readonly state?: string;
 }
 
-type Call = (request: object, options: object, done: (error: Error | null, answer: Answer) => void) => unknown;
+type Call = (request: object, options: object, done: (error: Error | null, response: RpcResponse) => void) => unknown;
 type Stub = Record<'Siblings' | 'Read' | 'Write' | 'Delete' | 'Range' | 'Status', Call> & { close(): void };
 
 const PROTO = fileURLToPath(new URL('../../proto/polder/registers/v1/registers.proto', import.meta.url));
 
-let trio: readonly [Member, Member, Member];
+let members: readonly [Member, Member, Member];
 const stubs: Stub[] = [];
 
-function ask(
+function call(
   member: number,
   method: keyof Stub & Capitalize<string>,
   request: object,
   timeoutMs = 10_000,
-): Promise<Answer> {
+): Promise<RpcResponse> {
   const stub = stubs[member] as Stub;
   return new Promise((resolve, reject) => {
-    stub[method as 'Read'](request, { deadline: Date.now() + timeoutMs }, (error, answer) =>
-      error === null ? resolve(answer) : reject(error),
+    stub[method as 'Read'](request, { deadline: Date.now() + timeoutMs }, (error, response) =>
+      error === null ? resolve(response) : reject(error),
     );
   });
 }
 
-async function failureOf(asked: Promise<unknown>): Promise<{ status: number; failure: Failure | null }> {
+async function expectFailure(asked: Promise<unknown>): Promise<{ status: number; failure: Failure | null }> {
   const error = await asked.then(
     () => null,
     (reason: unknown) => reason as { code: number; metadata: Metadata },
@@ -61,12 +61,12 @@ async function failureOf(asked: Promise<unknown>): Promise<{ status: number; fai
 }
 
 beforeAll(async () => {
-  trio = await startRegistersCluster('tcp', { registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
+  members = await startRegistersCluster('tcp', { registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] } });
   const definition = loadSync(PROTO, { keepCase: true, longs: String, enums: String, defaults: false });
   const loaded = loadPackageDefinition(definition) as unknown as {
     polder: { registers: { v1: { Registers: new (address: string, channel: object) => Stub } } };
   };
-  for (const { clientUrl } of trio) {
+  for (const { clientUrl } of members) {
     stubs.push(new loaded.polder.registers.v1.Registers(new URL(clientUrl ?? '').host, credentials.createInsecure()));
   }
 });
@@ -78,67 +78,67 @@ afterAll(async () => {
 
 test('writes, reads, lists and deletes at a level, and names the members that took part', async () => {
   const terms = { level: 'STRONG' };
-  const written = await ask(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms });
+  const written = await call(0, 'Write', { key: 'name', value: Buffer.from('taken'), terms });
   expect(written.served.level).toBe('STRONG');
   expect(written.served.reached.length).toBeGreaterThanOrEqual(2);
-  const read = await ask(1, 'Read', { key: 'name', terms });
+  const read = await call(1, 'Read', { key: 'name', terms });
   expect(read.value?.toString()).toBe('taken');
   expect(read.tag).toBe(written.tag);
-  await ask(0, 'Write', { key: 'names', value: Buffer.from([0xff]) });
-  const range = await ask(0, 'Range', { prefix: 'name', limit: 1 });
+  await call(0, 'Write', { key: 'names', value: Buffer.from([0xff]) });
+  const range = await call(0, 'Range', { prefix: 'name', limit: 1 });
   expect(range).toMatchObject({ entries: [{ key: 'name' }], more: true, served: { level: 'EVENTUAL' } });
-  await ask(0, 'Delete', { key: 'name', terms });
-  expect((await ask(1, 'Read', { key: 'name', terms })).value).toBeUndefined();
+  await call(0, 'Delete', { key: 'name', terms });
+  expect((await call(1, 'Read', { key: 'name', terms })).value).toBeUndefined();
 });
 
 test('a session’s token works at every member', async () => {
   const level = 'CAUSAL';
-  const asked = await ask(0, 'Write', {
+  const asked = await call(0, 'Write', {
     key: 'question',
     value: Buffer.from('why'),
     terms: { level, token: Buffer.alloc(0) },
   });
-  const seen = await ask(2, 'Read', { key: 'question', terms: { level, token: asked.served.token } });
+  const seen = await call(2, 'Read', { key: 'question', terms: { level, token: asked.served.token } });
   expect(seen.value?.toString()).toBe('why');
-  expect((await ask(0, 'Read', { key: 'question' })).served.token).toBeUndefined();
+  expect((await call(0, 'Read', { key: 'question' })).served.token).toBeUndefined();
 });
 
 test('keeps siblings if the bucket’s rules say so, and replaces those in the context', async () => {
   const key = 'carts/a';
   for (const item of ['milk', 'bread'])
-    await ask(0, 'Write', { key, value: Buffer.from(item), context: Buffer.alloc(0) });
-  const { siblings = [], context } = await ask(0, 'Siblings', { key });
+    await call(0, 'Write', { key, value: Buffer.from(item), context: Buffer.alloc(0) });
+  const { siblings = [], context } = await call(0, 'Siblings', { key });
   expect(siblings.map(({ value }) => value.toString())).toEqual(['bread', 'milk']);
-  await ask(0, 'Delete', { key, context });
-  expect((await ask(0, 'Siblings', { key })).siblings ?? []).toEqual([]);
-  expect(await failureOf(ask(0, 'Read', { key }))).toMatchObject({ status: 9, failure: { code: 'SiblingsOnly' } });
+  await call(0, 'Delete', { key, context });
+  expect((await call(0, 'Siblings', { key })).siblings ?? []).toEqual([]);
+  expect(await expectFailure(call(0, 'Read', { key }))).toMatchObject({ status: 9, failure: { code: 'SiblingsOnly' } });
 });
 
 test('reports keys of the replicated store, and the member’s status', async () => {
-  await trio[0].put('elsewhere', 'v');
-  expect(await ask(0, 'Read', { key: 'elsewhere' })).toMatchObject({ is_in_store: true });
-  expect((await ask(0, 'Status', {})).state).toBe('ready');
+  await members[0].put('elsewhere', 'v');
+  expect(await call(0, 'Read', { key: 'elsewhere' })).toMatchObject({ is_in_store: true });
+  expect((await call(0, 'Status', {})).state).toBe('ready');
 });
 
-test('a failed call says in its status details what is known', async () => {
-  const refused = await failureOf(ask(0, 'Read', { key: 'k', terms: { level: 'STRONG', degrade_to: 'STRONG' } }));
-  expect(refused).toMatchObject({ status: 3, failure: { code: 'InvalidRequest', outcome: 1 } });
-  const unknownLevel = await failureOf(ask(0, 'Read', { key: 'k', terms: { level: 9 } }));
+test('a failed call reports its outcome in its status details', async () => {
+  const rejected = await expectFailure(call(0, 'Read', { key: 'k', terms: { level: 'STRONG', degrade_to: 'STRONG' } }));
+  expect(rejected).toMatchObject({ status: 3, failure: { code: 'InvalidRequest', outcome: 1 } });
+  const unknownLevel = await expectFailure(call(0, 'Read', { key: 'k', terms: { level: 9 } }));
   expect(unknownLevel).toMatchObject({ status: 3, failure: { code: 'InvalidRequest' } });
 
-  await setLinks(trio[0], 'block');
+  await setLinks(members[0], 'block');
   const terms = { level: 'STRONG', timeout_ms: 200 };
   const value = Buffer.from('v');
-  const lonely = await failureOf(ask(0, 'Write', { key: 'k', value, terms }));
-  expect(lonely).toMatchObject({ status: 14, failure: { code: 'NoMajority', outcome: 1 } });
-  expect(lonely.failure?.tag).toBeUndefined();
-  const hurry = () => ask(0, 'Read', { key: 'k', terms: { level: 'STRONG' } }, 400);
-  const hurried = await failureOf(retryOn(hurry, ({ code }) => code === status.DEADLINE_EXCEEDED));
-  expect(hurried).toMatchObject({ status: 14, failure: { code: 'NoMajority' } });
-  const accept = () => ask(0, 'Write', { key: 'k', value, terms: { ...terms, degrade_to: 'EVENTUAL' } });
-  const less = await retryOn(accept, ({ code }) => code === status.UNAVAILABLE);
-  expect(less.served).toMatchObject({ level: 'EVENTUAL', reached: ['1'] });
-  await setLinks(trio[0], 'clear');
+  const isolated = await expectFailure(call(0, 'Write', { key: 'k', value, terms }));
+  expect(isolated).toMatchObject({ status: 14, failure: { code: 'NoMajority', outcome: 1 } });
+  expect(isolated.failure?.tag).toBeUndefined();
+  const readWithShortDeadline = () => call(0, 'Read', { key: 'k', terms: { level: 'STRONG' } }, 400);
+  const expired = await expectFailure(retryOn(readWithShortDeadline, ({ code }) => code === status.DEADLINE_EXCEEDED));
+  expect(expired).toMatchObject({ status: 14, failure: { code: 'NoMajority' } });
+  const writeDegradable = () => call(0, 'Write', { key: 'k', value, terms: { ...terms, degrade_to: 'EVENTUAL' } });
+  const degraded = await retryOn(writeDegradable, ({ code }) => code === status.UNAVAILABLE);
+  expect(degraded.served).toMatchObject({ level: 'EVENTUAL', reached: ['1'] });
+  await setLinks(members[0], 'clear');
 });
 
 test('a write with an unknown outcome returns its tag, and a status that clients do not retry', async () => {

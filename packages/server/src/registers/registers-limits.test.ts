@@ -1,4 +1,4 @@
-/** Members whose registers fail or grow too large, and their metrics. */
+/** Tests members whose registers fail or grow too large, and their metrics. */
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join, sep } from 'node:path';
@@ -22,24 +22,24 @@ beforeEach(() => {
 
 afterEach(closeMembers);
 
-async function page(member: Member, path: string): Promise<{ status: number; body: string }> {
+async function fetchPage(member: Member, path: string): Promise<{ status: number; body: string }> {
   const response = await fetch(`${member.clientUrl}${path}`);
   return { status: response.status, body: await response.text() };
 }
 
-async function metricsOf(member: Member): Promise<(name: string, labels?: Record<string, string>) => number> {
-  const metrics: ReadonlyMap<string, Metric> = parsePrometheus((await page(member, '/metrics')).body);
+async function scrapeMetrics(member: Member): Promise<(name: string, labels?: Record<string, string>) => number> {
+  const metrics: ReadonlyMap<string, Metric> = parsePrometheus((await fetchPage(member, '/metrics')).body);
   return (name, labels = {}) => {
     const samples = [...metrics.values()].flatMap((metric) => metric.samples).filter((sample) => sample.name === name);
-    const fits = samples.filter((sample) =>
+    const matching = samples.filter((sample) =>
       Object.entries(labels).every(([key, value]) => sample.labels[key] === value),
     );
-    return fits.reduce((sum, { value }) => sum + value, 0);
+    return matching.reduce((sum, { value }) => sum + value, 0);
   };
 }
 
 /** Real files. `before` runs before each write or sync of the registers' files. */
-function filesWith(before: () => Promise<void>): FileSystem {
+function hookedFileSystem(before: () => Promise<void>): FileSystem {
   return {
     ...realFileSystem,
     open: async (path, mode) => {
@@ -58,31 +58,31 @@ function filesWith(before: () => Promise<void>): FileSystem {
   };
 }
 
-async function expectStoreAlone(member: Member): Promise<void> {
+async function expectOnlyStoreWorks(member: Member): Promise<void> {
   await member.put('k', 'v');
   expect(text((await member.get('k'))?.value ?? new Uint8Array(0))).toBe('v');
   await expect(member.registers.read('k')).rejects.toMatchObject({ code: 'Failed', outcome: 'notApplied' });
   expect(member.registers.status()).toMatchObject({ state: 'failed', failure: expect.any(String) });
-  expect(await page(member, '/readyz')).toMatchObject({
+  expect(await fetchPage(member, '/readyz')).toMatchObject({
     status: 200,
     body: expect.stringMatching(/^ok, but its registers have failed: /),
   });
-  expect((await page(member, '/health')).body).toContain('its registers have failed');
-  expect((await page(member, '/polder/registers/status')).body).toContain('"state":"failed"');
-  expect((await metricsOf(member))('polder_registers_failed')).toBe(1);
+  expect((await fetchPage(member, '/health')).body).toContain('its registers have failed');
+  expect((await fetchPage(member, '/polder/registers/status')).body).toContain('"state":"failed"');
+  expect((await scrapeMetrics(member))('polder_registers_failed')).toBe(1);
 }
 
-describe('a failure of the registers leaves the store beside them alone', () => {
+describe('a failure of the registers does not affect the replicated store', () => {
   it('when their log cannot be opened', async () => {
     await mkdir(join(directory, 'm1'));
     await writeFile(join(directory, 'm1', 'registers'), 'not a directory');
     const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1');
-    await expectStoreAlone(member);
+    await expectOnlyStoreWorks(member);
   });
 
   it('when their disk fails; requests in flight then have an unknown outcome', async () => {
     let isGone = false;
-    const fileSystem = filesWith(async () => {
+    const fileSystem = hookedFileSystem(async () => {
       if (isGone) throw Object.assign(new Error('the disk is gone'), { code: 'EIO' });
     });
     const member = await startRegistersMember(directory, await loopbackMembers(1), 'm1', {}, { fileSystem });
@@ -90,22 +90,22 @@ describe('a failure of the registers leaves the store beside them alone', () => 
     isGone = true;
     const written = member.registers.write('k', 'lost');
     await expect(written).rejects.toMatchObject({ code: 'Failed', outcome: 'unknown' });
-    await expectStoreAlone(member);
+    await expectOnlyStoreWorks(member);
   });
 });
 
 it('a member that stops returns the tags of writes in flight', async () => {
   let release = (): void => {};
-  let room = Promise.resolve();
+  let gate = Promise.resolve();
   const member = await startRegistersMember(
     directory,
     await loopbackMembers(1),
     'm1',
     {},
-    { fileSystem: filesWith(() => room) },
+    { fileSystem: hookedFileSystem(() => gate) },
   );
   await member.registers.write('k', 'kept');
-  room = new Promise((resolve) => {
+  gate = new Promise((resolve) => {
     release = resolve;
   });
   const written = member.registers.write('k', 'held');
@@ -124,8 +124,8 @@ it('registers count towards the quota: when it is used up, writes fail, while re
   await expect(fill()).rejects.toMatchObject({ code: 'NoSpace', outcome: 'notApplied' });
   expect(text((await member.registers.read('k0')).value ?? new Uint8Array(0))).toBe(value);
   const tag = '1.0@1.7.1';
-  const repeated = member.registers.write('k', value, { level: 'strong', tag });
-  await expect(repeated).rejects.toMatchObject({ code: 'NoSpace', outcome: 'unknown', tag });
+  const retried = member.registers.write('k', value, { level: 'strong', tag });
+  await expect(retried).rejects.toMatchObject({ code: 'NoSpace', outcome: 'unknown', tag });
   await member.registers.delete('k0');
   expect((await member.registers.read('k0')).value).toBeNull();
   await expect(member.put('k', 'v')).rejects.toMatchObject({ code: 'NoSpace' });
@@ -144,14 +144,14 @@ it('metrics count requests by level, operation and outcome, and show missing mem
     ({ code }) => code === 'NoMajority',
   );
 
-  const at = await metricsOf(one);
-  const ended = (labels: Record<string, string>): number => at('polder_registers_requests_total', labels);
-  expect(ended({ level: 'causal', operation: 'write', outcome: 'ok' })).toBe(3);
-  expect(ended({ level: 'strong', operation: 'write', outcome: 'ok' })).toBe(1);
-  expect(ended({ level: 'strong', operation: 'write', outcome: 'notApplied' })).toBeGreaterThanOrEqual(1);
-  expect(ended({ level: 'strong', operation: 'read', outcome: 'degraded' })).toBe(1);
-  expect(at('polder_registers_request_seconds_count', { level: 'causal' })).toBe(3);
-  expect(at('polder_registers_log_bytes')).toBeGreaterThan(0);
-  expect(at('polder_registers_records')).toBe(1);
-  expect(at('polder_registers_failed')).toBe(0);
+  const metricValue = await scrapeMetrics(one);
+  const requestCount = (labels: Record<string, string>): number => metricValue('polder_registers_requests_total', labels);
+  expect(requestCount({ level: 'causal', operation: 'write', outcome: 'ok' })).toBe(3);
+  expect(requestCount({ level: 'strong', operation: 'write', outcome: 'ok' })).toBe(1);
+  expect(requestCount({ level: 'strong', operation: 'write', outcome: 'notApplied' })).toBeGreaterThanOrEqual(1);
+  expect(requestCount({ level: 'strong', operation: 'read', outcome: 'degraded' })).toBe(1);
+  expect(metricValue('polder_registers_request_seconds_count', { level: 'causal' })).toBe(3);
+  expect(metricValue('polder_registers_log_bytes')).toBeGreaterThan(0);
+  expect(metricValue('polder_registers_records')).toBe(1);
+  expect(metricValue('polder_registers_failed')).toBe(0);
 });

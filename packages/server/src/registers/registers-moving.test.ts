@@ -1,4 +1,4 @@
-/** Registers of real members that join, leave and replace each other, with sockets and files. */
+/** Tests the registers while real members join, leave and replace each other, with sockets and files. */
 
 import { text, utf8 } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
@@ -12,7 +12,7 @@ import { LocalNetwork } from '../host/local-network.ts';
 import { startRegistersCluster, startRegistersMember } from '../testing/registers.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
-const PATIENCE = { timeoutMs: 60_000 };
+const LONG_TIMEOUT = { timeoutMs: 60_000 };
 
 let directory: string;
 
@@ -23,23 +23,23 @@ beforeEach(() => {
 afterEach(closeMembers);
 
 /** Starts a process that waits to be added. */
-async function joining(id: number): Promise<{ member: Member; peerPort: number; again: () => Promise<Member> }> {
+async function startJoiner(id: number): Promise<{ member: Member; peerPort: number; again: () => Promise<Member> }> {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const self = { name: `m${id}`, id, peerHost: '127.0.0.1', peerPort, clientHost: '127.0.0.1', clientPort };
   const again = (): Promise<Member> => startRegistersMember(directory, [self], self.name, { join: true });
   return { member: await again(), peerPort, again };
 }
 
-async function strongly(member: Member, key: string): Promise<string | null> {
-  const late = ['NoMajority', 'NotJoined', 'NotServed', 'Starting', 'TimedOut'];
+async function readStrong(member: Member, key: string): Promise<string | null> {
+  const retryableCodes = ['NoMajority', 'NotJoined', 'NotServed', 'Starting', 'TimedOut'];
   const { value } = await retryOn(
     () => member.registers.read(key, { level: 'strong', timeoutMs: 10_000 }),
-    ({ code }) => late.includes(String(code)),
+    ({ code }) => retryableCodes.includes(String(code)),
   );
   return value === null ? null : text(value);
 }
 
-async function hasMoved(member: Member, names: readonly string[]): Promise<void> {
+async function waitForRegisterMembers(member: Member, names: readonly string[]): Promise<void> {
   const others = names.filter((name) => name !== member.name).join();
   await waitFor(`the registers of ${member.name} to move`, () => {
     try {
@@ -55,23 +55,23 @@ it('registers follow the members of the cluster, and keep what was written at ev
   const [one, two, three] = await startRegistersCluster('tcp');
   for (const level of LEVELS) await one.registers.write(level, `by ${level}`, { level });
 
-  const four = await joining(4);
+  const four = await startJoiner(4);
   await expect(four.member.registers.read('strong')).rejects.toMatchObject({ code: 'NotServed' });
-  await three.membership.add({ peerHost: '127.0.0.1', peerPort: four.peerPort }, PATIENCE);
-  await three.membership.promote('m4', PATIENCE);
-  await three.membership.remove('m1', PATIENCE);
+  await three.membership.add({ peerHost: '127.0.0.1', peerPort: four.peerPort }, LONG_TIMEOUT);
+  await three.membership.promote('m4', LONG_TIMEOUT);
+  await three.membership.remove('m1', LONG_TIMEOUT);
   await one.stopped;
 
-  const five = await joining(5);
-  await three.membership.add({ peerHost: '127.0.0.1', peerPort: five.peerPort }, PATIENCE);
-  await three.membership.replace('m2', 'm5', PATIENCE);
+  const five = await startJoiner(5);
+  await three.membership.add({ peerHost: '127.0.0.1', peerPort: five.peerPort }, LONG_TIMEOUT);
+  await three.membership.replace('m2', 'm5', LONG_TIMEOUT);
   await two.stopped;
 
   const present = [three, four.member, five.member];
   for (const member of present) {
-    await hasMoved(member, ['m3', 'm4', 'm5']);
+    await waitForRegisterMembers(member, ['m3', 'm4', 'm5']);
     for (const key of LEVELS) {
-      expect(await strongly(member, key)).toBe(`by ${key}`);
+      expect(await readStrong(member, key)).toBe(`by ${key}`);
       for (const level of LEVELS.slice(0, 3)) {
         const { value } = await member.registers.read(key, { level });
         expect(value === null ? null : text(value), `${key} at ${level}`).toBe(`by ${key}`);
@@ -83,11 +83,11 @@ it('registers follow the members of the cluster, and keep what was written at ev
   await four.member.close({ handOver: false });
   await five.member.registers.write('strong', 'newer', { level: 'strong' });
   const again = await four.again();
-  await hasMoved(again, ['m3', 'm4', 'm5']);
-  expect(await strongly(again, 'strong')).toBe('newer');
+  await waitForRegisterMembers(again, ['m3', 'm4', 'm5']);
+  expect(await readStrong(again, 'strong')).toBe('newer');
 }, 240_000);
 
-it('a new member does not say that a key does not exist before it has fetched the others’ registers', async () => {
+it('a new member does not report keys as missing before it has fetched the registers', async () => {
   const network = new LocalNetwork();
   const join = network.join.bind(network);
   let mayFetch = false;
@@ -98,7 +98,7 @@ it('a new member does not say that a key does not exist before it has fetched th
   await using one = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1 }], network });
   await one.registers.write('key', 'value', { level: 'strong' });
   await using two = await startMember({ name: 'm2', members: [{ name: 'm2', id: 2 }], network, join: true });
-  await one.membership.add({ name: 'm2' }, PATIENCE);
+  await one.membership.add({ name: 'm2' }, LONG_TIMEOUT);
   await expect.poll(() => isJoining(two)).toBe(true);
   const read = () => two.registers.read('key').catch(({ code }: { code: string }) => code);
   expect(await read()).toBe('NotServed');

@@ -21,30 +21,30 @@ import { formatTag } from './tag.ts';
 
 const POLL_MS = 20;
 /** Maximum number of requests that wait for a new member's registers. Further ones fail immediately. */
-const HELD_MAX = 1_024;
+const MAX_HELD_REQUESTS = 1_024;
 
-type Answer = Exclude<RegisterOutcome, { type: 'NotApplied' | 'Unknown' }>;
+type SuccessOutcome = Exclude<RegisterOutcome, { type: 'NotApplied' | 'Unknown' }>;
 
-interface Waiting {
+interface PendingRequest {
   readonly request: RegisterRequest;
-  readonly resolve: (answer: Answer) => void;
+  readonly resolve: (result: SuccessOutcome) => void;
   readonly reject: (error: RegisterError) => void;
 }
 
 export type RegistersHostingMember = MemberHost & FollowedCluster;
 
 export interface ServiceOptions extends Omit<EngineOptions, 'network' | 'onAnswer' | 'onFailure' | 'first'> {
-  /** The founding members, if this is one of them, or null if it joined the cluster later. */
+  /** The initial members, if this member is one of them, or null if it joined the cluster later. */
   readonly first: readonly number[] | null;
   /** Returns whether the member has no space left. */
   readonly isFull: () => boolean;
 }
 
 /**
- * Returns the founding members, which identify the registers, if this is one of them. The operator's list may omit
- * some, and may name members that joined later.
+ * Returns the initial members, which identify the registers, or null if this member is not one of them. The operator's
+ * list may omit some, and may name members that joined later.
  */
-export function firstMembers(member: RegistersHostingMember): readonly number[] | null {
+export function findInitialMembers(member: RegistersHostingMember): readonly number[] | null {
   const { options } = member;
   const { configuration } = member.status();
   const isFirst = (id: number): boolean =>
@@ -58,9 +58,9 @@ export class RegistersService {
   readonly metrics = new RegisterMetrics();
   readonly #memberHost: RegistersHostingMember;
   readonly #options: Omit<ServiceOptions, 'first'>;
-  readonly #following: MembershipFollower;
+  readonly #follower: MembershipFollower;
   readonly #network: Network;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingRequest>();
   #lastId = 0;
   #held = 0;
   #stopped = false;
@@ -74,7 +74,7 @@ export class RegistersService {
     this.#memberHost = memberHost;
     this.#options = options;
     this.#network = memberHost.openChannel(CHANNELS.registers, (...received) => this.#engine?.receive(...received));
-    this.#following = new MembershipFollower(memberHost, memberHost.options.self.id, {
+    this.#follower = new MembershipFollower(memberHost, memberHost.options.self.id, {
       status: () => this.status(),
       move: (membership) => this.#engine?.move(membership),
       open: (first) => void this.#open(first),
@@ -94,7 +94,7 @@ export class RegistersService {
       await (await service.#opening)?.stop();
     });
     if (first !== null) void service.#open(memberHost.machine.registers?.first ?? first);
-    service.#following.check();
+    service.#follower.check();
     await service.#opening;
     return service;
   }
@@ -133,23 +133,23 @@ export class RegistersService {
     return this.#opening !== null;
   }
 
-  /** Returns why the cluster's members should not change to these yet, or null. */
+  /** Returns why the cluster must not shrink to these members yet, or null. */
   whyRemovalMustWait(members: readonly number[]): string | null {
-    return this.#following.whyRemovalMustWait(members);
+    return this.#follower.whyRemovalMustWait(members);
   }
 
   /** Throws `RegisterError`. The engine enforces the time limit. A signal cancels what can still be cancelled. */
-  async ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
-    const measured = this.metrics.begin(request);
+  async ask(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
+    const meter = this.metrics.begin(request);
     try {
-      const answer = await this.#submit(
+      const result = await this.#submit(
         this.#isPreparing(request) ? await this.#hold(request, signal) : request,
         signal,
       );
-      measured.answered(answer.level);
-      return answer;
+      meter.answered(result.level);
+      return result;
     } catch (error) {
-      if (error instanceof RegisterError) measured.failed(error.outcome);
+      if (error instanceof RegisterError) meter.failed(error.outcome);
       throw error;
     }
   }
@@ -162,29 +162,29 @@ export class RegistersService {
 
   /** Holds a request until it can be served, or times out. Returns it with the remaining timeout. */
   async #hold(request: RegisterRequest, signal: AbortSignal | undefined): Promise<RegisterRequest> {
-    if (this.#held >= HELD_MAX) return request;
+    if (this.#held >= MAX_HELD_REQUESTS) return request;
     const deadlineMs = performance.now() + request.timeoutUs / 1_000;
-    const leftMs = (): number => deadlineMs - performance.now();
+    const remainingMs = (): number => deadlineMs - performance.now();
     this.#held++;
-    while (this.#isPreparing(request) && signal?.aborted !== true && leftMs() > 0)
-      await sleep(Math.min(POLL_MS, leftMs()));
+    while (this.#isPreparing(request) && signal?.aborted !== true && remainingMs() > 0)
+      await sleep(Math.min(POLL_MS, remainingMs()));
     this.#held--;
-    return { ...request, timeoutUs: Math.max(1, Math.floor(leftMs() * 1_000)) };
+    return { ...request, timeoutUs: Math.max(1, Math.floor(remainingMs() * 1_000)) };
   }
 
-  #submit(request: RegisterRequest, signal: AbortSignal | undefined): Promise<Answer> {
+  #submit(request: RegisterRequest, signal: AbortSignal | undefined): Promise<SuccessOutcome> {
     const engine = this.#engine;
-    const refusal = this.#earlyRejection(request, signal);
-    if (refusal !== null || engine === null)
-      return Promise.reject(refusal ?? this.#rejectionError(request, this.isMember ? 'Starting' : 'NotServed'));
+    const rejection = this.#earlyRejection(request, signal);
+    if (rejection !== null || engine === null)
+      return Promise.reject(rejection ?? this.#rejectionError(request, this.isMember ? 'Starting' : 'NotServed'));
     const id = ++this.#lastId;
     const cancel = (): void => engine.cancel(id);
-    const answered = new Promise<Answer>((resolve, reject) => {
+    const response = new Promise<SuccessOutcome>((resolve, reject) => {
       this.#waiting.set(id, { request, resolve, reject });
     });
     signal?.addEventListener('abort', cancel, { once: true });
     engine.request(id, request);
-    return answered.finally(() => signal?.removeEventListener('abort', cancel));
+    return response.finally(() => signal?.removeEventListener('abort', cancel));
   }
 
   #earlyRejection(request: RegisterRequest, signal: AbortSignal | undefined): RegisterError | null {
@@ -193,8 +193,8 @@ export class RegistersService {
     if (signal?.aborted === true) return this.#rejectionError(request, 'Cancelled');
     if (!isWrite(request) && this.#lacksData) return this.#rejectionError(request, 'NotServed');
     // Deletions are always accepted, because they free space later.
-    const needsRoom = isWrite(request) && request.value !== null;
-    return needsRoom && this.#options.isFull() ? this.#rejectionError(request, 'NoSpace') : null;
+    const needsSpace = isWrite(request) && request.value !== null;
+    return needsSpace && this.#options.isFull() ? this.#rejectionError(request, 'NoSpace') : null;
   }
 
   /**
@@ -226,15 +226,15 @@ export class RegistersService {
   }
 
   /**
-   * Creates the error for a rejected request. Its outcome is unknown if it `mayHave` taken effect, or if it retries an
-   * earlier write, about which the rejection says nothing.
+   * Creates the error for a rejected request. Its outcome is unknown if `mayHaveApplied`, or if it retries an earlier
+   * write, about which the rejection says nothing.
    */
-  #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHave = false): RegisterError {
-    const repeated = repeatedTag(request);
-    const outcome = repeated !== null || (mayHave && isWrite(request)) ? 'unknown' : 'notApplied';
+  #rejectionError(request: RegisterRequest, code: RegisterErrorCode, mayHaveApplied = false): RegisterError {
+    const retriedTag = repeatedTag(request);
+    const outcome = retriedTag !== null || (mayHaveApplied && isWrite(request)) ? 'unknown' : 'notApplied';
     const why = this.#failure?.message ?? 'they were not opened';
     const message = `The registers of this member have failed (${why}). Ask another member.`;
-    const tag = repeated === null ? null : formatTag(repeated);
+    const tag = retriedTag === null ? null : formatTag(retriedTag);
     return new RegisterError(code, outcome, { tag, ...(code === 'Failed' ? { message } : {}) });
   }
 
@@ -261,7 +261,7 @@ export class RegistersService {
 
   #stop(): void {
     this.#stopped = true;
-    this.#following.stop();
+    this.#follower.stop();
     this.#engine?.cancelNow(this.#waiting.keys());
   }
 }

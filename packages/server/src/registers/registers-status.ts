@@ -7,13 +7,13 @@ export interface RegistersStatus {
   /** Why the registers have failed, or null. */
   readonly failure: string | null;
   readonly records: number;
-  /** `away`: no data from the peer for at least three seconds. */
+  /** `away` means that the peer is suspected: it has sent nothing for at least three seconds. */
   readonly peers: readonly { readonly name: string; readonly id: number; readonly away: boolean }[];
   /** Number of writes that this member has from each origin (`member#directory`). */
   readonly vector: Readonly<Record<string, number>>;
   /** Number of writes kept for hinted handoff to members that have not acknowledged them. */
   readonly hintBacklog: number;
-  /** Number of versions that wait for earlier ones. */
+  /** Number of versions that wait for their causal dependencies. */
   readonly uncovered: number;
   readonly underway: number;
   readonly superseded: number;
@@ -26,7 +26,7 @@ export interface RegistersStatus {
   readonly counters: Partial<HostStatus['counters']>;
 }
 
-const NOTHING = {
+const EMPTY_STATISTICS = {
   records: 0,
   vector: {},
   hintBacklog: 0,
@@ -39,14 +39,14 @@ const NOTHING = {
   counters: {},
 };
 
-export function statusOf(
+export function buildRegistersStatus(
   service: RegistersService,
   addressesOf: (id: number) => MemberAddresses | null,
   self: number,
 ): RegistersStatus {
   const { failure, sizeBytes: logBytes } = service;
   const status = service.status();
-  const state = failure !== null ? 'failed' : status === null ? 'opening' : stateOf(status);
+  const state = failure !== null ? 'failed' : status === null ? 'opening' : toState(status);
   const others = status?.membership.members.filter((id) => id !== self) ?? [];
   const peers = others.map((id) => {
     return { name: addressesOf(id)?.name ?? `member ${id}`, id, away: status?.away.includes(id) ?? false };
@@ -56,15 +56,15 @@ export function statusOf(
     failure: failure?.message ?? null,
     peers,
     logBytes,
-    ...(status === null ? NOTHING : figuresOf(status)),
+    ...(status === null ? EMPTY_STATISTICS : toStatistics(status)),
   };
 }
 
-function stateOf({ phase, joined }: HostStatus): RegistersStatus['state'] {
+function toState({ phase, joined }: HostStatus): RegistersStatus['state'] {
   return phase === 'running' ? (joined ? 'ready' : 'joining') : phase;
 }
 
-function figuresOf(status: HostStatus): Omit<RegistersStatus, 'state' | 'failure' | 'peers' | 'logBytes'> {
+function toStatistics(status: HostStatus): Omit<RegistersStatus, 'state' | 'failure' | 'peers' | 'logBytes'> {
   const { records, vector, hintBacklog, uncovered, underway, superseded, collected, stalenessMs } = status;
   return {
     records,

@@ -19,7 +19,7 @@ beforeEach(() => {
 
 afterEach(closeMembers);
 
-async function valueOf(registers: RegistersClient, key: string): Promise<string | null> {
+async function readValue(registers: RegistersClient, key: string): Promise<string | null> {
   const { value } = await registers.read(key);
   return value === null ? null : text(value);
 }
@@ -55,21 +55,21 @@ describe('registers', () => {
     expect(await one.get('at/weak')).toBeNull();
   });
 
-  it('reject strong requests without a majority, serve weaker ones, and agree again when the links are restored', async () => {
+  it('reject strong requests without a majority, serve weaker ones, and converge when the links are restored', async () => {
     const [one, two, three] = await startRegistersCluster('tcp');
     await one.registers.write('x', 'old', { level: 'strong' });
     await setLinks(one, 'block');
 
-    const refused = one.registers.write('x', 's', { level: 'strong', timeoutMs: 300 });
-    await expect(refused).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
+    const rejected = one.registers.write('x', 's', { level: 'strong', timeoutMs: 300 });
+    await expect(rejected).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
     const read = one.registers.read('x', { level: 'strong', timeoutMs: 300 });
     await expect(read).rejects.toMatchObject({ code: 'NoMajority', outcome: 'notApplied' });
-    const accept = { level: 'strong', degradeTo: 'eventual', timeoutMs: 300 } as const;
-    const less = await retryOn(
-      () => one.registers.write('y', 'less', accept),
+    const degradable = { level: 'strong', degradeTo: 'eventual', timeoutMs: 300 } as const;
+    const degraded = await retryOn(
+      () => one.registers.write('y', 'less', degradable),
       ({ code }) => code === 'NoMajority',
     );
-    expect(less).toMatchObject({ level: 'eventual', reached: [1] });
+    expect(degraded).toMatchObject({ level: 'eventual', reached: [1] });
     for (const level of ['weak', 'eventual', 'causal'] as const) await one.registers.write(level, 'here', { level });
     expect((await two.registers.write('z', 'there', { level: 'strong' })).level).toBe('strong');
 
@@ -81,7 +81,7 @@ describe('registers', () => {
         ['eventual', 'here'],
         ['causal', 'here'],
       ] as const) {
-        await waitFor(`${key} to replicate`, async () => (await valueOf(registers, key)) === value);
+        await waitFor(`${key} to replicate`, async () => (await readValue(registers, key)) === value);
       }
     }
     await waitFor('the hints to be delivered', () =>
@@ -90,53 +90,53 @@ describe('registers', () => {
     expect(two.registers.status().vector).toEqual(one.registers.status().vector);
   });
 
-  it('keep acknowledged writes over a restart, independently of the replicated store', async () => {
+  it('keep acknowledged writes across a restart, independently of the replicated store', async () => {
     const addresses = await loopbackMembers(3);
     const first = await startRegistersMember(directory, addresses, 'm1');
     await first.registers.write('kept', 'here');
     await first.close();
     const again = await startRegistersMember(directory, addresses, 'm1');
-    expect(await valueOf(again.registers, 'kept')).toBe('here');
+    expect(await readValue(again.registers, 'kept')).toBe('here');
     await again.close();
     await expect(again.registers.read('kept')).rejects.toMatchObject({ code: 'Stopped', outcome: 'notApplied' });
   });
 
-  it('speak JSON, and report keys of the replicated store', async () => {
+  it('are served as JSON, and hint at keys of the replicated store', async () => {
     const [one] = await startRegistersCluster('tcp', {
       registers: { buckets: [{ prefix: 'carts/', admits: 'siblings' }] },
     });
-    const ask = async (path: string, body: object) => {
+    const post = async (path: string, body: object) => {
       const headers = { 'content-type': 'application/json' };
-      const answer = await fetch(`${one.clientUrl}/polder/registers/${path}`, {
+      const response = await fetch(`${one.clientUrl}/polder/registers/${path}`, {
         method: 'POST',
         headers,
         body: JSON.stringify(body),
       });
-      return { status: answer.status, body: await answer.json() };
+      return { status: response.status, body: await response.json() };
     };
-    const written = await ask('write', { key: 'k', value: 'v', level: 'causal', token: '' });
+    const written = await post('write', { key: 'k', value: 'v', level: 'causal', token: '' });
     expect(written).toMatchObject({ status: 200, body: { key: 'k', level: 'causal', reached: [1] } });
-    const read = await ask('read', { key: 'k', level: 'strong', token: (written.body as { token: string }).token });
+    const read = await post('read', { key: 'k', level: 'strong', token: (written.body as { token: string }).token });
     expect(read).toMatchObject({ status: 200, body: { value: 'v', level: 'strong' } });
-    expect(await ask('write', { key: 'k/b', valueBase64: '/w==' })).toMatchObject({ status: 200 });
-    const range = await ask('range', { prefix: 'k' });
+    expect(await post('write', { key: 'k/b', valueBase64: '/w==' })).toMatchObject({ status: 200 });
+    const range = await post('range', { prefix: 'k' });
     expect(range.body).toMatchObject({
       entries: [
         { key: 'k', value: 'v' },
         { key: 'k/b', valueBase64: '/w==' },
       ],
     });
-    expect(await ask('delete', { key: 'k' })).toMatchObject({ status: 200 });
+    expect(await post('delete', { key: 'k' })).toMatchObject({ status: 200 });
 
     await one.put('elsewhere', 'v');
-    expect((await ask('read', { key: 'elsewhere' })).body).toMatchObject({ value: null, tag: null, isInStore: true });
-    expect((await ask('read', { key: 'nowhere' })).body).not.toHaveProperty('isInStore');
+    expect((await post('read', { key: 'elsewhere' })).body).toMatchObject({ value: null, tag: null, isInStore: true });
+    expect((await post('read', { key: 'nowhere' })).body).not.toHaveProperty('isInStore');
 
-    for (const value of ['milk', 'bread']) await ask('write', { key: 'carts/a', value, context: '' });
-    const cart = (await ask('siblings', { key: 'carts/a' })).body as { siblings: object[]; context: string };
+    for (const value of ['milk', 'bread']) await post('write', { key: 'carts/a', value, context: '' });
+    const cart = (await post('siblings', { key: 'carts/a' })).body as { siblings: object[]; context: string };
     expect(cart.siblings).toMatchObject([{ value: 'bread' }, { value: 'milk' }]);
-    expect(await ask('delete', { key: 'carts/a', context: cart.context })).toMatchObject({ status: 200 });
-    expect((await ask('siblings', { key: 'carts/a' })).body).toMatchObject({ siblings: [] });
+    expect(await post('delete', { key: 'carts/a', context: cart.context })).toMatchObject({ status: 200 });
+    expect((await post('siblings', { key: 'carts/a' })).body).toMatchObject({ siblings: [] });
 
     for (const bad of [
       {},
@@ -145,11 +145,11 @@ describe('registers', () => {
       { key: 'k', token: 'AAAA' },
       { key: 'k', degradeTo: 'weak' },
     ]) {
-      expect(await ask('read', bad)).toMatchObject({ status: 400, body: { error: { outcome: 'notApplied' } } });
+      expect(await post('read', bad)).toMatchObject({ status: 400, body: { error: { outcome: 'notApplied' } } });
     }
     await setLinks(one, 'block');
-    const refused = await ask('write', { key: 'k', value: 'w', level: 'strong', timeoutMs: 200 });
-    expect(refused).toMatchObject({ status: 503, body: { error: { code: 'NoMajority', outcome: 'notApplied' } } });
+    const rejected = await post('write', { key: 'k', value: 'w', level: 'strong', timeoutMs: 200 });
+    expect(rejected).toMatchObject({ status: 503, body: { error: { code: 'NoMajority', outcome: 'notApplied' } } });
     const status = await (await fetch(`${one.clientUrl}/polder/registers/status`)).json();
     expect(status).toMatchObject({ state: 'ready', records: expect.any(Number), vector: expect.any(Object) });
   });
@@ -161,8 +161,8 @@ describe('registers', () => {
     const weaker = one.registers.write('locks/a', 'yours', { level: 'eventual' });
     await expect(weaker).rejects.toMatchObject({ code: 'LevelRefused', outcome: 'notApplied' });
     await one.registers.write('elsewhere', 'v');
-    const wrongs = [{ buckets: [{ prefix: 'x', admits: 'weak' }] }, { bucket: [] }, { initial: { k: 1 } }, 'strong'];
-    for (const wrong of wrongs) {
+    const invalidSettings = [{ buckets: [{ prefix: 'x', admits: 'weak' }] }, { bucket: [] }, { initial: { k: 1 } }, 'strong'];
+    for (const wrong of invalidSettings) {
       const started = startMember({ registers: wrong as object });
       await expect(started).rejects.toMatchObject({ code: 'InvalidRegisters' });
     }
@@ -171,7 +171,7 @@ describe('registers', () => {
   it('start with initial values, and keep siblings in buckets with that rule', async () => {
     const registers = { buckets: [{ prefix: 'carts/', admits: 'siblings' }], initial: { motd: 'hello' } } as const;
     const [one, two] = await startRegistersCluster('memory', { registers });
-    expect(await valueOf(two.registers, 'motd')).toBe('hello');
+    expect(await readValue(two.registers, 'motd')).toBe('hello');
     await one.registers.writeSibling('carts/a', 'milk');
     await one.registers.writeSibling('carts/a', 'bread', { level: 'causal' });
     const { siblings, context } = await one.registers.siblings('carts/a');
@@ -198,14 +198,14 @@ describe('registers', () => {
     await expect(malformed).rejects.toMatchObject({ code: 'InvalidRequest', outcome: 'notApplied' });
   });
 
-  it('leave the outcome unknown if a repeated write is rejected', async () => {
+  it('leave the outcome unknown if a retried write is rejected', async () => {
     const [one] = await startRegistersCluster('memory');
     const tag = '1.0@2.7.1';
-    const repeat = (signal?: AbortSignal) =>
+    const retry = (signal?: AbortSignal) =>
       one.registers.write('k', 'v', { level: 'strong', tag, ...(signal === undefined ? {} : { signal }) });
-    await expect(repeat(AbortSignal.abort())).rejects.toMatchObject({ code: 'Cancelled', outcome: 'unknown', tag });
+    await expect(retry(AbortSignal.abort())).rejects.toMatchObject({ code: 'Cancelled', outcome: 'unknown', tag });
     await one.close();
-    await expect(repeat()).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag });
+    await expect(retry()).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown', tag });
     const joined = new RegistersClient(null, () => null, 4).write('k', 'v', { level: 'strong', tag });
     await expect(joined).rejects.toMatchObject({ code: 'NotServed', outcome: 'unknown', tag });
   });
@@ -227,6 +227,6 @@ export async function misuse({ registers }: Member): Promise<void> {
   await registers.siblings('k', { level: 'strong' });
   // @ts-expect-error: a sibling is durable
   await registers.writeSibling('k', 'v', { level: 'weak' });
-  const fits: RegisterWriteOptions = { level: 'strong', tag: '1.0@1.1.1' };
-  await registers.write('k', 'v', fits);
+  const valid: RegisterWriteOptions = { level: 'strong', tag: '1.0@1.1.1' };
+  await registers.write('k', 'v', valid);
 }

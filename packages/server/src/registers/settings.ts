@@ -17,7 +17,7 @@ export interface RegistersSettings {
 
 const ADMITS: readonly Bucket['admits'][] = ['any', 'strong', 'siblings'];
 
-/** Checks settings from files and from programs without types. Throws `InvalidRegisters`. */
+/** Validates settings from files and untyped callers. Throws `InvalidRegisters`. */
 export function checkRegistersSettings(settings: RegistersSettings): void {
   if (!isObject(settings)) throw invalid('registers must be an object, such as { "buckets": [] }');
   const { buckets = [], initial = {}, ...unknown } = settings;
@@ -36,7 +36,7 @@ function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void 
     throw invalid('initial must be an object of strings, such as { "motd": "hello" }');
   }
   const entries = Object.entries(initial);
-  const size = entries.reduce((sum, [key, value]) => sum + utf8(key).length + bytesOf(value).length, 0);
+  const size = entries.reduce((sum, [key, value]) => sum + utf8(key).length + toBytes(value).length, 0);
   if (entries.length > MAX_INITIAL_KEYS || size > MAX_INITIAL_BYTES) {
     throw invalid(
       `initial may have at most ${MAX_INITIAL_KEYS} keys and ${MAX_INITIAL_BYTES} bytes. Write the rest after the start.`,
@@ -45,10 +45,10 @@ function checkInitial(initial: NonNullable<RegistersSettings['initial']>): void 
 }
 
 export function initialData(initial: NonNullable<RegistersSettings['initial']>): InitialData {
-  return new Map(Object.entries(initial).map(([key, value]) => [key, bytesOf(value)]));
+  return new Map(Object.entries(initial).map(([key, value]) => [key, toBytes(value)]));
 }
 
-function bytesOf(value: string | Uint8Array): Uint8Array {
+function toBytes(value: string | Uint8Array): Uint8Array {
   return typeof value === 'string' ? utf8(value) : new Uint8Array(value);
 }
 

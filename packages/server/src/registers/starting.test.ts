@@ -26,7 +26,7 @@ describe('a member of a new cluster', () => {
     'holds strong requests until the others start (%s)',
     async (consensus) => {
       const { registers } = await start('a', { consensus });
-      const answers = Promise.all([
+      const responses = Promise.all([
         registers.write('written', 'v', STRONG),
         registers.write('not degraded', 'v', { ...STRONG, degradeTo: 'eventual' }),
         registers.delete('deleted', STRONG),
@@ -35,7 +35,7 @@ describe('a member of a new cluster', () => {
       ]);
       await expect(registers.read('k', BRIEF)).rejects.toMatchObject({ code: 'NotJoined', outcome: 'notApplied' });
       await Promise.all([start('b', { consensus }), start('c', { consensus })]);
-      expect((await answers).map(({ level }) => level)).toEqual(Array.from({ length: 5 }, () => 'strong'));
+      expect((await responses).map(({ level }) => level)).toEqual(Array.from({ length: 5 }, () => 'strong'));
     },
   );
 

@@ -2,7 +2,7 @@
 import type { Tag } from '@polder/core/registers';
 import { invalidRequest } from './error.ts';
 
-const FORM = /^(\d{1,16})\.(\d{1,16})@(\d{1,16})\.(\d{1,16})\.(\d{1,16})$/;
+const TAG_PATTERN = /^(\d{1,16})\.(\d{1,16})@(\d{1,16})\.(\d{1,16})\.(\d{1,16})$/;
 
 export function formatTag({ time, member, incarnation, boot }: Tag): string {
   return `${time.physicalMs}.${time.logical}@${member}.${incarnation}.${boot}`;
@@ -10,7 +10,7 @@ export function formatTag({ time, member, incarnation, boot }: Tag): string {
 
 /** Throws `InvalidRequest`. */
 export function parseTag(given: string): Tag {
-  const numbers = FORM.exec(given)?.slice(1).map(Number) ?? [];
+  const numbers = TAG_PATTERN.exec(given)?.slice(1).map(Number) ?? [];
   const [physicalMs, logical, member, incarnation, boot] = numbers;
   if (
     physicalMs === undefined ||

@@ -24,7 +24,7 @@ async function get(member: Member, path: string): Promise<{ status: number; body
   return { status: response.status, body: await response.text() };
 }
 
-function valueAt(member: Member, key: string): Promise<string> {
+function readValue(member: Member, key: string): Promise<string> {
   const read = () =>
     member.get(key).then(
       (found) => (found === null ? 'missing' : text(found.value)),
@@ -54,8 +54,8 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       { directory, transport: 'tcp' },
     );
     for (let i = 0; i < 30; i++) await cluster.leader.put(`key/${i}`, `${i}`);
-    // A snapshot on its way to a slow follower would take the place of the one that a test expects.
-    for (const member of cluster.members) await valueAt(member, 'key/29');
+    // Wait for all followers: a snapshot in flight to a slow one would be mistaken for the one that a test expects.
+    for (const member of cluster.members) await readValue(member, 'key/29');
     for (const member of cluster.members) {
       await waitFor('the end of transfers', async () =>
         (await get(member, '/metrics')).body.includes('polder_snapshots_sending 0'),
@@ -64,7 +64,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     return { ...cluster, starts, directory };
   }
 
-  it('is replaced at a leader that runs, whose watches and leases continue', async () => {
+  it('is replaced at a running leader, whose watches and leases continue', async () => {
     const { leader, followers, starts, directory } = await start();
     const lease = await leader.grantLease({ ttlSeconds: 60 });
     const watch = leader.watch({ prefix: 'watched/' });
@@ -73,7 +73,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       starts.get(leader.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
       await expect(leader.get('key/1', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
       await followers[0].put(`watched/${round}`, '');
-      expect(await valueAt(leader, 'key/29')).toBe('29');
+      expect(await readValue(leader, 'key/29')).toBe('29');
       expect((await next).value).toMatchObject({ type: 'put', kv: { key: utf8(`watched/${round}`) } });
       expect(await leader.keepAlive(lease)).toBe(60);
       expect((await get(leader, '/metrics')).body).toContain(`polder_store_repairs_total ${round}`);
@@ -81,7 +81,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     expect(readdirSync(join(directory, leader.name))).toContain('damaged-store');
   });
 
-  it('is not sent on by a leader that finds the damage while it writes a snapshot', async () => {
+  it('is not propagated by a leader that finds the damage while it sends a snapshot', async () => {
     const { members, followers, starts } = await start();
     const damage = new PolderError('CorruptStore', 'A checksum has failed.');
     const read = (): never => {
@@ -97,10 +97,10 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
       const pages = await Promise.all(members.map((member) => get(member, '/metrics')));
       return pages.filter(({ body }) => body.includes('polder_store_repairs_total 1')).length === 2;
     });
-    for (const member of members) expect(await valueAt(member, 'key/29')).toBe('29');
+    for (const member of members) expect(await readValue(member, 'key/29')).toBe('29');
   });
 
-  it('lets no stranger in, and tokens stay valid', async () => {
+  it('does not disable authentication, and tokens stay valid', async () => {
     const {
       followers: [member],
       starts,
@@ -121,18 +121,18 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     const range = { key: btoa('key/1'), serializable: true };
     starts.get(member.name)?.machine.reportDamage(new PolderError('CorruptStore', 'A checksum has failed.'));
     await waitFor('a read with the token', async () => {
-      const [stranger, root] = await Promise.all([post('kv/range', range), post('kv/range', range, token)]);
-      expect(stranger.ok).toBe(false);
+      const [anonymous, root] = await Promise.all([post('kv/range', range), post('kv/range', range, token)]);
+      expect(anonymous.ok).toBe(false);
       if (root.ok) expect(await root.json()).toMatchObject({ count: '1' });
       return root.ok;
     });
   });
 
-  it('is replaced if its file is missing at a start, and nothing is served before', async () => {
+  it('is replaced if its file is missing at startup, and nothing is served until then', async () => {
     const { leader, followers, starts, directory } = await start();
     const [lost, other] = followers;
     const store = join(directory, lost.name, 'store-0-0');
-    // The log names the store only after a checkpoint.
+    // The log refers to the store only after a checkpoint.
     await waitFor('a checkpoint', () => (starts.get(lost.name)?.machine.durable.index ?? 0) > 20);
     await lost.put('last', '');
     for (const member of [lost, other, leader]) await member.close({ handOver: false });
@@ -143,7 +143,7 @@ describe.each(['raft', 'paxos'] as const)('a damaged store under %s', (consensus
     expect((await get(again, '/livez')).status).toBe(200);
     await expect(again.get('key/1', { local: true })).rejects.toMatchObject({ code: 'NoLeader' });
     await Promise.all([leader, other].map(({ name }) => track(startMember(starts.get(name)?.options, { sizes }))));
-    expect(await valueAt(again, 'key/29')).toBe('29');
+    expect(await readValue(again, 'key/29')).toBe('29');
   });
 });
 
@@ -156,7 +156,7 @@ it.each(['raft', 'paxos'] as const)(
       if (isDeleted) rmSync(join(dataDirectory, 'store-0-0'));
       const member = await track(startMember(options));
       if (start === 0) await member.put('key', 'value');
-      expect(await valueAt(member, 'key')).toBe('value');
+      expect(await readValue(member, 'key')).toBe('value');
       const { body } = await get(member, '/metrics');
       expect(body).toContain(`polder_store_damages_total ${Number(isDeleted)}`);
       expect(body).toContain(`polder_store_repairs_total ${Number(isDeleted)}`);
@@ -196,18 +196,18 @@ it.each(['raft', 'paxos'] as const)(
   },
 );
 
-it('a leader whose store alone hangs hands over', async () => {
+it('a leader hands over if only its store hangs', async () => {
   const hang = { name: '', held: [] as (() => void)[] };
   const { leader, followers } = await startClusterOf(
     (placement) =>
       startMember(placement, {
         sizes,
-        createStorage: (place) => {
-          const deliver: typeof place.deliver = (...outcome) => {
-            if (hang.name === placement.name) hang.held.push(() => place.deliver(...outcome));
-            else place.deliver(...outcome);
+        createStorage: (location) => {
+          const deliver: typeof location.deliver = (...outcome) => {
+            if (hang.name === placement.name) hang.held.push(() => location.deliver(...outcome));
+            else location.deliver(...outcome);
           };
-          return new LmdbStorage({ ...place, deliver });
+          return new LmdbStorage({ ...location, deliver });
         },
       }),
     (member) => member.put('ready', '', { timeoutMs: 60_000 }),

@@ -17,10 +17,10 @@ function compact(steps: number): KvRequest & { readonly type: 'compact' } {
 }
 
 /**
- * Returns the commands that a member proposes before the request itself. `here`: the revision that it knows at first.
- * `newest`: the revision that it knows after asking a majority.
+ * Returns the commands that a member proposes before the request itself. `here` is its local revision, and `newest` its
+ * revision after a read barrier.
  */
-async function before(
+async function stepsProposedBefore(
   request: KvRequest,
   { compacted = 0, here = NEWEST, newest = NEWEST, result = DONE, isClient = false } = {},
 ): Promise<KvRequest[]> {
@@ -46,21 +46,21 @@ async function before(
 
 describe('a compaction', () => {
   it('is split into steps, so that no entry blocks a member for long (K17)', async () => {
-    expect(await before(compact(3.5))).toEqual([compact(1), compact(2), compact(3)]);
-    expect(await before(compact(3.5), { compacted: 2 * COMPACTION_STEP })).toEqual([compact(3)]);
-    expect(await before(compact(1))).toEqual([]);
+    expect(await stepsProposedBefore(compact(3.5))).toEqual([compact(1), compact(2), compact(3)]);
+    expect(await stepsProposedBefore(compact(3.5), { compacted: 2 * COMPACTION_STEP })).toEqual([compact(3)]);
+    expect(await stepsProposedBefore(compact(1))).toEqual([]);
   });
 
-  it('removes nothing for a future revision, and a stale member asks a majority first (K5)', async () => {
-    expect(await before(compact(3), { here: 5, newest: 2 * COMPACTION_STEP })).toEqual([]);
-    expect(await before(compact(3), { here: 5 })).toEqual([compact(1), compact(2)]);
+  it('removes nothing for a future revision, and a stale member runs a read barrier first (K5)', async () => {
+    expect(await stepsProposedBefore(compact(3), { here: 5, newest: 2 * COMPACTION_STEP })).toEqual([]);
+    expect(await stepsProposedBefore(compact(3), { here: 5 })).toEqual([compact(1), compact(2)]);
   });
 
   it('needs the caller’s permission at each step, and stops when it is missing', async () => {
-    const by = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
-    expect(await before(compact(3), { isClient: true })).toEqual([by(compact(1)), by(compact(2))]);
+    const asClient = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
+    expect(await stepsProposedBefore(compact(3), { isClient: true })).toEqual([asClient(compact(1)), asClient(compact(2))]);
     const result: KvResult = { type: 'error', code: 'permissionDenied' };
-    expect(await before(compact(3), { isClient: true, result })).toEqual([by(compact(1))]);
+    expect(await stepsProposedBefore(compact(3), { isClient: true, result })).toEqual([asClient(compact(1))]);
   });
 });
 

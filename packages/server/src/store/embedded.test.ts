@@ -25,13 +25,13 @@ import {
 
 afterEach(closeMembers);
 
-function started(options: MemberOptions): Promise<Member> {
+function startOne(options: MemberOptions): Promise<Member> {
   return startTrackedMember({ timing: FAST_TIMING, ...options });
 }
 
-describe('a member that is alone', () => {
+describe('a single member', () => {
   it('needs no options to keep a store in memory', async () => {
-    const member = await started({});
+    const member = await startOne({});
     expect(await member.put('greeting', 'hello')).toEqual({ revision: 2, previous: null });
     const found = await member.get('greeting');
     expect(found && text(found.value)).toBe('hello');
@@ -49,7 +49,7 @@ describe('a member that is alone', () => {
   });
 
   it('supports etcd’s ranges, deletions, transactions, old revisions and compaction', async () => {
-    const member = await started({});
+    const member = await startOne({});
     for (const key of ['a/1', 'a/2', 'a/3', 'b']) await member.put(key, key);
     const range = await member.range({ prefix: 'a/' }, { limit: 2 });
     expect(range.kvs.map(({ key }) => text(key))).toEqual(['a/1', 'a/2']);
@@ -70,7 +70,7 @@ describe('a member that is alone', () => {
   });
 
   it('returns copies, so changing them affects nothing', async () => {
-    const member = await started({});
+    const member = await startOne({});
     const events = member.watch('key', { previous: true });
     await member.put('key', 'old');
     const [{ previous }, found] = [await member.put('key', 'new', { previous: true }), await member.get('key')];
@@ -86,7 +86,7 @@ describe('a member that is alone', () => {
   });
 
   it('deletes nothing if the upper bound is below all keys', async () => {
-    const member = await started({});
+    const member = await startOne({});
     for (const key of ['a', 'b']) await member.put(key, '');
     for (const to of ['', '\0']) {
       for (const from of ['', 'a']) expect(await member.delete({ from, to })).toMatchObject({ deleted: 0 });
@@ -95,7 +95,7 @@ describe('a member that is alone', () => {
   });
 
   it('rejects a request that members could not read from the log, which would stop all of them', async () => {
-    const member = await started({});
+    const member = await startOne({});
     const requests = [
       { success: [{ type: 'range', key: 'key', sortOrder: 'descending' }] },
       { success: [{ type: 'compact', revision: 1 }] },
@@ -118,7 +118,7 @@ describe('a member that is alone', () => {
   });
 });
 
-describe('members of one process', () => {
+describe('members in one process', () => {
   it('elect a leader, and a write through a follower can be read through another', async () => {
     const { followers } = await startCluster();
     await followers[0].put('key', 'value');
@@ -136,9 +136,9 @@ describe('members of one process', () => {
   it('report the leader, and its changes', () =>
     withElections(1, startCluster, async ({ leader, followers }) => {
       const [one] = followers;
-      const heard = once(leader.events, 'role');
+      const emitted = once(leader.events, 'role');
       expect((await leader.transferLeadership(one.name)).name).toBe(one.name);
-      expect(await heard).toMatchObject([{ role: 'follower' }]);
+      expect(await emitted).toMatchObject([{ role: 'follower' }]);
       expect(one.status().role).toBe('leader');
       await leader.put('key', 'value');
       expect(leader.leader()?.name).toBe(one.name);
@@ -148,16 +148,16 @@ describe('members of one process', () => {
 
   it('report what they have applied, and that they have stopped', async () => {
     const { leader, followers } = await startCluster();
-    const heard = on(followers[0].events, 'applied');
+    const emitted = on(followers[0].events, 'applied');
     const { revision } = await leader.put('key', 'value');
-    for await (const [applied] of heard) if (applied.revision === revision) break;
+    for await (const [applied] of emitted) if (applied.revision === revision) break;
     const stopped = once(leader.events, 'stopped');
     await leader.close();
     expect(await stopped).toEqual([{ error: null }]);
     expect(await leader.stopped).toBeNull();
   });
 
-  it('end a wait by signal or time as unknown, and one that was aborted before as not applied (R23)', async () => {
+  it('report an abort or timeout in flight as unknown, and an earlier abort as not applied (R23)', async () => {
     const { network, leader, followers } = await startCluster();
     for (const { name } of followers) network.cut(name);
     const controller = new AbortController();
@@ -185,7 +185,7 @@ describe('members of one process', () => {
     await outcome;
   });
 
-  it('say that a read without an answer changed nothing', async () => {
+  it('report a timed-out read as not applied', async () => {
     const { network, leader } = await startCluster();
     network.cut(leader.name);
     const read = leader.get('key', { timeoutMs: 5 });
@@ -204,7 +204,7 @@ describe('members of one process', () => {
 });
 
 describe('a session', () => {
-  it('executes an operation once, even if it is repeated at another member, and returns its revision (R21)', async () => {
+  it('executes an operation once, even if it is retried at another member, and returns its revision (R21)', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     await session.put('before', '');
@@ -219,7 +219,7 @@ describe('a session', () => {
     expect(text((await leader.get('orders'))?.value ?? new Uint8Array(0))).toBe('2');
   });
 
-  it('repeats a write whose answer was lost until it has one (R21)', async () => {
+  it('retries a write whose response was lost until it gets one (R21)', async () => {
     const { network, leader, followers } = await startCluster();
     const [one, two] = followers;
     const session = await leader.session();
@@ -246,7 +246,7 @@ describe('a session', () => {
   });
 
   it('can be closed again if that has failed', async () => {
-    const member = await started({});
+    const member = await startOne({});
     const session = await member.session();
     await expect(session.close({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'Aborted' });
     await session.close();
@@ -257,9 +257,9 @@ describe('a session', () => {
     const { leader } = await startCluster();
     const session = await leader.session();
     const key = `${SESSION_PREFIX}${session.token.id.split('@')[0]}`;
-    const [mark] = (await leader.range({ prefix: key })).kvs;
+    const [record] = (await leader.range({ prefix: key })).kvs;
     await leader.delete(key);
-    await leader.put(key, mark?.value ?? '');
+    await leader.put(key, record?.value ?? '');
     await expect(session.put('key', '1')).rejects.toMatchObject({ code: 'SessionEnded' });
     expect(await leader.get('key')).toBeNull();
   });
@@ -277,7 +277,7 @@ describe('a session', () => {
     });
   });
 
-  it('never mistakes another operation for the one without an answer (R21)', async () => {
+  it('never mistakes another operation for the one whose response was lost (R21)', async () => {
     const { leader, followers } = await startCluster();
     const session = await leader.session();
     const { token } = session;
@@ -287,7 +287,7 @@ describe('a session', () => {
     expect(await leader.get('other')).toBeNull();
   });
 
-  it('says that an operation may have happened if it could not be repeated (R23)', async () => {
+  it('reports an unknown outcome if an operation could not be retried (R23)', async () => {
     const { network, leader } = await startCluster();
     const session = await leader.session();
     network.cut(leader.name);

@@ -29,7 +29,7 @@ export function checkRequest(request: KvRequest, limits?: RequestLimits): void {
 }
 
 /** Returns the response, whose type follows from the request. Throws a `KvError` if the store rejected the request. */
-export function responseOf<Type extends KvResponse['type']>(
+export function unwrapResponse<Type extends KvResponse['type']>(
   result: KvResult,
   type: Type,
 ): Extract<KvResponse, { type: Type }> {

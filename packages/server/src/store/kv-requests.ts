@@ -1,4 +1,4 @@
-/** Converts keys, values and ranges as users write them to etcd's requests. */
+/** Converts the keys, values and ranges of the embedded API to etcd's requests. */
 import { utf8 } from '@polder/core';
 import type {
   Compare,
@@ -54,33 +54,33 @@ export interface RangeInput {
 
 const TO_THE_END = new Uint8Array([0]);
 /** An empty range. */
-const NOTHING = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
+const EMPTY_RANGE = { key: new Uint8Array([1]), rangeEnd: new Uint8Array([1]) };
 
 /**
  * Returns a view, not a copy: the caller must encode or copy it before the owner can change the bytes. It is never a
  * Buffer, because a Buffer's `slice` shares memory.
  */
-export function bytesOf(value: Bytes): Uint8Array {
+export function toBytes(value: Bytes): Uint8Array {
   return typeof value === 'string' ? utf8(value) : new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
 }
 
-export function leaseIdOf(lease: LeaseId | LeaseReference): LeaseId {
+export function toLeaseId(lease: LeaseId | LeaseReference): LeaseId {
   return typeof lease === 'bigint' ? lease : lease.id;
 }
 
 /** Returns etcd's key and range end. */
-export function spanOf(span: Span): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
+export function toKeyRange(span: Span): { readonly key: Uint8Array; readonly rangeEnd: Uint8Array } {
   if ('prefix' in span) {
-    const prefix = bytesOf(span.prefix);
+    const prefix = toBytes(span.prefix);
     // Keys are never empty, so an empty prefix means all keys.
-    return { key: prefix.length === 0 ? TO_THE_END : prefix, rangeEnd: afterPrefix(prefix) };
+    return { key: prefix.length === 0 ? TO_THE_END : prefix, rangeEnd: prefixEnd(prefix) };
   }
-  const from = bytesOf(span.from);
+  const from = toBytes(span.from);
   const key = from.length === 0 ? TO_THE_END : from;
   if (span.to === undefined) return { key, rangeEnd: TO_THE_END };
-  const to = bytesOf(span.to);
-  // No key is below such an end. etcd would read these values as "one key" and "no end".
-  return to.length === 0 || (to.length === 1 && to[0] === 0) ? NOTHING : { key, rangeEnd: to };
+  const to = toBytes(span.to);
+  // No key sorts below an empty end or a single zero byte. etcd would read these as "one key" and "no end".
+  return to.length === 0 || (to.length === 1 && to[0] === 0) ? EMPTY_RANGE : { key, rangeEnd: to };
 }
 
 export function rangeRequest(
@@ -103,27 +103,27 @@ export function rangeRequest(
 export function txnRequest({ compare = [], success = [], failure = [] }: TxnInput): TxnRequest {
   return {
     type: 'txn',
-    compare: compare.map((each) => strict<Compare>(each)),
-    success: success.map((operation) => strict<RequestOp>(operation)),
-    failure: failure.map((operation) => strict<RequestOp>(operation)),
+    compare: compare.map((each) => normalize<Compare>(each)),
+    success: success.map((operation) => normalize<RequestOp>(operation)),
+    failure: failure.map((operation) => normalize<RequestOp>(operation)),
   };
 }
 
 /** Names of the fields that hold bytes, in all of etcd's types. */
-const BYTES: ReadonlySet<string> = new Set(['key', 'rangeEnd', 'value']);
+const BYTE_FIELDS: ReadonlySet<string> = new Set(['key', 'rangeEnd', 'value']);
 
-function strict<T extends Compare | KvRequest>(loose: Loose<T>): T {
+function normalize<T extends Compare | KvRequest>(loose: Loose<T>): T {
   const given = Object.entries(loose as object).filter(([, value]) => value !== undefined);
   const fields = given.map(([name, value]: [string, unknown]) => {
-    if (Array.isArray(value)) return [name, value.map((each: Loose<T>) => strict(each))];
-    if (name === 'lease') return [name, leaseIdOf(value as LeaseId | LeaseReference)];
-    return [name, BYTES.has(name) ? bytesOf(value as Bytes) : value];
+    if (Array.isArray(value)) return [name, value.map((each: Loose<T>) => normalize(each))];
+    if (name === 'lease') return [name, toLeaseId(value as LeaseId | LeaseReference)];
+    return [name, BYTE_FIELDS.has(name) ? toBytes(value as Bytes) : value];
   });
   return Object.fromEntries(fields) as T;
 }
 
 /** Returns the lowest key above all keys with this prefix. */
-function afterPrefix(prefix: Uint8Array): Uint8Array {
+function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at--) {
     const byte = prefix[at] as number;
     if (byte === 0xff) continue;

@@ -9,7 +9,7 @@ export class LeaderlessNotifier {
   readonly #onWaiting: (isWaiting: boolean) => void;
   readonly #afterMs: number;
   /** When the leader was lost, or null while there is one. */
-  #aloneSinceMs: number | null = null;
+  #leaderlessSinceMs: number | null = null;
   #isReported = false;
 
   constructor(hasLeader: () => boolean, onWaiting: (isWaiting: boolean) => void, afterMs = ELECTION_MS) {
@@ -26,8 +26,8 @@ export class LeaderlessNotifier {
   /** Checks for a leader, and calls the listener if that has changed. Throws the listener's errors. */
   check(): void {
     const nowMs = performance.now();
-    this.#aloneSinceMs = this.#hasLeader() ? null : (this.#aloneSinceMs ?? nowMs);
-    const isWaiting = this.#aloneSinceMs !== null && (this.#isReported || nowMs >= this.#aloneSinceMs + this.#afterMs);
+    this.#leaderlessSinceMs = this.#hasLeader() ? null : (this.#leaderlessSinceMs ?? nowMs);
+    const isWaiting = this.#leaderlessSinceMs !== null && (this.#isReported || nowMs >= this.#leaderlessSinceMs + this.#afterMs);
     if (isWaiting === this.#isReported) return;
     this.#isReported = isWaiting;
     this.#onWaiting(isWaiting);

@@ -15,7 +15,7 @@ test('a member enforces the limits in its options', async () => {
   await expect(member.put('k', 'x'.repeat(1_001))).rejects.toThrow('request is too large');
 });
 
-test('limits above etcd’s apply once the cluster has agreed on rules that allow them', async () => {
+test('limits above etcd’s apply once the cluster has agreed on a version that allows them', async () => {
   member = await startMember({ maxTxnOps: 500, maxRequestBytes: 2_400_000 });
   const attempt = () =>
     member?.txn({ success: puts(500) }).then(

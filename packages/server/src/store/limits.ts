@@ -1,6 +1,6 @@
 /**
- * Limits for clients' requests. They do not affect how a member executes log entries; the cluster's agreed rules decide
- * that.
+ * Limits for clients' requests. They do not affect how a member executes log entries; the agreed state-machine version
+ * decides that.
  */
 import { DEFAULT_LIMITS, type RequestLimits } from '@polder/core/kv';
 import type { KvMachine } from './member-store.ts';
@@ -15,8 +15,8 @@ export interface LimitOptions {
 export class ClientLimits {
   readonly #rules: () => KvMachine['rules'];
   readonly #limits: RequestLimits;
-  /** Limits while the cluster has members of an earlier version, which execute nothing larger. */
-  readonly #limitsAtFirst: RequestLimits;
+  /** Limits while the cluster may have members of the first release, which execute nothing larger. */
+  readonly #legacyLimits: RequestLimits;
 
   constructor(options: LimitOptions, rules: () => KvMachine['rules']) {
     this.#rules = rules;
@@ -24,13 +24,13 @@ export class ClientLimits {
       txnOps: options.maxTxnOps ?? DEFAULT_LIMITS.txnOps,
       requestBytes: options.maxRequestBytes ?? DEFAULT_LIMITS.requestBytes,
     };
-    this.#limitsAtFirst = {
+    this.#legacyLimits = {
       txnOps: Math.min(this.#limits.txnOps, DEFAULT_LIMITS.txnOps),
       requestBytes: Math.min(this.#limits.requestBytes, DEFAULT_LIMITS.requestBytes),
     };
   }
 
   get current(): RequestLimits {
-    return this.#rules().agreed >= 1 ? this.#limits : this.#limitsAtFirst;
+    return this.#rules().agreed >= 1 ? this.#limits : this.#legacyLimits;
   }
 }

@@ -35,7 +35,7 @@ test('a long range that is aborted between steps has no effect', async () => {
   await expect(reading).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
 });
 
-test('a read-only transaction over many keys takes the branch that its last key decides', async () => {
+test('a read-only transaction compares all of many keys, including the last', async () => {
   const span = { key: utf8('k'), rangeEnd: utf8('l') };
   const compare = [{ ...span, target: 'value', result: 'equal', value: utf8('old') }] as const;
   const read = () => member.read({ type: 'txn', compare, success: [], failure: [] }, {});

@@ -16,11 +16,11 @@ export async function runInSteps<Value>(
   step: () => Value | null,
   { signal, timeoutMs }: CallOptions = {},
 ): Promise<Value> {
-  const endsMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
+  const deadlineMs = timeoutMs === undefined ? Number.POSITIVE_INFINITY : performance.now() + timeoutMs;
   for (;;) {
     await yieldToEventLoop();
     if (signal?.aborted === true) throw asReadError(abortError(signal, true));
-    if (performance.now() > endsMs) throw asReadError(timeoutError());
+    if (performance.now() > deadlineMs) throw asReadError(timeoutError());
     const value = step();
     if (value !== null) return value;
   }

@@ -11,14 +11,14 @@ const host = {
   snapshot: () => 'a snapshot',
 };
 const store = new MemberStore(host as unknown as KvHost, { watches: { isStopped: false } } as StoreParts);
-const partsFor = (need: string): (keyof Store)[] =>
+const methodsRequiring = (need: string): (keyof Store)[] =>
   (Object.keys(PERMISSIONS) as (keyof Store)[]).filter((part) => PERMISSIONS[part] === need);
 
 test('each part of the store that needs root rejects other clients, and serves root and this process', async () => {
   const refusal = (_: unknown, request: OwnRequest): KvErrorCode | null =>
     request === FOR_ROOT ? 'permissionDenied' : null;
   const [ann, root] = [store.for(NOBODY, { refusal }), store.for(NOBODY, { refusal: () => null })];
-  const parts = partsFor('root') as ('snapshot' | 'versions' | 'defragment')[];
+  const parts = methodsRequiring('root') as ('snapshot' | 'versions' | 'defragment')[];
   const { signal } = new AbortController();
   const use = async (client: Store, part: (typeof parts)[number]) => client[part](signal);
   expect(parts.length).toBeGreaterThan(0);

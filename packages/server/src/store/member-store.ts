@@ -81,7 +81,7 @@ interface Client {
   readonly rights: Authorizer;
 }
 
-/** Revisions that one compaction entry removes; most revisions hold one version. */
+/** Number of revisions that one compaction entry removes; most revisions hold one version. */
 export const COMPACTION_STEP = 65_536;
 
 export class MemberStore implements Store {
@@ -107,12 +107,12 @@ export class MemberStore implements Store {
     checkRequest(request, this.limits);
     // Nothing else is awaited before the request is encoded, because a caller in this process may then reuse its bytes.
     if (this.#client !== null) await this.#authorize(request, options);
-    const asked = this.#withCaller(request);
-    checkNotCorrupt(this.alarms.corruption, asked);
-    if (!this.#parts.space.admits(asked)) throw noSpaceError();
-    const own = ownRequestOf(asked);
-    if (own.type === 'compact') await this.#compactInSteps(asked, options);
-    const { term, index, value } = await this.#host.propose(encodeKvRequest(asked), options);
+    const outgoing = this.#withCaller(request);
+    checkNotCorrupt(this.alarms.corruption, outgoing);
+    if (!this.#parts.space.admits(outgoing)) throw noSpaceError();
+    const own = unwrapRequest(outgoing);
+    if (own.type === 'compact') await this.#compactInSteps(outgoing, options);
+    const { term, index, value } = await this.#host.propose(encodeKvRequest(outgoing), options);
     if (own.type === 'compact' && own.physical === true && value.type !== 'error') await this.#untilCompacted(options);
     return { term, index, result: value };
   }
@@ -137,7 +137,7 @@ export class MemberStore implements Store {
    * a `KvError`.
    */
   async #authorize(request: KvRequest, options: CallOptions): Promise<void> {
-    const own = ownRequestOf(request);
+    const own = unwrapRequest(request);
     if (own.type !== 'auth' && this.refusal(own) === null) return;
     // The permission may be newer than this member's state.
     await this.confirm(options);
@@ -152,16 +152,16 @@ export class MemberStore implements Store {
     if (command.do === 'grantPermission' && command.permission.key.length === 0)
       throw new KvError('invalidAuthManagement');
     if (command.do !== 'enable' || this.#host.options.certificates.clients?.nameUsers === true) return;
-    if (this.#host.machine.auth.user(ROOT)?.password === null) throw rootLockedOut();
+    if (this.#host.machine.auth.user(ROOT)?.password === null) throw rootLockedOutError();
   }
 
   /**
    * Compacts in steps up to shortly before the requested revision. Members of the first release, which may still be in
-   * the cluster during an upgrade, process a compaction entry in one go. The history of ten million puts would block
-   * them for minutes and could exhaust their memory.
+   * the cluster during an upgrade, process a compaction entry synchronously. The history of ten million puts would
+   * block them for minutes and could exhaust their memory.
    */
   async #compactInSteps(request: KvRequest, options: ProposeOptions): Promise<void> {
-    const compaction = ownRequestOf(request);
+    const compaction = unwrapRequest(request);
     if (compaction.type !== 'compact') return;
     const { machine } = this.#host;
     // This member may be behind. A future revision is rejected when the request itself is executed.
@@ -169,30 +169,30 @@ export class MemberStore implements Store {
     if (compaction.revision > machine.revision()) return;
     for (let next = machine.compactRevision() + COMPACTION_STEP; next < compaction.revision; next += COMPACTION_STEP) {
       const step = { ...compaction, revision: next };
-      // Each step needs the same permission as the whole.
-      const asked = request.type === 'client' ? { ...request, request: step } : step;
-      const { value } = await this.#host.propose(encodeKvRequest(asked), options);
+      // Each step needs the same permission as the whole compaction.
+      const outgoing = request.type === 'client' ? { ...request, request: step } : step;
+      const { value } = await this.#host.propose(encodeKvRequest(outgoing), options);
       if (value.type === 'error' && value.code !== 'compacted') return;
     }
   }
 
   read(request: KvRequest, options: StoreReadOptions = {}): StoreResponse | Promise<StoreResponse> {
-    const begun = this.begin(request, options);
-    const whole = (reading: StoreReading): StoreResponse | Promise<StoreResponse> => {
+    const started = this.begin(request, options);
+    const readToEnd = (reading: StoreReading): StoreResponse | Promise<StoreResponse> => {
       const { result } = reading;
       if (result.type !== 'long') return { ...reading, result };
       return readWholeRange(result, options).then((range) => ({ ...reading, result: range }));
     };
-    return begun instanceof Promise ? begun.then(whole) : whole(begun);
+    return started instanceof Promise ? started.then(readToEnd) : readToEnd(started);
   }
 
   /** Serves short serializable reads synchronously, because they need only this member's own state. */
   begin(request: KvRequest, options: StoreReadOptions = {}): StoreReading | Promise<StoreReading> {
     checkRequest(request, this.limits);
-    const asked = this.#withCaller(request);
+    const outgoing = this.#withCaller(request);
     const host = this.#host;
     host.checkState();
-    const answerOf = ({
+    const toReading = ({
       term,
       index,
       value,
@@ -200,8 +200,8 @@ export class MemberStore implements Store {
       if (value.type !== 'steps') return { term, index, result: value };
       return completeQuery(value, options).then((result) => ({ term, index, result }));
     };
-    if (options.serializable === true) return answerOf(host.withPosition(host.machine.read(asked)));
-    return host.whenCurrent(() => host.machine.read(asked), options).then(answerOf);
+    if (options.serializable === true) return toReading(host.withPosition(host.machine.read(outgoing)));
+    return host.whenCurrent(() => host.machine.read(outgoing), options).then(toReading);
   }
 
   async confirm(options: CallOptions): Promise<void> {
@@ -213,19 +213,19 @@ export class MemberStore implements Store {
   }
 
   snapshot(): SnapshotEncoder {
-    this.#require('snapshot');
+    this.#requirePermission('snapshot');
     return this.#host.snapshot();
   }
 
   versions(): VersionsView {
-    this.#require('versions');
+    this.#requirePermission('versions');
     if (this.watches.isStopped) throw stoppingError();
     this.#host.checkState();
     return this.#host.machine.versions.view();
   }
 
   async defragment(signal: AbortSignal): Promise<void> {
-    this.#require('defragment');
+    this.#requirePermission('defragment');
     this.#host.checkState();
     await defragmentStore(this.#host, signal);
   }
@@ -293,7 +293,7 @@ export class MemberStore implements Store {
   }
 
   /** Throws a `KvError` if the client may not use this part of the store. */
-  #require(part: keyof Store): void {
+  #requirePermission(part: keyof Store): void {
     const refusal = PERMISSIONS[part] === 'root' ? this.refusal(FOR_ROOT) : null;
     if (refusal !== null) throw new KvError(refusal);
   }
@@ -306,11 +306,11 @@ export class MemberStore implements Store {
   }
 }
 
-function ownRequestOf(request: KvRequest): OwnRequest {
+function unwrapRequest(request: KvRequest): OwnRequest {
   return request.type === 'client' ? request.request : request;
 }
 
-function rootLockedOut(): OperationError {
+function rootLockedOutError(): OperationError {
   const message =
     'etcdserver: root has no password and could not log in, so authentication stays off: delete root and add it with a ' +
     'password, or start the members with --client-cert-auth and give root a certificate';

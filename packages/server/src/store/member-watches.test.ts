@@ -4,26 +4,26 @@ import { expect, test } from 'vitest';
 import { MemberWatches } from './member-watches.ts';
 import { UniqueQueue } from './unique-queue.ts';
 
-test('readers that keep up take their turns before those that catch up, which still advance', async () => {
+test('up-to-date readers are served before lagging ones, which still advance', async () => {
   const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
-  const turns: string[] = [];
+  const order: string[] = [];
   const ended = new Promise<void>((resolve) => {
     let left = 3;
-    // Each piece takes a whole turn of the member.
-    const piece = (name: string) => (): void => {
-      turns.push(name);
+    // Each read uses up the time budget of a whole tick.
+    const slowRead = (name: string) => (): void => {
+      order.push(name);
       for (const untilMs = performance.now() + 2; performance.now() < untilMs; );
-      if (name === 'current 0' && --left > 0) watches.scheduleRead(piece('current 0'));
+      if (name === 'current 0' && --left > 0) watches.scheduleRead(slowRead('current 0'));
       if (name === 'behind 3') resolve();
     };
-    for (let i = 0; i < 4; i++) watches.scheduleRead(piece(`behind ${i}`), true);
-    watches.scheduleRead(piece('current 0'));
+    for (let i = 0; i < 4; i++) watches.scheduleRead(slowRead(`behind ${i}`), true);
+    watches.scheduleRead(slowRead('current 0'));
   });
   await ended;
-  expect(turns).toEqual(['current 0', 'behind 0', 'current 0', 'behind 1', 'current 0', 'behind 2', 'behind 3']);
+  expect(order).toEqual(['current 0', 'behind 0', 'current 0', 'behind 1', 'current 0', 'behind 2', 'behind 3']);
 });
 
-test('a turn queue returns each entry once, in the order in which they came', () => {
+test('a unique queue returns each entry once, in FIFO order', () => {
   const queue = new UniqueQueue<string>();
   for (const entry of ['a', 'b', 'a', 'c']) queue.add(entry);
   queue.delete('b');

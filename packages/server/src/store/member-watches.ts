@@ -10,8 +10,8 @@ import { UniqueQueue } from './unique-queue.ts';
 
 /** Each watch takes about 4 KB of memory. */
 export const MAX_WATCHES = 100_000;
-/** The limit is logged again only after this fraction of the watches was free. */
-const FREE_SHARE = 0.1;
+/** The warning is logged again only after this fraction of the watches has become free. */
+const REARM_FREE_FRACTION = 0.1;
 /** Time budget for reads per event loop iteration. */
 const READ_BUDGET_MS = 1;
 
@@ -56,15 +56,15 @@ export class MemberWatches implements StoreWatches {
     return !this.#isStopped && (this.#machine.damage ?? null) !== null;
   }
 
-  open(options: WatchOptions, onNews: () => void): Watch {
+  open(options: WatchOptions, onReadable: () => void): Watch {
     if (this.#isStopped) throw stoppingError();
     if (this.#isPaused) throw repairingError();
-    if (this.#watches.size >= this.max) throw this.#tooMany();
-    if (this.#watches.size < this.max * (1 - FREE_SHARE)) this.#isFull = false;
-    return this.#watches.open(options, onNews);
+    if (this.#watches.size >= this.max) throw this.#tooManyWatchesError();
+    if (this.#watches.size < this.max * (1 - REARM_FREE_FRACTION)) this.#isFull = false;
+    return this.#watches.open(options, onReadable);
   }
 
-  #tooMany(): OperationError {
+  #tooManyWatchesError(): OperationError {
     const message = `This member has ${this.max} watches, which is the maximum. End some, or use another member.`;
     if (!this.#isFull) this.#onFull(`${message} To allow more, raise --max-watches.`);
     this.#isFull = true;

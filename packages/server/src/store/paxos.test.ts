@@ -20,14 +20,14 @@ function startPaxos(options: Pick<EmbeddedOptions, 'leaseReads'> = {}): Promise<
   return startCluster({ ...PAXOS, ...options });
 }
 
-it('three members keep a store under any leader (PI10)', () =>
+it('three members replicate a store across a leader change (PI10)', () =>
   withElections(1, startPaxos, async ({ leader, followers }) => {
-    const valueAt = async (member: Member) => text((await member.get('key'))?.value ?? new Uint8Array(0));
+    const readValue = async (member: Member) => text((await member.get('key'))?.value ?? new Uint8Array(0));
     await leader.put('key', 'value');
-    for (const member of [leader, ...followers]) expect(await valueAt(member)).toBe('value');
+    for (const member of [leader, ...followers]) expect(await readValue(member)).toBe('value');
     await leader.transferLeadership();
     await followers[0].put('key', 'another');
-    expect(await valueAt(leader)).toBe('another');
+    expect(await readValue(leader)).toBe('another');
   }));
 
 it('a data directory remembers which protocol wrote it, and rejects the other (R26)', async () => {

@@ -1,13 +1,13 @@
-/** Members that run PBFT on disk, and come back. */
+/** Tests restarts of PBFT members on disk. */
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
 import { LocalNetwork, type Member, startMember, text } from '../index.ts';
 import { NAMES, optionsOf } from '../testing/pbft.test-support.ts';
 
-const valueAt = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
+const readValue = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 
-it('restarts with its data, and a member that was away takes the state from the others', async () => {
+it('restarts with its data, and a member that was down gets a state transfer', async () => {
   const directory = temporaryDirectory();
   let running: Member[] = [];
   try {
@@ -18,13 +18,13 @@ it('restarts with its data, and a member that was away takes the state from the 
     await a.put('first', 'value');
     await d.close();
     running = [a, b, c];
-    // More than a checkpoint, so the others no longer have what `d` lacks.
+    // Write past a checkpoint, so that the others have discarded the entries that `d` lacks.
     for (let i = 0; i < 300; i++) await a.put(`key ${i}`, 'value');
     await Promise.all([a, b, c].map((member) => member.close()));
     running = await Promise.all(NAMES.map(start));
     const again = running[3] as Member;
-    expect(await valueAt(again, 'first')).toBe('value');
-    expect(await valueAt(again, 'key 299')).toBe('value');
+    expect(await readValue(again, 'first')).toBe('value');
+    expect(await readValue(again, 'key 299')).toBe('value');
   } finally {
     await Promise.all(running.map((member) => member.close()));
   }

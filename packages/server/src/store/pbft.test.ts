@@ -11,18 +11,18 @@ afterEach(async () => {
   running = [];
 });
 
-const valueAt = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
+const readValue = async (member: Member, key: string) => text((await member.get(key))?.value ?? new Uint8Array(0));
 
-it('four members keep a store, also without one of them, whichever it is', async () => {
+it('four members replicate a store, and tolerate the loss of the primary', async () => {
   const network = new LocalNetwork();
   running = await Promise.all(NAMES.map((name) => startMember({ ...optionsOf(name), network })));
   for (const [i, member] of running.entries()) await member.put(`key ${i}`, `value ${i}`);
-  for (const member of running) expect(await valueAt(member, 'key 3')).toBe('value 3');
+  for (const member of running) expect(await readValue(member, 'key 3')).toBe('value 3');
   const [primary, ...others] = running as [Member, Member, Member, Member];
   await primary.close();
   running = others;
   await others[0].put('later', 'value');
-  expect(await valueAt(others[2], 'later')).toBe('value');
+  expect(await readValue(others[2], 'later')).toBe('value');
   await expect(others[0].membership.remove('d')).rejects.toMatchObject({ code: 'FixedMembership' });
 });
 
@@ -37,10 +37,10 @@ it('a key can be replaced while the cluster runs', async () => {
   const d = await startMember({ ...withBoth('d'), signing: { ...signing, privateKey } });
   running.push(d);
   await d.put('key', 'value');
-  expect(await valueAt(running[0] as Member, 'key')).toBe('value');
+  expect(await readValue(running[0] as Member, 'key')).toBe('value');
 });
 
-it('refuses to start with keys that do not fit', async () => {
+it('refuses to start with missing or mismatched keys', async () => {
   const network = new LocalNetwork();
   const { signing, ...rest } = optionsOf('a');
   await expect(startMember({ ...rest, network, dataDirectory: 'never-created' })).rejects.toMatchObject({

@@ -1,4 +1,4 @@
-/** Mistakes of JavaScript callers, which a compiler would find. They must never stop the member. */
+/** Tests type errors by JavaScript callers, which must never stop the member. */
 import { text } from '@polder/core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Member, startMember } from '../embed/member/member.ts';
@@ -11,7 +11,7 @@ beforeAll(async () => {
 
 afterAll(() => member.close());
 
-/** The function without its types. */
+/** The member's methods without their types. */
 type Loose = Record<string, (...given: unknown[]) => Promise<unknown>>;
 
 it('wrong types are rejected, and the member continues (K17)', async () => {
@@ -36,8 +36,8 @@ it('wrong types are rejected, and the member continues (K17)', async () => {
     ['grantLease', { ttlSeconds: 'x' }],
   ];
   for (const [name, ...given] of calls) {
-    const refused = async (): Promise<unknown> => loose[name]?.call(member, ...given);
-    await expect(refused(), `${name} ${String(given)}`).rejects.toThrow();
+    const attempt = async (): Promise<unknown> => loose[name]?.call(member, ...given);
+    await expect(attempt(), `${name} ${String(given)}`).rejects.toThrow();
   }
   expect(text((await member.get('a'))?.value ?? new Uint8Array())).toBe('b');
 });

@@ -1,4 +1,7 @@
-/** An unknown bug in the execution of log entries: see docs/TROUBLESHOOTING.md, "Every member stops with the same error". */
+/**
+ * Simulates a bug in the execution of log entries: see docs/TROUBLESHOOTING.md, "Every member stops with the same
+ * error".
+ */
 import { join } from 'node:path';
 import { AssertionError, utf8 } from '@polder/core';
 import { KvStateMachine } from '@polder/core/kv';
@@ -35,7 +38,10 @@ function poison(key: string): void {
   });
 }
 
-/** The last member may not learn that the entry is committed, and remains without a majority. */
+/**
+ * Expects only two members to stop: the third may never learn that the entry is committed, and remains without a
+ * majority.
+ */
 async function expectMostStopped(stopped: unknown[] = []): Promise<void> {
   await new Promise<void>((resolve) => {
     if (stopped.length >= 2) resolve();
@@ -54,7 +60,7 @@ async function stopAll(): Promise<void> {
   running = [];
 }
 
-it('an entry that stops all members loses no data: one member can export it, and a corrected version continues (K17)', async () => {
+it('a poison entry loses no data: one member can export it, and a fixed version continues (K17)', async () => {
   const members = await loopbackMembers(3);
   const startAll = () => Promise.all(members.map((each) => start(members, each)));
   const [first] = await startAll();
@@ -62,7 +68,7 @@ it('an entry that stops all members loses no data: one member can export it, and
   poison('poison');
   await expect(first?.put('poison', '', { timeoutMs: 3_000 })).rejects.toMatchObject({ outcome: 'unknown' });
   await expectMostStopped();
-  // One may come to the entry before it has started.
+  // A member may reach the poisoned entry before its start completes.
   const again = await Promise.allSettled(members.map((each) => start(members, each)));
   await expectMostStopped(again.flatMap((each) => (each.status === 'rejected' ? [each.reason] : [])));
 

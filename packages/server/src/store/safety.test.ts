@@ -1,4 +1,4 @@
-/** Common mistakes of `startMember`'s users must have no bad consequences. */
+/** Checks that common mistakes by users of `startMember` are harmless. */
 import { once } from 'node:events';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { type Member, startMember, text } from '../index.ts';
@@ -11,7 +11,7 @@ afterEach(async () => {
   running = [];
 });
 
-async function started(): Promise<Member> {
+async function startOne(): Promise<Member> {
   const member = await startMember();
   running.push(member);
   return member;
@@ -19,11 +19,11 @@ async function started(): Promise<Member> {
 
 describe('an argument', () => {
   it('with an unknown name is rejected by that name, and nothing is changed', async () => {
-    const member = await started();
+    const member = await startOne();
     const { registers } = member;
     const session = await member.session();
     const { revision } = member.status();
-    // The call of a program without types.
+    // Each expected message, and an untyped call with its arguments.
     const calls: readonly [string, (...given: never[]) => Promise<unknown>, ...unknown[]][] = [
       ['value must be a string or a Uint8Array, and is missing', (k: string, v: string) => member.put(k, v), 'key'],
       ['key must be a string', (k: string) => member.get(k), 5],
@@ -60,7 +60,7 @@ describe('an argument', () => {
   });
 
   it('may be a lease or its id, in a put and in a transaction', async () => {
-    const member = await started();
+    const member = await startOne();
     const lease = await member.grantLease({ ttlSeconds: 10 });
     await member.put('a', '', { lease: lease.id });
     await member.put('b', '', { lease });
@@ -77,8 +77,8 @@ describe('an argument', () => {
 });
 
 describe('bytes', () => {
-  it('in a Buffer work like text, and their caller may reuse them after the call', async () => {
-    const member = await started();
+  it('in a Buffer work like strings, and their caller may reuse them after the call', async () => {
+    const member = await startOne();
     for (const key of ['jobs/1', 'jobs/2']) await member.put(key, '');
     const prefix = Buffer.from('jobs/');
     expect((await member.range({ prefix })).count).toBe(2);
@@ -102,7 +102,7 @@ describe('bytes', () => {
 
 describe('a watch', () => {
   it('continues when the user removes all listeners', async () => {
-    const member = await started();
+    const member = await startOne();
     const watch = member.watch('key');
     const next = watch.next();
     member.events.removeAllListeners();
@@ -114,7 +114,7 @@ describe('a watch', () => {
 
 describe('a lease', () => {
   it('is lost at the first check after its process was paused for too long', async () => {
-    const member = await started();
+    const member = await startOne();
     const [seen, passedOn] = [await member.grantLease({ ttlSeconds: 60 }), await member.grantLease({ ttlSeconds: 60 })];
     const { lost } = passedOn;
     expect([seen.lost.aborted, lost.aborted]).toEqual([false, false]);
@@ -128,7 +128,7 @@ describe('a lease', () => {
 
 describe('the previous holder of a session', () => {
   it('is rejected, and never gets the result of another holder’s command', async () => {
-    const member = await started();
+    const member = await startOne();
     const first = await member.session();
     await first.put('key', '1');
     const second = await member.session(first.token);

@@ -20,16 +20,16 @@ import type { CallOptions } from '../host/calls.ts';
 import type { CatchUp } from '../host/catch-up.ts';
 import type { ProposeOptions } from '../host/host.ts';
 import { HostedMember } from '../host/hosted-member.ts';
-import { checkRequest, responseOf } from './kv-errors.ts';
+import { checkRequest, unwrapResponse } from './kv-errors.ts';
 import {
   type Bytes,
-  bytesOf,
+  toBytes,
   type LeaseReference,
-  leaseIdOf,
+  toLeaseId,
   type RangeInput,
   rangeRequest,
   type Span,
-  spanOf,
+  toKeyRange,
   type TxnInput,
   txnRequest,
 } from './kv-requests.ts';
@@ -71,7 +71,7 @@ export interface PutOptions extends WriteOptions {
 }
 
 export interface GrantOptions {
-  /** Whole seconds that the lease lives after its holder has stopped renewing it. */
+  /** TTL in whole seconds: how long the lease lives after its last renewal. */
   readonly ttlSeconds: number;
 }
 
@@ -133,7 +133,7 @@ export class StoreClient extends HostedMember {
 
   async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<PutResult> {
     const { result } = await this.#proposeOnceCaughtUp(putRequest(key, value, options), options);
-    const { header, prevKv } = responseOf(result, 'put');
+    const { header, prevKv } = unwrapResponse(result, 'put');
     return { revision: header.revision, previous: prevKv === null ? null : deepClone(prevKv) };
   }
 
@@ -141,34 +141,34 @@ export class StoreClient extends HostedMember {
   async get(key: Bytes, options: ReadOptions & Pick<RangeInput, 'revision'> = {}): Promise<KeyValue | null> {
     checkArgument(BYTES, key, 'key');
     checkArgument(GET_OPTIONS, options, 'options');
-    const request = rangeRequest({ key: bytesOf(key) }, options);
-    return responseOf(await this.#read(request, options), 'range').kvs[0] ?? null;
+    const request = rangeRequest({ key: toBytes(key) }, options);
+    return unwrapResponse(await this.#read(request, options), 'range').kvs[0] ?? null;
   }
 
   async range(span: Span, options: ReadOptions & RangeInput = {}): Promise<RangeResult> {
     checkArgument(SPAN, span, 'span');
     checkArgument(RANGE_OPTIONS, options, 'options');
-    const response = responseOf(await this.#read(rangeRequest(spanOf(span), options), options), 'range');
+    const response = unwrapResponse(await this.#read(rangeRequest(toKeyRange(span), options), options), 'range');
     const { kvs, more, count, header } = response;
     return { kvs, more, count, revision: header.revision };
   }
 
-  async delete(which: Bytes | Span, options: WriteOptions = {}): Promise<DeleteResult> {
-    const result = await this.#propose(deleteRequest(which, options), options);
-    const { header, deleted, prevKvs } = responseOf(result, 'deleteRange');
+  async delete(keyOrSpan: Bytes | Span, options: WriteOptions = {}): Promise<DeleteResult> {
+    const result = await this.#propose(deleteRequest(keyOrSpan, options), options);
+    const { header, deleted, prevKvs } = unwrapResponse(result, 'deleteRange');
     return { revision: header.revision, deleted, previous: prevKvs };
   }
 
   async txn(input: TxnInput, options: ProposeOptions = {}): Promise<TxnResult> {
     checkArgument(TRANSACTION, input, 'transaction');
-    const { header, succeeded, responses } = responseOf(await this.propose(txnRequest(input), options), 'txn');
+    const { header, succeeded, responses } = unwrapResponse(await this.propose(txnRequest(input), options), 'txn');
     return { revision: header.revision, succeeded, responses };
   }
 
   /** Removes the history before this revision, which can no longer be read. */
   async compact(revision: number, options: ProposeOptions = {}): Promise<void> {
     checkArgument(COUNT, revision, 'revision');
-    responseOf(await this.propose({ type: 'compact', revision }, options), 'compact');
+    unwrapResponse(await this.propose({ type: 'compact', revision }, options), 'compact');
   }
 
   /**
@@ -177,11 +177,11 @@ export class StoreClient extends HostedMember {
    */
   async grantLease(grant: GrantOptions, options: ProposeOptions = {}): Promise<HeldLease> {
     checkArgument(GRANT, grant, 'grant');
-    const asked = new Moment();
+    const requestedAt = new Moment();
     const request = this.#leases.grantRequest(NO_LEASE, Math.ceil(grant.ttlSeconds));
-    const { lease } = responseOf(await this.propose(request, options), 'leaseGrant');
+    const { lease } = unwrapResponse(await this.propose(request, options), 'leaseGrant');
     const revoke = () => this.propose({ type: 'leaseRevoke', id: lease.id }, {});
-    return new HeldLease(lease, asked, this.#leases, revoke);
+    return new HeldLease(lease, requestedAt, this.#leases, revoke);
   }
 
   /**
@@ -191,7 +191,7 @@ export class StoreClient extends HostedMember {
   async keepAlive(lease: LeaseId | LeaseReference, options: CallOptions = {}): Promise<number> {
     checkArgument(OBJECT, options, 'options', 'member.keepAlive(lease, { timeoutMs: 1000 })');
     checkArgument(KEEP_ALIVE, { lease, ...options }, 'options');
-    return this.#leases.keepAlive(leaseIdOf(lease), options);
+    return this.#leases.keepAlive(toLeaseId(lease), options);
   }
 
   /**
@@ -199,17 +199,17 @@ export class StoreClient extends HostedMember {
    * …)`. The watch begins now and ends with the loop. Throws `Compacted`, which says where to continue, `Aborted` and
    * `Stopped`.
    */
-  watch(which: Bytes | Span, options: WatchInput = {}): WatchedEvents {
-    checkArgument(KEY_OR_SPAN, which, 'which');
+  watch(keyOrSpan: Bytes | Span, options: WatchInput = {}): WatchedEvents {
+    checkArgument(KEY_OR_SPAN, keyOrSpan, 'which');
     checkArgument(WATCH_OPTIONS, options, 'options');
     const { fromRevision = 0, previous = false, signal, onWaiting } = options;
-    const range = rangeOf(which);
+    const range = toRange(keyOrSpan);
     checkRequest({ type: 'range', ...range });
     const keys = deepClone({ from: range.key, to: upperBound(range.key, range.rangeEnd) });
     const hasLeader = (): boolean => this.#store.status().leader !== 0;
-    const notice = onWaiting === undefined ? undefined : new LeaderlessNotifier(hasLeader, onWaiting);
-    const wanted = { keys, fromRevision, withPrevious: previous };
-    return new WatchedEvents(this.#store.watches, wanted, signal, notice, this.#catchUp);
+    const notifier = onWaiting === undefined ? undefined : new LeaderlessNotifier(hasLeader, onWaiting);
+    const watchOptions = { keys, fromRevision, withPrevious: previous };
+    return new WatchedEvents(this.#store.watches, watchOptions, signal, notifier, this.#catchUp);
   }
 
   /** Executes a request in etcd's form. */
@@ -235,19 +235,19 @@ export class StoreClient extends HostedMember {
     if (!this.#catchUp.isBehind) return this.#store.propose(request, options);
     const untilMs = performance.now() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
     // The caller may reuse its bytes meanwhile.
-    const own = decodeKvRequest(encodeKvRequest(request));
+    const copy = decodeKvRequest(encodeKvRequest(request));
     await this.#store.confirm(options);
-    const left = options.timeoutMs === undefined ? {} : { timeoutMs: untilMs - performance.now() };
-    return this.#store.propose(own, { ...options, ...left });
+    const remaining = options.timeoutMs === undefined ? {} : { timeoutMs: untilMs - performance.now() };
+    return this.#store.propose(copy, { ...options, ...remaining });
   }
 
-  async #read(request: RequestOp, { local = false, ...waiting }: ReadOptions): Promise<KvResult> {
+  async #read(request: RequestOp, { local = false, ...callOptions }: ReadOptions): Promise<KvResult> {
     // The round trip copies the request, because the caller may reuse its bytes. It also rejects wrong types, which
     // would stop the member.
-    const own = decodeKvRequest(encodeKvRequest(request));
-    if (local && !this.#catchUp.isDone) await this.#catchUp.wait(waiting);
-    const { result } = await this.#store.begin(own, { ...waiting, serializable: local });
-    return result.type === 'long' ? readWholeRange(result, waiting, deepClone) : deepClone(result);
+    const copy = decodeKvRequest(encodeKvRequest(request));
+    if (local && !this.#catchUp.isDone) await this.#catchUp.wait(callOptions);
+    const { result } = await this.#store.begin(copy, { ...callOptions, serializable: local });
+    return result.type === 'long' ? readWholeRange(result, callOptions, deepClone) : deepClone(result);
   }
 }
 
@@ -256,16 +256,16 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions = {}): 
   checkArgument(BYTES, value, 'value');
   checkArgument(PUT_OPTIONS, options, 'options');
   const { previous = false, lease } = options;
-  const put = { type: 'put', key: bytesOf(key), value: bytesOf(value), prevKv: previous } as const;
-  return lease === undefined ? put : { ...put, lease: leaseIdOf(lease) };
+  const put = { type: 'put', key: toBytes(key), value: toBytes(value), prevKv: previous } as const;
+  return lease === undefined ? put : { ...put, lease: toLeaseId(lease) };
 }
 
-export function deleteRequest(which: Bytes | Span, options: WriteOptions = {}): DeleteRangeRequest {
-  checkArgument(KEY_OR_SPAN, which, 'which');
+export function deleteRequest(keyOrSpan: Bytes | Span, options: WriteOptions = {}): DeleteRangeRequest {
+  checkArgument(KEY_OR_SPAN, keyOrSpan, 'which');
   checkArgument(WRITE_OPTIONS, options, 'options');
-  return { type: 'deleteRange', ...rangeOf(which), prevKv: options.previous ?? false };
+  return { type: 'deleteRange', ...toRange(keyOrSpan), prevKv: options.previous ?? false };
 }
 
-function rangeOf(which: Bytes | Span): { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array } {
-  return typeof which === 'string' || isUint8Array(which) ? { key: bytesOf(which) } : spanOf(which);
+function toRange(keyOrSpan: Bytes | Span): { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array } {
+  return typeof keyOrSpan === 'string' || isUint8Array(keyOrSpan) ? { key: toBytes(keyOrSpan) } : toKeyRange(keyOrSpan);
 }

@@ -37,8 +37,8 @@ import {
   sequenceReusedError,
   tokenValidator,
 } from '../host/session.ts';
-import { responseOf } from './kv-errors.ts';
-import { type Bytes, bytesOf, type Span, type TxnInput, txnRequest } from './kv-requests.ts';
+import { unwrapResponse } from './kv-errors.ts';
+import { type Bytes, toBytes, type Span, type TxnInput, txnRequest } from './kv-requests.ts';
 import { deleteRequest, putRequest, type StoreClient } from './store-client.ts';
 import { TRANSACTION } from './validators.ts';
 
@@ -71,7 +71,7 @@ export async function openStoreSession(
 /** Creates the session's key. A retry finds the key and keeps it. */
 async function newSession(store: StoreClient, options: CallOptions): Promise<SessionToken> {
   const name = randomUUID();
-  const key = keyOf(name);
+  const key = sessionKey(name);
   const absent: Compare = { key, target: 'version', result: 'equal', version: 0 };
   const open: TxnRequest = {
     type: 'txn',
@@ -80,11 +80,11 @@ async function newSession(store: StoreClient, options: CallOptions): Promise<Ses
     failure: [{ type: 'range', key }],
   };
   return retryUntilSettled(async (each) => {
-    const { header, responses } = responseOf(await store.propose(open, each), 'txn');
-    const [made] = responses;
-    const madeAt = made?.type === 'range' ? made.kvs[0]?.createRevision : header.revision;
-    assert(madeAt !== undefined, 'a session that nobody knows yet is not closed');
-    return { id: `${name}@${madeAt}`, settled: 0 };
+    const { header, responses } = unwrapResponse(await store.propose(open, each), 'txn');
+    const [firstResponse] = responses;
+    const createRevision = firstResponse?.type === 'range' ? firstResponse.kvs[0]?.createRevision : header.revision;
+    assert(createRevision !== undefined, 'a session that nobody knows yet is not closed');
+    return { id: `${name}@${createRevision}`, settled: 0 };
   }, options);
 }
 
@@ -99,13 +99,13 @@ export class StoreSession implements AsyncDisposable {
   readonly #createRevision: number;
   readonly #holder = randomInt(1, 2 ** 32);
 
-  /** `opened` is true for a new session, and false for one that is resumed from another holder. */
-  constructor(store: StoreClient, token: SessionToken, opened: boolean) {
-    const [name = '', madeAt = ''] = token.id.split('@');
+  /** `isNew` is true for a new session, and false for one that is resumed from another holder. */
+  constructor(store: StoreClient, token: SessionToken, isNew: boolean) {
+    const [name = '', createRevision = ''] = token.id.split('@');
     this.#store = store;
-    this.#sequence = new Sequence(token, opened);
-    this.#key = keyOf(name);
-    this.#createRevision = Number(madeAt);
+    this.#sequence = new Sequence(token, isNew);
+    this.#key = sessionKey(name);
+    this.#createRevision = Number(createRevision);
   }
 
   /** Pass this to another process or member to continue the session there: `await member.session(token)`. */
@@ -114,16 +114,16 @@ export class StoreSession implements AsyncDisposable {
   }
 
   async put(key: Bytes, value: Bytes, options?: SessionOptions): Promise<OnceResult> {
-    return this.#once({ type: 'txn', compare: [], success: [putRequest(key, value)], failure: [] }, options);
+    return this.#executeOnce({ type: 'txn', compare: [], success: [putRequest(key, value)], failure: [] }, options);
   }
 
   async delete(which: Bytes | Span, options?: SessionOptions): Promise<OnceResult> {
-    return this.#once({ type: 'txn', compare: [], success: [deleteRequest(which)], failure: [] }, options);
+    return this.#executeOnce({ type: 'txn', compare: [], success: [deleteRequest(which)], failure: [] }, options);
   }
 
   async txn(input: TxnInput, options?: SessionOptions): Promise<OnceResult> {
     checkArgument(TRANSACTION, input, 'transaction');
-    return this.#once(txnRequest(input), options);
+    return this.#executeOnce(txnRequest(input), options);
   }
 
   /**
@@ -143,39 +143,42 @@ export class StoreSession implements AsyncDisposable {
     return this.close();
   }
 
-  /** Conditions for an operation: the session exists, and it has executed no operation with this or a higher number. */
+  /**
+   * Preconditions for an operation: the session exists, and it has executed no operation with this or a higher sequence
+   * number.
+   */
   #preconditions(sequence: number): Compare[] {
     return [
       { key: this.#key, target: 'create', result: 'equal', createRevision: this.#createRevision },
-      { key: this.#key, target: 'value', result: 'less', value: numberOf(sequence) },
+      { key: this.#key, target: 'value', result: 'less', value: encodeSequence(sequence) },
     ];
   }
 
-  #once(request: TxnRequest, options?: SessionOptions): Promise<OnceResult> {
+  #executeOnce(request: TxnRequest, options?: SessionOptions): Promise<OnceResult> {
     // Copy the request now, because its caller may change the bytes while it waits for earlier operations.
-    const own = deepClone(request);
-    return this.#sequence.run((sequence, each, claim) => this.#attempt({ sequence, claim }, own, each), options);
+    const copy = deepClone(request);
+    return this.#sequence.run((sequence, each, accepted) => this.#attempt({ sequence, claim: accepted }, copy, each), options);
   }
 
   async #attempt(
-    { sequence, claim }: { readonly sequence: number; readonly claim: AcceptedDuplicates },
+    { sequence, claim: accepted }: { readonly sequence: number; readonly claim: AcceptedDuplicates },
     request: TxnRequest,
     options: CallOptions,
   ): Promise<OnceResult> {
     const { compare, success, failure } = request;
     const done = { sequence, checksum: crc32c(encodeKvRequest(request)), holder: this.#holder };
-    const mine: TxnRequest = {
+    const operation: TxnRequest = {
       type: 'txn',
       compare,
       success: [...success, putRecord(this.#key, { ...done, succeeded: true })],
       failure: [...failure, putRecord(this.#key, { ...done, succeeded: false })],
     };
-    const look: RangeRequest = { type: 'range', key: this.#key };
-    const whole: TxnRequest = { type: 'txn', compare: this.#preconditions(sequence), success: [mine], failure: [look] };
-    const answer = responseOf(await this.#store.propose(whole, options), 'txn');
-    const [inner] = answer.responses;
+    const readRecord: RangeRequest = { type: 'range', key: this.#key };
+    const guarded: TxnRequest = { type: 'txn', compare: this.#preconditions(sequence), success: [operation], failure: [readRecord] };
+    const response = unwrapResponse(await this.#store.propose(guarded, options), 'txn');
+    const [inner] = response.responses;
     if (inner?.type === 'txn') {
-      const { revision } = answer.header;
+      const { revision } = response.header;
       return { revision, succeeded: inner.succeeded, responses: inner.responses.slice(0, -1) };
     }
     const { holder, ...result } = earlierOutcome(
@@ -183,7 +186,7 @@ export class StoreSession implements AsyncDisposable {
       this.#createRevision,
       inner?.type === 'range' ? inner.kvs[0] : undefined,
     );
-    if (claim !== 'any' && holder !== this.#holder) throw sequenceReusedError();
+    if (accepted !== 'any' && holder !== this.#holder) throw sequenceReusedError();
     return result;
   }
 }
@@ -197,7 +200,7 @@ interface SessionRecord {
 
 function putRecord(key: Uint8Array, { sequence, succeeded, checksum, holder }: SessionRecord): RequestOp {
   const value = new Uint8Array(17);
-  value.set(numberOf(sequence));
+  value.set(encodeSequence(sequence));
   const view = new DataView(value.buffer);
   view.setUint8(8, succeeded ? 1 : 0);
   view.setUint32(9, checksum);
@@ -206,26 +209,26 @@ function putRecord(key: Uint8Array, { sequence, succeeded, checksum, holder }: S
 }
 
 /**
- * Encodes big-endian, so that bytes sort like numbers. A stored record with the same number is longer, and therefore
- * not less.
+ * Encodes big-endian, so that bytes sort like numbers. A stored record with the same sequence number is longer, and
+ * therefore does not compare as less.
  */
-function numberOf(sequence: number): Uint8Array {
+function encodeSequence(sequence: number): Uint8Array {
   const bytes = new Uint8Array(8);
   new DataView(bytes.buffer).setBigUint64(0, BigInt(sequence));
   return bytes;
 }
 
-function keyOf(name: string): Uint8Array {
-  return bytesOf(`${SESSION_PREFIX}${name}`);
+function sessionKey(name: string): Uint8Array {
+  return toBytes(`${SESSION_PREFIX}${name}`);
 }
 
 /** Returns the outcome that an earlier attempt left, and its holder. The holder is 0 if an earlier version wrote it. */
 function earlierOutcome(
   { sequence, checksum }: Pick<SessionRecord, 'sequence' | 'checksum'>,
-  madeAt: number,
+  createRevision: number,
   found: KeyValue | undefined,
 ): OnceResult & { readonly holder: number } {
-  if (found?.createRevision !== madeAt) {
+  if (found?.createRevision !== createRevision) {
     const message = 'The session was closed. It is unknown whether this operation was executed before.';
     throw new OperationError('SessionEnded', 'unknown', message);
   }

@@ -35,14 +35,14 @@ export interface StoreReading extends Omit<StoreResponse, 'result'> {
 /** The responding member, as a response header names it. */
 export interface StoreOrigin {
   readonly clusterId: bigint;
-  /** This member's number, as in `StoreMember.number`. */
+  /** This member's id, as in `StoreMember.number`. */
   readonly member: number;
   readonly term: number;
 }
 
 export interface StoreStatus {
   readonly clusterId: bigint;
-  /** This member's number, as in `StoreMember.number`. */
+  /** This member's id, as in `StoreMember.number`. */
   readonly member: number;
   /** The name from this member's options. The configuration may not have the member yet. */
   readonly name: string;
@@ -72,9 +72,9 @@ export interface StoreStatus {
   readonly sizeBytes: number;
   /** Whether this member rejects requests that need space. It still serves reads and requests that free space. */
   readonly noSpace: boolean;
-  /** Why such requests are rejected and what to do about it, or null. */
+  /** Why `noSpace` is set and what to do about it, or null. */
   readonly whyNoSpace: string | null;
-  /** Version of the rules by which the cluster executes its log, as this member knows it. */
+  /** The state-machine version that the cluster has agreed on, as far as this member knows. */
   readonly rulesVersion: number;
   /** Maximum for `sizeBytes`. */
   readonly quotaBytes: number;
@@ -87,7 +87,7 @@ export interface StoreStatus {
     readonly index: number;
     /** Whether a change of voters is in progress. */
     readonly joint: boolean;
-    /** The lowest number that a new member may have. */
+    /** The lowest id that a new member may have. */
     readonly nextMember: number;
   };
 }
@@ -99,13 +99,13 @@ export interface StoreWatches {
   /** Maximum number of watches. */
   readonly max: number;
   /**
-   * Opens a watch. `onNews` is called when there are events to read, and when the member stops. Throws
+   * Opens a watch. `onReadable` is called when there are events to read, and when the member stops. Throws
    * `TooManyWatches`.
    */
-  open(options: WatchOptions, onNews: () => void): Watch;
+  open(options: WatchOptions, onReadable: () => void): Watch;
   /**
    * Queues `read`. Each reader takes a small batch at a time, so that the member is not blocked. Readers that are
-   * `isBehind` have their own queue, so that they do not delay the others.
+   * catching up (`isBehind`) have their own queue, so that they do not delay the others.
    */
   scheduleRead(read: () => void, isBehind?: boolean): void;
 }
@@ -152,7 +152,9 @@ export interface Store {
   readonly alarms: Alarms;
   /** Limits for clients' requests. */
   readonly limits: RequestLimits;
-  /** Returns why the caller may not make this request according to this member's own state, or null if it may. */
+  /**
+   * Authorizes a request against this member's own state. Returns the error code, or null if the caller may make it.
+   */
   refusal(request: OwnRequest): KvErrorCode | null;
   status(): StoreStatus;
   origin(): StoreOrigin;

@@ -31,11 +31,11 @@ test('three members serve an etcd client with a certificate: put, get, watch, le
   };
   const client = new Etcd3({ hosts: followers[0].clientUrl?.replace('127.0.0.1', 'localhost') ?? '', credentials });
   const watcher = await client.watch().key('key').create();
-  const heard = new Promise<string>((resolve) => watcher.on('put', ({ value }) => resolve(value.toString())));
+  const received = new Promise<string>((resolve) => watcher.on('put', ({ value }) => resolve(value.toString())));
   const lease = client.lease(30);
   await lease.put('key').value('value');
   expect(await client.get('key').string()).toBe('value');
-  expect(await heard).toBe('value');
+  expect(await received).toBe('value');
   await lease.revoke();
   expect(await client.get('key').string()).toBeNull();
   await watcher.cancel();
@@ -56,21 +56,21 @@ test('a member with unusable certificates names the file and what to do, and ope
   ] as const;
   for (const [tls, message] of wrong) {
     const peerTls = { trustedCaFile: authority.caFile, ...tls };
-    const refused = { code: 'InvalidCertificate', message: expect.stringMatching(message) };
-    await expect(startMember({ name: 'm1', members, clientTls: tls })).rejects.toMatchObject(refused);
-    await expect(startMember({ name: 'm1', members, peerTls })).rejects.toMatchObject(refused);
+    const rejected = { code: 'InvalidCertificate', message: expect.stringMatching(message) };
+    await expect(startMember({ name: 'm1', members, clientTls: tls })).rejects.toMatchObject(rejected);
+    await expect(startMember({ name: 'm1', members, peerTls })).rejects.toMatchObject(rejected);
     const stateMachine = () => ({
       apply: (by: number) => by,
       snapshot: () => 0,
       restore: () => undefined,
       view: () => 0,
     });
-    await expect(startReplicated({ name: 'm1', members, peerTls, stateMachine })).rejects.toMatchObject(refused);
+    await expect(startReplicated({ name: 'm1', members, peerTls, stateMachine })).rejects.toMatchObject(rejected);
   }
-  // Otherwise nobody would be asked for a certificate.
+  // Without a CA, no client would be asked for a certificate.
   const clientTls = { ...files, clientCertAuth: true };
-  const unfounded = { code: 'InvalidCertificate', message: expect.stringContaining('needs a trustedCaFile') };
-  await expect(startMember({ name: 'm1', members, clientTls })).rejects.toMatchObject(unfounded);
+  const missingCa = { code: 'InvalidCertificate', message: expect.stringContaining('needs a trustedCaFile') };
+  await expect(startMember({ name: 'm1', members, clientTls })).rejects.toMatchObject(missingCa);
   // Both ports are free again.
   await (await startMember({ name: 'm1', members })).close();
 });

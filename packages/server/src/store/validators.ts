@@ -43,7 +43,7 @@ const RANGE: KindsOf<RangeInput> = {
   keysOnly: FLAG,
   countOnly: FLAG,
 };
-const WRITING = { ...PROPOSING, previous: FLAG };
+const WRITE_FIELDS = { ...PROPOSING, previous: FLAG };
 
 export const GET_OPTIONS = fields<ReadOptions & Pick<RangeInput, 'revision'>>({
   ...WAIT_OPTIONS,
@@ -52,8 +52,8 @@ export const GET_OPTIONS = fields<ReadOptions & Pick<RangeInput, 'revision'>>({
 });
 export const READ_OPTIONS = fields<ReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
 export const RANGE_OPTIONS = fields<ReadOptions & RangeInput>({ ...WAIT_OPTIONS, local: FLAG, ...RANGE });
-export const WRITE_OPTIONS = fields<WriteOptions>(WRITING);
-export const PUT_OPTIONS = fields<PutOptions>({ ...WRITING, lease: LEASE });
+export const WRITE_OPTIONS = fields<WriteOptions>(WRITE_FIELDS);
+export const PUT_OPTIONS = fields<PutOptions>({ ...WRITE_FIELDS, lease: LEASE });
 export const KEEP_ALIVE = fields<CallOptions & Pick<PutOptions, 'lease'>>({ ...WAIT_OPTIONS, lease: LEASE }, 'lease');
 export const WATCH_OPTIONS = fields<WatchInput>({
   signal: WAIT_OPTIONS.signal,
@@ -68,8 +68,8 @@ export const GRANT = fields<GrantOptions>(
 
 type Operation<Type extends RequestOp['type']> = KindsOf<Extract<RequestOp, { type: Type }>>;
 
-const BRANCH = listOf((value, name) => operation(value, name));
-const COMPARISONS = listOf((value, name) => comparison(value, name));
+const BRANCH = listOf((value, name) => validateOperation(value, name));
+const COMPARISONS = listOf((value, name) => validateComparison(value, name));
 const TXN: KindsOf<TxnInput> = { compare: COMPARISONS, success: BRANCH, failure: BRANCH };
 export const TRANSACTION = fields<TxnInput>(TXN);
 
@@ -101,7 +101,7 @@ const OPERATIONS: { readonly [Type in RequestOp['type']]: Kind } = {
   txn: fields<Operation<'txn'>>({ type: ANYTHING, ...TXN }, 'compare', 'success', 'failure'),
 };
 
-const COMPARED: { readonly [Target in Compare['target']]: readonly [string, Kind] } = {
+const COMPARE_TARGETS: { readonly [Target in Compare['target']]: readonly [string, Kind] } = {
   version: ['version', INTEGER],
   create: ['createRevision', INTEGER],
   mod: ['modRevision', INTEGER],
@@ -109,17 +109,17 @@ const COMPARED: { readonly [Target in Compare['target']]: readonly [string, Kind
   value: ['value', BYTES],
 };
 
-function operation(value: unknown, name: string): string | null {
+function validateOperation(value: unknown, name: string): string | null {
   const { type } = (value ?? {}) as { type?: unknown };
   const found = Object.entries(OPERATIONS).find(([each]) => each === type);
   return found === undefined ? oneOf(...Object.keys(OPERATIONS))(type, `${name}.type`) : found[1](value, name);
 }
 
-function comparison(value: unknown, name: string): string | null {
+function validateComparison(value: unknown, name: string): string | null {
   const { target } = (value ?? {}) as { target?: unknown };
-  const found = Object.entries(COMPARED).find(([each]) => each === target);
-  if (found === undefined) return oneOf(...Object.keys(COMPARED))(target, `${name}.target`);
-  const [, [field, of]] = found;
+  const found = Object.entries(COMPARE_TARGETS).find(([each]) => each === target);
+  if (found === undefined) return oneOf(...Object.keys(COMPARE_TARGETS))(target, `${name}.target`);
+  const [, [field, fieldKind]] = found;
   const common = { target: ANYTHING, key: BYTES, rangeEnd: BYTES, result: ANYTHING };
-  return fields<Record<string, unknown>>({ ...common, [field]: of }, 'key', 'result', field)(value, name);
+  return fields<Record<string, unknown>>({ ...common, [field]: fieldKind }, 'key', 'result', field)(value, name);
 }

@@ -18,13 +18,13 @@ afterEach(async () => {
   running = [];
 });
 
-async function started(options: MemberOptions = {}): Promise<Member> {
+async function startOne(options: MemberOptions = {}): Promise<Member> {
   const member = await startMember({ timing: TIMING, ...options });
   running.push(member);
   return member;
 }
 
-function line(event: WatchEvent): string {
+function formatEvent(event: WatchEvent): string {
   const { revision, key, previous } = event;
   const now = event.type === 'put' ? `=${text(event.kv.value)}` : ' deleted';
   return `${revision} ${text(key)}${now}${previous === null ? '' : ` (was ${text(previous.value)})`}`;
@@ -32,13 +32,13 @@ function line(event: WatchEvent): string {
 
 async function take(events: AsyncIterable<WatchEvent>, count: number): Promise<string[]> {
   const lines: string[] = [];
-  for await (const event of events) if (lines.push(line(event)) === count) break;
+  for await (const event of events) if (lines.push(formatEvent(event)) === count) break;
   return lines;
 }
 
 describe('a watch', () => {
-  it('begins immediately, and yields the changes of its keys', async () => {
-    const member = await started();
+  it('starts immediately, and yields the changes of its keys', async () => {
+    const member = await startOne();
     const [one, some] = [member.watch('b', { previous: true }), member.watch({ prefix: 'b' })];
     for (const key of ['a', 'b', 'b/1', 'b']) await member.put(key, key);
     await member.delete('b');
@@ -47,7 +47,7 @@ describe('a watch', () => {
   });
 
   it('marks the last event of each revision', async () => {
-    const member = await started();
+    const member = await startOne();
     const events = member.watch({ prefix: '' });
     await member.txn({ success: ['a', 'b', 'c'].map((key) => ({ type: 'put', key, value: '' })) });
     await member.put('d', '');
@@ -57,7 +57,7 @@ describe('a watch', () => {
   });
 
   it('waits for changes', async () => {
-    const member = await started();
+    const member = await startOne();
     const taken = take(member.watch('key'), 2);
     await member.put('key', '1');
     await nextTurn();
@@ -65,8 +65,8 @@ describe('a watch', () => {
     expect(await taken).toEqual(['2 key=1', '3 key=2']);
   });
 
-  it('can start at an old revision, or says where to begin if that was compacted', async () => {
-    const member = await started();
+  it('can start at an old revision, or names the oldest available one after a compaction', async () => {
+    const member = await startOne();
     for (const value of ['1', '2', '3']) await member.put('key', value);
     expect(await take(member.watch('key', { fromRevision: 3 }), 2)).toEqual(['3 key=2', '4 key=3']);
     await member.compact(4);
@@ -76,7 +76,7 @@ describe('a watch', () => {
   });
 
   it('ends with its loop, its signal, or its member', async () => {
-    const member = await started();
+    const member = await startOne();
     const controller = new AbortController();
     const aborted = take(member.watch('key', { signal: controller.signal }), 1);
     const stopped = take(member.watch('key'), 1);
@@ -94,31 +94,31 @@ describe('a watch', () => {
     );
   });
 
-  it('says that it waits when its member hears no leader, and when there is one again', async () => {
+  it('calls onWaiting when its member loses its leader, and when it has one again', async () => {
     const watches = new MemberWatches(new KvStateMachine(), new EventEmitter());
     const keys = { from: utf8('a'), to: utf8('b') };
-    const told: boolean[] = [];
+    const reports: boolean[] = [];
     const ended = new AbortController();
     const onWaiting = (isWaiting: boolean): void => {
-      told.push(isWaiting);
+      reports.push(isWaiting);
       if (!isWaiting) ended.abort();
     };
-    // It comes back once it was missed.
-    const notice = new LeaderlessNotifier(() => told.length > 0, onWaiting, 10);
-    const events = new WatchedEvents(watches, { keys, fromRevision: 0, withPrevious: false }, ended.signal, notice);
+    // The leader returns once its absence has been reported.
+    const notifier = new LeaderlessNotifier(() => reports.length > 0, onWaiting, 10);
+    const events = new WatchedEvents(watches, { keys, fromRevision: 0, withPrevious: false }, ended.signal, notifier);
     await expect(take(events, 1)).rejects.toMatchObject({ code: 'Aborted' });
-    expect(told).toEqual([true, false]);
+    expect(reports).toEqual([true, false]);
   });
 
   it('rejects invalid keys', async () => {
-    const member = await started();
+    const member = await startOne();
     expect(() => member.watch('')).toThrow(expect.objectContaining({ code: 'EmptyKey' }));
   });
 
   it('works at a follower with the data that it has applied', async () => {
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-    const all = await Promise.all(members.map(({ name }) => started({ name, members, network })));
+    const all = await Promise.all(members.map(({ name }) => startOne({ name, members, network })));
     const watches = all.map((member) => member.watch({ prefix: '' }, { fromRevision: 2 }));
     for (let i = 0; i < 20; i++) await all[i % 3]?.put(`key ${i}`, `${i}`);
     const expected = Array.from({ length: 20 }, (_, i) => `${i + 2} key ${i}=${i}`);

@@ -25,11 +25,11 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   readonly #watches: StoreWatches;
   #watch: Watch;
   readonly #signal: AbortSignal | undefined;
-  readonly #notice: LeaderlessNotifier | undefined;
+  readonly #notifier: LeaderlessNotifier | undefined;
   readonly #events: AsyncGenerator<WatchedEvent, void, void>;
-  readonly #begins: Promise<void> | null;
-  #isOver = false;
-  #hasNews = true;
+  readonly #deferredStart: Promise<void> | null;
+  #isEnded = false;
+  #isReadable = true;
   #wake: () => void = () => undefined;
 
   /**
@@ -40,16 +40,16 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
     watches: StoreWatches,
     options: WatchOptions,
     signal: AbortSignal | undefined,
-    notice?: LeaderlessNotifier,
+    notifier?: LeaderlessNotifier,
     catchUp?: Pick<CatchUp, 'isBehind' | 'nextPoll'>,
   ) {
-    if (signal?.aborted === true) throw watchAborted(signal);
-    this.#notice = notice;
+    if (signal?.aborted === true) throw watchAbortedError(signal);
+    this.#notifier = notifier;
     this.#watches = watches;
     this.#signal = signal;
-    this.#watch = watches.open(options, () => this.#onNews());
+    this.#watch = watches.open(options, () => this.#onReadable());
     const isEarly = options.fromRevision === 0 && catchUp?.isBehind === true;
-    this.#begins = isEarly ? this.#beginOnceCurrent(catchUp, options) : null;
+    this.#deferredStart = isEarly ? this.#beginOnceCurrent(catchUp, options) : null;
     this.#events = this.#read();
     signal?.addEventListener('abort', this.#onAbort, { once: true });
   }
@@ -69,27 +69,27 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   }
 
   async #beginOnceCurrent(catchUp: Pick<CatchUp, 'isBehind' | 'nextPoll'>, options: WatchOptions): Promise<void> {
-    const isWanted = (): boolean => !this.#isOver && !this.#watches.isStopped && this.#signal?.aborted !== true;
+    const isWanted = (): boolean => !this.#isEnded && !this.#watches.isStopped && this.#signal?.aborted !== true;
     while (isWanted() && catchUp.isBehind) await catchUp.nextPoll();
     if (!isWanted()) return;
     this.#watch.close();
-    this.#watch = this.#watches.open(options, () => this.#onNews());
+    this.#watch = this.#watches.open(options, () => this.#onReadable());
   }
 
   async *#read(): AsyncGenerator<WatchedEvent, void, void> {
     try {
-      await this.#begins;
+      await this.#deferredStart;
       while (this.#shouldContinue()) {
-        if (this.#hasNews) {
+        if (this.#isReadable) {
           await new Promise<void>((resolve) => this.#watches.scheduleRead(resolve, this.#watch.isBehind));
           if (this.#shouldContinue()) yield* this.#readBatch();
         } else {
-          const timer = this.#notice?.schedule(() => this.#wake());
+          const timer = this.#notifier?.schedule(() => this.#wake());
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
           });
           clearTimeout(timer);
-          if (!this.#isOver) this.#notice?.check();
+          if (!this.#isEnded) this.#notifier?.check();
         }
       }
     } finally {
@@ -99,25 +99,25 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
 
   /** Returns false if the reader has ended the watch. */
   #shouldContinue(): boolean {
-    if (this.#isOver) return false;
-    if (this.#signal?.aborted === true) throw watchAborted(this.#signal);
+    if (this.#isEnded) return false;
+    if (this.#signal?.aborted === true) throw watchAbortedError(this.#signal);
     if (this.#watches.isStopped) throw stoppingError();
     return true;
   }
 
   #readBatch(): readonly WatchedEvent[] {
-    this.#hasNews = false;
-    const news = this.#watch.read();
-    if (news.type === 'compacted') throw new CompactedError(news.from);
-    if (news.more) this.#hasNews = true;
+    this.#isReadable = false;
+    const batch = this.#watch.read();
+    if (batch.type === 'compacted') throw new CompactedError(batch.from);
+    if (batch.more) this.#isReadable = true;
     // A batch never ends within a revision.
-    return news.events.map((event, at, { [at + 1]: next }) => {
+    return batch.events.map((event, at, { [at + 1]: next }) => {
       return { ...deepClone(event), isLast: next?.revision !== event.revision };
     });
   }
 
-  #onNews(): void {
-    this.#hasNews = true;
+  #onReadable(): void {
+    this.#isReadable = true;
     this.#wake();
   }
 
@@ -127,14 +127,14 @@ export class WatchedEvents implements AsyncIterableIterator<WatchedEvent, void, 
   };
 
   #end(): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#watch.close();
     this.#signal?.removeEventListener('abort', this.#onAbort);
     this.#wake();
   }
 }
 
-function watchAborted(signal: AbortSignal): OperationError {
+function watchAbortedError(signal: AbortSignal): OperationError {
   // The reason of a signal can be any value.
   const cause = signal.reason as unknown;
   return new OperationError('Aborted', 'notApplied', 'The watch was aborted by its signal.', { cause });

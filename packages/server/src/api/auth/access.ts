@@ -4,7 +4,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { type Caller, NOBODY } from '@polder/core/kv';
 import { decodeStrictUtf8 } from '../../base/unicode.ts';
 import type { Exposition } from '../../metrics/exposition.ts';
-import { responseOf } from '../../store/kv-errors.ts';
+import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Authorizer, KvHost, MemberStore } from '../../store/member-store.ts';
 import type { LoginService } from '../etcd/auth.ts';
 import { etcdError } from '../etcd/errors.ts';
@@ -222,7 +222,7 @@ export class Access {
         const command = { do: 'letIn', user: name, since: user.since, token: hashToken(token) } as const;
         const { result } = await store.propose({ type: 'auth', command }, { signal });
         if (result.type !== 'error' || result.code !== 'authFailed') {
-          responseOf(result, 'auth');
+          unwrapResponse(result, 'auth');
           return token;
         }
       }

@@ -1,5 +1,5 @@
 import { isReadOnly, type KvResponse, type OwnRequest } from '@polder/core/kv';
-import { responseOf } from '../../store/kv-errors.ts';
+import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Store } from '../../store/store.ts';
 import { storeError } from './errors.ts';
 
@@ -14,7 +14,7 @@ export async function executeRequest<Type extends OwnRequest['type']>(
     const { result } = await (isReadOnly(request)
       ? store.read(request, { signal })
       : store.propose(request, { signal }));
-    return responseOf(result, type);
+    return unwrapResponse(result, type);
   } catch (error) {
     throw storeError(error, signal);
   }

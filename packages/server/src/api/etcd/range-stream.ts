@@ -6,7 +6,7 @@ import { performance } from 'node:perf_hooks';
 import { RangeRequest as WireRange } from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { KeyValue, LongRange, RangeRequest, RangeResponse } from '@polder/core/kv';
-import { responseOf } from '../../store/kv-errors.ts';
+import { unwrapResponse } from '../../store/kv-errors.ts';
 import { runInSteps } from '../../store/long-reads.ts';
 import type { Store } from '../../store/store.ts';
 import { type GrpcMethod, STALL_MS } from '../grpc/server.ts';
@@ -39,7 +39,7 @@ async function streamRange(store: Store, request: RangeRequest, responses: Respo
     serializable: request.serializable === true,
     signal: responses.signal,
   });
-  const rest = result.type === 'long' ? await sendAllButLast(result, responses) : responseOf(result, 'range');
+  const rest = result.type === 'long' ? await sendAllButLast(result, responses) : unwrapResponse(result, 'range');
   const chunks = splitIntoChunks(rest.kvs);
   const kvs = chunks.pop() ?? [];
   await sendChunks(chunks, responses);

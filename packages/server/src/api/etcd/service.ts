@@ -24,7 +24,7 @@ import {
 } from '@polder/client/generated/grpc/health/v1/health';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { FOR_USERS, isReadOnly, isSerializable, type KvRequest, type KvResponse } from '@polder/core/kv';
-import { responseOf } from '../../store/kv-errors.ts';
+import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { LeaseOperations, MembershipOperations, Store, StoreReading } from '../../store/store.ts';
 import type { LongResponse } from '../grpc/long-response.ts';
 import type { GrpcMethod, UnaryHandler } from '../grpc/server.ts';
@@ -110,7 +110,7 @@ function kvMethod<Wire, Type extends KvResponse['type']>(
   const respond = ({ result }: StoreReading, signal: AbortSignal): ResponseBytes =>
     result.type === 'long'
       ? LongRangeResponse.of(result, headerFields(store, result.revision), signal)
-      : encode(responseOf(result, type), signal);
+      : encode(unwrapResponse(result, type), signal);
   const handle: UnaryHandler = (message, signal) => {
     const fail = (error: unknown): never => {
       throw storeError(error, signal);

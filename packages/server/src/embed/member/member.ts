@@ -37,7 +37,7 @@ import {
 import type { SessionToken } from '../../host/session.ts';
 import type { Exposition, MetricSource } from '../../metrics/exposition.ts';
 import { RegistersClient } from '../../registers/registers-client.ts';
-import { firstMembers, RegistersService } from '../../registers/registers-service.ts';
+import { findInitialMembers, RegistersService } from '../../registers/registers-service.ts';
 import { checkRegistersSettings, type RegistersSettings } from '../../registers/settings.ts';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
 import { QUOTA_BYTES, SpaceMonitor } from '../../storage/space-monitor.ts';
@@ -278,7 +278,7 @@ async function startRegisters(
   { registers = {} }: MemberOptions,
   { fileSystem }: MemberEnvironment,
 ): Promise<RegistersService> {
-  const first = firstMembers(host);
+  const first = findInitialMembers(host);
   const fileSystemOption = fileSystem === undefined ? {} : { fileSystem };
   const service = await RegistersService.start(host, { ...registers, ...fileSystemOption, first, isFull: () => space.isFull });
   host.changes.guardWith((next) => service.whyRemovalMustWait(next));

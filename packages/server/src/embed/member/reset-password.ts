@@ -6,7 +6,7 @@ import { type AuthAnswer, type AuthCommand, KV_ERRORS, type KvErrorCode, type Kv
 import { Passwords } from '../../api/auth/passwords.ts';
 import { checkArgument, type Kind, objectWith, SIGNAL, TEXT } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
-import { responseOf } from '../../store/kv-errors.ts';
+import { unwrapResponse } from '../../store/kv-errors.ts';
 import type { Member } from './member.ts';
 
 const RETRY_MS = 100;
@@ -47,7 +47,7 @@ async function execute(
 ): Promise<AuthAnswer> {
   const result = await propose(member, command, signal);
   if (result.type === 'error') throw toGrpcError(result.code);
-  return responseOf(result, 'auth').answer;
+  return unwrapResponse(result, 'auth').answer;
 }
 
 /** Retries, because a member that has just started knows no leader yet. */

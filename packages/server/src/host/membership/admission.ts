@@ -1,10 +1,10 @@
 /**
- * Decides which peers may talk to this member. Members greet each other with the kind of their state, the newest version
- * of its rules that they can execute (core's consensus/rules-version.ts), and their cluster (consensus/cluster-identity.ts).
- * Until a peer is known, its frames are dropped and nothing is sent to it:
+ * Decides which peers may talk to this member. Members greet each other with the kind of their state, the newest
+ * state-machine version that they support (core's consensus/rules-version.ts), and their cluster id
+ * (consensus/cluster-identity.ts). Until a peer is known, no frames are exchanged with it:
  *
  * unknown ── it greets ──► known ──► accepted or rejected
- * unknown ── it responds to a relay probe ──► first release, which has no greetings: rules version 0
+ * unknown ── it responds to a relay probe ──► first release, which has no greetings: state-machine version 0
  * unknown ── neither, for a while ──► earlier version: rejected
  */
 import { randomInt } from 'node:crypto';

@@ -1,10 +1,10 @@
 /**
- * Changes that the cluster makes to its members by itself:
+ * Makes the automatic membership changes:
  *
  * - When a process starts at the address of a reserved slot, the leader assigns it the slot. Once it has caught up, it
- * becomes a voter.
- * - When a member's client address differs from the one in the configuration, the member updates it. It also updates the address for the other
- * members, if nobody answers at the old one.
+ *   becomes a voter.
+ * - When a member's client address differs from the one in the configuration, the member updates it. It also
+ *   updates its peer address, if it no longer responds at the configured one.
  */
 import { type DriverStatus, isUnclaimed, PolderError, RESERVED_FOR_VOTER } from '@polder/core';
 import type { Hello } from '../../transport/handshake.ts';

@@ -1,8 +1,8 @@
 /**
- * The side of a member that replaces itself (core's consensus/raft/SPEC.md, "Replacement"). A host keeps its number and
+ * The replaced member's part of a replacement (core's consensus/raft/SPEC.md, "Replacement"). A host keeps its id and
  * its directory while it runs, so each step is recorded in the identity file and takes effect at the next start:
  *
- *   damaged or refused ── restart: files set aside ──► applies ── the leader's notice, restart ──► learner with a new number
+ *   damaged or rejected ── restart, quarantine ──► applicant ── leader's notice, restart ──► learner with a new id
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { interpretNotice, LOG_DAMAGE, PolderError, protocolOf, type ReplacementNotice } from '@polder/core';

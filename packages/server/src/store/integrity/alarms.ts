@@ -4,7 +4,10 @@ import { OperationError } from '../../base/errors.ts';
 /** The members with etcd's alarm CORRUPT, by their etcd ids. */
 export interface CorruptionAlarms {
   list(): readonly bigint[];
-  /** Whether hashes have differed, or a client has raised the alarm. A member's own damage does not count. */
+  /**
+   * Whether the alarm stops writes: hashes have differed, or a client has raised it. A member's own damage does not
+   * stop writes.
+   */
   readonly stopsWrites: boolean;
   /** Why this member is unhealthy, or null if no alarm concerns it. */
   readonly reason: string | null;

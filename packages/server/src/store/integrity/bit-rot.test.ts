@@ -26,9 +26,9 @@ async function startCluster(settings: Settings) {
   await fill(m1);
   await expectBalance(m3);
   const directory = join(root, 'm3');
-  const fileOf = (pattern: RegExp): string =>
+  const findFile = (pattern: RegExp): string =>
     join(directory, readdirSync(directory).find((name) => pattern.test(name)) ?? 'missing');
-  return { m1, m2, m3, start, directory, fileOf, store: () => fileOf(/^store-\d+-\d+$/) };
+  return { m1, m2, m3, start, directory, fileOf: findFile, store: () => findFile(/^store-\d+-\d+$/) };
 }
 
 /** Writes enough for a snapshot. */
@@ -40,20 +40,20 @@ function post(member: Member, path: string, body: object = {}): Promise<Response
   return fetch(`${member.clientUrl}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
 }
 
-async function alarmsOf(member: Member): Promise<object[]> {
+async function fetchAlarms(member: Member): Promise<object[]> {
   return ((await (await post(member, 'maintenance/alarm')).json()) as { alarms?: object[] }).alarms ?? [];
 }
 
-const metricsOf = async (member: Member): Promise<string> => (await fetch(`${member.clientUrl}/metrics`)).text();
+const fetchMetrics = async (member: Member): Promise<string> => (await fetch(`${member.clientUrl}/metrics`)).text();
 
-/** Reads may fail for a while, but the first value must be the right one. */
+/** Reads may fail for a while, but the first successful read must return the right value. */
 async function expectBalance(member: Member): Promise<void> {
   let found: string | null = null;
   await expect.poll(async () => (found = text((await member.get('balance'))?.value ?? new Uint8Array()))).toBeDefined();
   expect(found).toBe(BALANCE);
 }
 
-/** Writes in place, because the file may be mapped. */
+/** Corrupts the value in place, because the file may be memory-mapped. */
 function flipBalance(path: string): void {
   const bytes = readFileSync(path);
   expect(bytes.includes(BALANCE)).toBe(true);
@@ -64,8 +64,8 @@ function flipBalance(path: string): void {
 
 async function expectRepaired(member: Member, repairs: number, peers: readonly Member[]): Promise<void> {
   await expectBalance(member);
-  await expect.poll(() => metricsOf(member)).toContain(`polder_store_repairs_total ${repairs}`);
-  for (const each of [member, ...peers]) await expect.poll(() => alarmsOf(each)).toEqual([]);
+  await expect.poll(() => fetchMetrics(member)).toContain(`polder_store_repairs_total ${repairs}`);
+  for (const each of [member, ...peers]) await expect.poll(() => fetchAlarms(each)).toEqual([]);
   await expect.poll(async () => (await fetch(`${member.clientUrl}/health`)).status).toBe(200);
   expect(member.membership.nextMember).toBe(4);
 }
@@ -80,7 +80,7 @@ test('a bit that flips while the member runs is repaired, twice', async () => {
   }
 });
 
-test('a flipped bit, broken pages and a missing store at a start are repaired, without a replacement', async () => {
+test('a flipped bit, broken pages and a missing store at startup are repaired, without a replacement', async () => {
   const { m1, m2, m3, start, store, directory } = await startCluster({ autoReplace: true });
   const breakPages = (path: string): void => writeFileSync(path, readFileSync(path).fill(0x55, 8_192));
   let member = m3;
@@ -104,13 +104,13 @@ test('a damaged snapshot is repaired, without a replacement', async () => {
   await expectRepaired(await start('m3'), 1, [m1, m2]);
 });
 
-test('a member that is being repaired rejects Defragment, and notes the users that its snapshot brings', async () => {
+test('a member under repair rejects Defragment, and caches the users from its snapshot', async () => {
   const { m1, m2, m3, start, store, directory } = await startCluster({});
   await post(m3, 'maintenance/defragment');
   await Promise.all([m1, m2, m3].map((member) => member.close({ handOver: false })));
   rmSync(store());
   const repairing = await start('m3');
-  await expect.poll(() => metricsOf(repairing)).toContain('polder_corrupt_alarms 1');
+  await expect.poll(() => fetchMetrics(repairing)).toContain('polder_corrupt_alarms 1');
   expect((await post(repairing, 'maintenance/defragment')).status).toBe(503);
   await repairing.close();
 
@@ -124,22 +124,22 @@ test('a member that is being repaired rejects Defragment, and notes the users th
 });
 
 test('a damaged log raises CORRUPT at the others, until the member is replaced', async () => {
-  const { m1, m2, m3, start, fileOf, directory } = await startCluster({});
+  const { m1, m2, m3, start, fileOf: findFile, directory } = await startCluster({});
   const { header } = (await (await post(m3, 'maintenance/status')).json()) as { header: { member_id: string } };
   await m3.close();
-  const log = fileOf(/^log-/);
+  const log = findFile(/^log-/);
   writeFileSync(log, readFileSync(log).fill(0x55, 20, 60));
   writeFileSync(join(directory, 'page-check'), 'store-0-0 closed\n');
   // The member waits only briefly for its peers, which a busy machine can miss.
   const alarmsAfterStart = async (): Promise<object[][]> => {
     await expect(start('m3')).rejects.toMatchObject({ code: 'CorruptLog' });
-    return Promise.all([m1, m2].map(alarmsOf));
+    return Promise.all([m1, m2].map(fetchAlarms));
   };
   const alarms = [{ memberID: header.member_id, alarm: 'CORRUPT' }];
   await expect.poll(alarmsAfterStart).toEqual([alarms, alarms]);
   await expect.poll(() => m1.put('writes', 'continue')).toBeDefined();
   await start('m3', { autoReplace: true });
-  for (const member of [m1, m2]) await expect.poll(() => alarmsOf(member)).toEqual([]);
+  for (const member of [m1, m2]) await expect.poll(() => fetchAlarms(member)).toEqual([]);
   expect(readdirSync(join(directory, 'replaced-1'))).toContain('page-check');
 });
 
@@ -150,11 +150,11 @@ test('the last member of a cluster that has shrunk keeps a damaged snapshot in p
   // It takes no further snapshot, so its log shows that it is alone.
   const last = await start('m3', {}, {});
   for (const { name } of [m1, m2]) {
-    const left = async (): Promise<string[]> => {
+    const removeAndList = async (): Promise<string[]> => {
       await last.membership.remove(name).catch(() => undefined);
       return last.membership.list().map((member) => member.name);
     };
-    await expect.poll(left).not.toContain(name);
+    await expect.poll(removeAndList).not.toContain(name);
   }
   await expectBalance(last);
   await last.close();
@@ -172,7 +172,7 @@ test('a member that has reached its quota stays full while it is repaired', asyn
   await post(full, 'maintenance/defragment');
   flipBalance(store());
   await expect(full.get('balance', { local: true })).rejects.toMatchObject({ code: 'CorruptStore' });
-  await expect.poll(() => metricsOf(full)).toContain('polder_store_repairing 1');
+  await expect.poll(() => fetchMetrics(full)).toContain('polder_store_repairing 1');
   expect(await (await post(full, 'maintenance/status')).text()).toMatch(/alarm:NOSPACE.*alarm:CORRUPT/);
 });
 

@@ -30,13 +30,16 @@ export async function defragmentStore({ machine, options }: KvHost, signal: Abor
   }
 }
 
-/** Operators defragment right after a compaction, when the removed versions are still in the file, so wait for it. */
+/**
+ * Waits until a running compaction is on disk. Operators defragment right after a compaction, when the removed versions
+ * are still in the file.
+ */
 async function untilCompactionIsDurable(store: OpenStore, signal: AbortSignal): Promise<void> {
-  const until = async (isOver: () => boolean): Promise<void> => {
-    while (!isOver() && !signal.aborted && store.damage === null) await sleep(POLL_MS, undefined, { ref: false });
+  const until = async (condition: () => boolean): Promise<void> => {
+    while (!condition() && !signal.aborted && store.damage === null) await sleep(POLL_MS, undefined, { ref: false });
   };
   await until(() => !store.machine.versions.isCompacting);
-  // The checkpoint in progress may have begun too early.
+  // Wait for two checkpoints, because the one in progress may have started before the compaction ended.
   for (let checkpoints = 0; checkpoints < 2; checkpoints++) {
     const { durable } = store;
     await until(() => store.overlayBytes === 0 || store.durable !== durable);

@@ -13,9 +13,9 @@ const STEP_BYTES = 64 * 1024;
 const PAUSE_MS = 2;
 /** Time for a lagging member to reach the revision. */
 const CATCH_UP_MS = 5_000;
-/** Peers get this long, plus a multiple of this member's own time for the hash. */
-const RESPONSE_MS = 2 * CATCH_UP_MS;
-const SLOWEST_PEER = 5;
+/** Response timeout for peers: this long, plus a multiple of the time that this member needs for the hash. */
+const RESPONSE_TIMEOUT_MS = 2 * CATCH_UP_MS;
+const SLOW_PEER_FACTOR = 5;
 /** A request may be lost, or reach a peer that is still starting or busy with an earlier one. */
 const RETRANSMIT_MS = 1_000;
 const MESSAGE = { request: 0, hash: 1, declined: 2 } as const;
@@ -95,7 +95,7 @@ export class HashExchange {
       const own = await hashAndClose(view, round, signal);
       if (own === null) return null;
       round.hashes.set(self, own);
-      const limitMs = RESPONSE_MS + SLOWEST_PEER * (performance.now() - startMs);
+      const limitMs = RESPONSE_TIMEOUT_MS + SLOW_PEER_FACTOR * (performance.now() - startMs);
       const options = { signal: AbortSignal.any([signal, complete.signal]), ref: false };
       if (round.awaited.size > 0) await sleep(limitMs, undefined, options).catch(() => undefined);
       return round;

@@ -51,10 +51,10 @@ export class IntegrityMonitor {
   #passStartMs: number | null = null;
   #nextPassMs = 0;
   /** The store that is cleared for the checksum backfill, because the hashes have agreed. */
-  #cleared: OpenStore | null = null;
+  #backfillApprovedStore: OpenStore | null = null;
   #isBackfilling = false;
   #nextComparisonMs: number;
-  /** When a comparison that was not conclusive may be retried. */
+  /** When an inconclusive comparison may be retried. */
   #retryMs = 0;
   #retries = 0;
   #hasDiffered = false;
@@ -76,8 +76,8 @@ export class IntegrityMonitor {
       signal: this.#stopped.signal,
     });
     host.onClose(async () => this.#stopped.abort());
-    void this.#repeat(() => this.#stepStore());
-    void this.#repeat(() => this.#compareIfDue());
+    void this.#runLoop(() => this.#stepStore());
+    void this.#runLoop(() => this.#compareIfDue());
   }
 
   write(out: Exposition): void {
@@ -110,7 +110,10 @@ export class IntegrityMonitor {
     return machine instanceof DurableKvStateMachine ? machine.openStore : null;
   }
 
-  /** Older programs do not respond. PBFT compares digests in its own checkpoints, and a Byzantine member could fake a mismatch. */
+  /**
+   * Older releases do not respond. PBFT compares digests in its own checkpoints, and a Byzantine member could fake a
+   * mismatch.
+   */
   get #mayCompare(): boolean {
     const host = this.#host;
     if (this.#stopped.signal.aborted || protocolOf(host.options.consensus).signs) return false;
@@ -123,8 +126,8 @@ export class IntegrityMonitor {
     return { ...this.#host.machine.versions.view(), onError: (error) => this.#onError(error, store) };
   }
 
-  /** `step` returns the pause before the next one. */
-  async #repeat(step: () => number | Promise<number>): Promise<void> {
+  /** Runs `step` in a loop. It returns the pause before the next run, in milliseconds. */
+  async #runLoop(step: () => number | Promise<number>): Promise<void> {
     const { signal } = this.#stopped;
     for (let pauseMs: number = SCRUB.pauseMs; ; ) {
       await sleep(pauseMs, undefined, { signal, ref: false }).catch(() => undefined);
@@ -166,7 +169,7 @@ export class IntegrityMonitor {
   /** Returns null if there is nothing to do. */
   #backfill(store: OpenStore): number | null {
     const { state } = store.checksums;
-    const isBackfilling = state === 'partial' || (state === 'none' && this.#cleared === store);
+    const isBackfilling = state === 'partial' || (state === 'none' && this.#backfillApprovedStore === store);
     if (isBackfilling !== this.#isBackfilling) {
       const message = isBackfilling ? 'adding checksums to the existing data' : 'all data in the store has checksums';
       this.#host.options.logger.info({ store: store.name }, message);
@@ -196,7 +199,7 @@ export class IntegrityMonitor {
     const store = this.#store;
     const startMs = performance.now();
     if (!this.#mayCompare || startMs < this.#retryMs) return IDLE_MS;
-    const awaitsChecksums = store?.checksums.awaitsBackfill === true && this.#cleared !== store;
+    const awaitsChecksums = store?.checksums.awaitsBackfill === true && this.#backfillApprovedStore !== store;
     const isDue = host.status().role === 'leader' && startMs >= this.#nextComparisonMs;
     const members = host.clusterMembers.members.filter((member) => !isUnclaimed(member)).map(({ id }) => id);
     if (!awaitsChecksums && !(isDue && members.length > 1)) return IDLE_MS;
@@ -212,7 +215,7 @@ export class IntegrityMonitor {
     const endMs = performance.now();
     const restMs = Math.max(COMPARE.everyMs, COMPARE.restFactor * (endMs - startMs));
     if (verdict.type === 'agreed') {
-      this.#cleared = store;
+      this.#backfillApprovedStore = store;
       this.#retries = 0;
       this.#nextComparisonMs = endMs + restMs;
     } else {

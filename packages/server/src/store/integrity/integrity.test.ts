@@ -43,12 +43,12 @@ async function stopAll(): Promise<void> {
   members = [];
 }
 
-async function post<Answer>(member: Member, path: string, body: object = {}): Promise<Answer> {
+async function post<Body>(member: Member, path: string, body: object = {}): Promise<Body> {
   const response = await fetch(`${member.clientUrl}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) });
-  return (await response.json()) as Answer;
+  return (await response.json()) as Body;
 }
 
-async function alarmsOf(member: Member): Promise<object[]> {
+async function fetchAlarms(member: Member): Promise<object[]> {
   return (await post<{ alarms?: object[] }>(member, 'maintenance/alarm')).alarms ?? [];
 }
 
@@ -62,13 +62,13 @@ async function metric(member: Member, series: string): Promise<number> {
   return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
 }
 
-const ofAll = (series: string) => (): Promise<number[]> => Promise.all(members.map((member) => metric(member, series)));
-const checksums = ofAll('polder_store_checksums_complete');
+const metricOfAll = (series: string) => (): Promise<number[]> => Promise.all(members.map((member) => metric(member, series)));
+const checksums = metricOfAll('polder_store_checksums_complete');
 const comparisons = async (result: string): Promise<number> =>
-  (await ofAll(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
-const statusOf = async (member: Member, path: string): Promise<number> =>
+  (await metricOfAll(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);
+const fetchStatus = async (member: Member, path: string): Promise<number> =>
   (await fetch(`${member.clientUrl}${path}`)).status;
-const balanceOf = async (member: Member): Promise<string> =>
+const readBalance = async (member: Member): Promise<string> =>
   text((await member.get('balance'))?.value ?? new Uint8Array());
 
 function flipBalance(name: string): void {
@@ -78,8 +78,8 @@ function flipBalance(name: string): void {
   writeFileSync(path, bytes.replaceAll('amount=1000', 'amount=9000'), 'latin1');
 }
 
-describe('a cluster from a program without checksums', () => {
-  /** The directories of three members, with 200 keys, a large value, a long key, a lease and history. */
+describe('a cluster from a release without checksums', () => {
+  /** Unpacks the directories of three members, with 200 keys, a large value, a long key, a lease and history. */
   beforeEach(() => {
     const packed = readFileSync(join(import.meta.dirname, 'rules-3-cluster.fixture.json.gz'));
     for (const [path, base64] of Object.entries(JSON.parse(gunzipSync(packed).toString()) as Record<string, string>)) {
@@ -94,7 +94,7 @@ describe('a cluster from a program without checksums', () => {
     await stopAll();
     for (const member of await startAll()) {
       const { kvs } = await member.range({ prefix: 'key/' });
-      expect([kvs.length, await balanceOf(member)]).toEqual([200, 'amount=1000']);
+      expect([kvs.length, await readBalance(member)]).toEqual([200, 'amount=1000']);
       expect((await member.get('large'))?.value).toEqual(new Uint8Array(5_000).fill(0x76));
       expect(text((await member.get('k'.repeat(4_000)))?.value ?? new Uint8Array())).toBe('long key');
       await expect.poll(() => metric(member, 'polder_scrub_passes_total')).toBeGreaterThan(0);
@@ -105,16 +105,16 @@ describe('a cluster from a program without checksums', () => {
     flipBalance('m3');
     const [m1, m2, m3] = await startAll();
     const alarm = await corruptAlarmOf(m3);
-    for (const member of members) await expect.poll(() => alarmsOf(member)).toEqual([alarm]);
+    for (const member of members) await expect.poll(() => fetchAlarms(member)).toEqual([alarm]);
     await expect(m1.put('k', 'v')).rejects.toMatchObject({ code: 'CorruptCluster', outcome: 'notApplied' });
     expect(await post(m2, 'kv/put', { key: 'aw==' })).toMatchObject({
       code: 15,
       message: 'etcdserver: corrupt cluster',
     });
     expect(await post(m2, 'maintenance/status')).toMatchObject({ errors: [expect.stringContaining('alarm:CORRUPT')] });
-    const probes = ['/health', '/health?exclude=CORRUPT', '/readyz', '/livez'].map((path) => statusOf(m1, path));
+    const probes = ['/health', '/health?exclude=CORRUPT', '/readyz', '/livez'].map((path) => fetchStatus(m1, path));
     expect(await Promise.all(probes)).toEqual([503, 200, 503, 200]);
-    expect(await Promise.all(members.map(balanceOf))).toEqual(['amount=1000', 'amount=1000', 'amount=9000']);
+    expect(await Promise.all(members.map(readBalance))).toEqual(['amount=1000', 'amount=1000', 'amount=9000']);
     expect(await checksums()).toEqual([0, 0, 0]);
 
     await stopAll();
@@ -124,7 +124,7 @@ describe('a cluster from a program without checksums', () => {
     expect(await post(again, 'maintenance/alarm', { action: 'DEACTIVATE', ...alarm })).toMatchObject({
       alarms: [alarm],
     });
-    for (const member of members) await expect.poll(() => alarmsOf(member)).toEqual([]);
+    for (const member of members) await expect.poll(() => fetchAlarms(member)).toEqual([]);
     await again.put('k', 'v');
     await expect.poll(checksums).toEqual([1, 1, 1]);
   });
@@ -141,9 +141,9 @@ test('a new cluster has checksums from its first checkpoint, and a flipped bit r
   flipBalance('m3');
   const damaged = await start('m3');
   members = [m1, m2, damaged];
-  expect(await balanceOf(damaged).catch(() => 'rejected')).toMatch(/^(amount=1000|rejected)$/);
+  expect(await readBalance(damaged).catch(() => 'rejected')).toMatch(/^(amount=1000|rejected)$/);
   await m2.put('k', 'v');
-  expect([await balanceOf(m1), await statusOf(m1, '/health')]).toEqual(['amount=1000', 200]);
+  expect([await readBalance(m1), await fetchStatus(m1, '/health')]).toEqual(['amount=1000', 200]);
 });
 
 test.each(['raft', 'paxos'] as const)(
@@ -157,7 +157,7 @@ test.each(['raft', 'paxos'] as const)(
       await Promise.all([m1.put(`key/${i % 7}`, `${i}`), m2.delete(`key/${i % 5}`)]);
       if (i % 3 === 0) await m1.compact(m1.status().revision);
     }
-    expect([await comparisons('mismatch'), await alarmsOf(m1)]).toEqual([0, []]);
+    expect([await comparisons('mismatch'), await fetchAlarms(m1)]).toEqual([0, []]);
   },
 );
 

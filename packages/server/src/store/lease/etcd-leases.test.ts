@@ -14,7 +14,7 @@ let member: Member;
 let client: GrpcClient;
 
 beforeAll(async () => {
-  // The same as etcd's, because the minimum TTL depends on it.
+  // The same timing as etcd's, because the minimum TTL depends on it.
   const timing = { electionTimeoutUs: 1_000_000, electionSpreadUs: 0 };
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], timing });
   client = await GrpcClient.connect('127.0.0.1', portOf(member), timeoutMs);
@@ -90,7 +90,7 @@ describe('etcd’s Lease service', () => {
     expect(await timeToLive(ID, true)).toMatchObject({ ID, TTL: -1n, grantedTTL: 0n, keys: [] });
   });
 
-  it('renews any number of leases on one stream, which the client’s other leases need', async () => {
+  it('renews any number of leases on one stream, without failing the stream', async () => {
     const session = connect(member.clientUrl ?? '');
     const headers = { ':method': 'POST', ':path': '/etcdserverpb.Lease/LeaseKeepAlive', te: 'trailers' };
     const stream = session.request({ ...headers, 'content-type': 'application/grpc' });
@@ -101,10 +101,10 @@ describe('etcd’s Lease service', () => {
     stream.on('trailers', (trailers) => {
       status = trailers['grpc-status'];
     });
-    let answers = 0;
+    let responses = 0;
     const frames = new FrameReader(1_000);
-    for await (const chunk of stream as AsyncIterable<Uint8Array>) answers += [...frames.push(chunk)].length;
-    expect([answers, status]).toEqual([count, '0']);
+    for await (const chunk of stream as AsyncIterable<Uint8Array>) responses += [...frames.push(chunk)].length;
+    expect([responses, status]).toEqual([count, '0']);
     session.close();
   });
 

@@ -1,10 +1,10 @@
-/** A follower that forwards keep-alives to a leader, which the test plays. */
+/** Tests a follower that forwards keep-alives. The test acts as the leader. */
 import { Lessor } from '@polder/core/kv';
 import { expect, test } from 'vitest';
 import { decodeLeaseFrame, encodeLeaseFrame } from './frames.ts';
 import { type LeaseHost, LeaseKeeper } from './lease-keeper.ts';
 
-const PATIENT = { timeoutMs: 200_000 };
+const LONG_TIMEOUT = { timeoutMs: 200_000 };
 
 function follower() {
   const sent: { readonly to: number; readonly number: number }[] = [];
@@ -37,7 +37,7 @@ function follower() {
 
 test('a keep-alive without a response is retried at the new leader, and the late response is ignored', async () => {
   const { keeper, sent, status, respond } = follower();
-  const renewed = keeper.keepAlive(7n, PATIENT);
+  const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   status.leader = 3;
   const send = sent.push.bind(sent);
   sent.push = (request) => {
@@ -51,7 +51,7 @@ test('a keep-alive without a response is retried at the new leader, and the late
 
 test('malformed frames and requests of later releases are ignored', async () => {
   const { keeper, sent, deliver, respond } = follower();
-  const renewed = keeper.keepAlive(7n, PATIENT);
+  const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   deliver(new Uint8Array(0));
   deliver(Uint8Array.of(99, 1));
   respond(2, 60);
@@ -60,7 +60,7 @@ test('malformed frames and requests of later releases are ignored', async () => 
 
 test('a keep-alive in flight has an unknown outcome when its member stops', async () => {
   const { keeper, close } = follower();
-  const renewed = keeper.keepAlive(7n, PATIENT);
+  const renewed = keeper.keepAlive(7n, LONG_TIMEOUT);
   await close();
   await expect(renewed).rejects.toMatchObject({ code: 'Stopped', outcome: 'unknown' });
 });

@@ -30,6 +30,6 @@ export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
     const seconds = reader.varint();
     return { type: 'answer', number, seconds: seconds === 0 ? null : seconds - 1 };
   }
-  const question = REQUEST_TYPES[kind - 1];
-  return question === undefined ? null : { type: 'question', number, question, id: readLeaseId(reader) };
+  const requestType = REQUEST_TYPES[kind - 1];
+  return requestType === undefined ? null : { type: 'question', number, question: requestType, id: readLeaseId(reader) };
 }

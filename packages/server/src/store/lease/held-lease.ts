@@ -4,7 +4,7 @@ import type { Lease, LeaseId } from '@polder/core/kv';
 import type { LeaseKeeper } from './lease-keeper.ts';
 
 /** Upper bound for the revocation on close. The member's own timeout is shorter. */
-const CLOSE_MS = 60_000;
+const CLOSE_TIMEOUT_MS = 60_000;
 
 /**
  * A lease that is renewed until its holder closes it or dies. Its keys exist as long as it does. Created by
@@ -13,19 +13,19 @@ const CLOSE_MS = 60_000;
 export class HeldLease implements AsyncDisposable {
   readonly id: LeaseId;
   readonly ttlSeconds: number;
-  readonly #kept: ReturnType<typeof keepLease>;
+  readonly #renewal: ReturnType<typeof keepLease>;
 
-  /** `asked` is a time just before the lease was requested. `revoke` revokes it on behalf of its owner. */
-  constructor({ id, ttlSeconds }: Lease, asked: Moment, keeper: LeaseKeeper, revoke: () => Promise<unknown>) {
+  /** `requestedAt` is a time just before the lease was requested. `revoke` revokes it on behalf of its owner. */
+  constructor({ id, ttlSeconds }: Lease, requestedAt: Moment, keeper: LeaseKeeper, revoke: () => Promise<unknown>) {
     this.id = id;
     this.ttlSeconds = ttlSeconds;
-    this.#kept = keepLease({
+    this.#renewal = keepLease({
       id,
       ttlMs: ttlSeconds * 1_000,
-      asked,
+      asked: requestedAt,
       renew: async (signal) => (await keeper.keepAlive(id, { signal })) * 1_000,
       revoke: async () => void (await revoke()),
-      closeMs: CLOSE_MS,
+      closeMs: CLOSE_TIMEOUT_MS,
       signal: keeper.closed,
       lossError: (why) => {
         const name = BigInt.asUintN(64, id).toString(16);
@@ -41,13 +41,13 @@ export class HeldLease implements AsyncDisposable {
    * clock, so it is correct immediately after the process was paused.
    */
   get lost(): AbortSignal {
-    return this.#kept.lost;
+    return this.#renewal.lost;
   }
 
   /** Deletes the lease's keys. If no leader can be reached, the lease expires by itself. */
   async close(): Promise<void> {
     try {
-      await this.#kept.close();
+      await this.#renewal.close();
     } catch (error) {
       if (!(error instanceof PolderError)) throw error;
     }

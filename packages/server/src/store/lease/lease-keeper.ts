@@ -15,7 +15,7 @@ import { decodeLeaseFrame, encodeLeaseFrame, type LeaseFrame, type LeaseRequestT
 const RETRY_DELAY_MS = 25;
 /** Time after which a request is retransmitted, because it or its response may be lost. */
 const RESPONSE_TIMEOUT_MS = 1_000;
-/** The time that etcd waits for a leader. */
+/** Default timeout, which is how long etcd waits for a leader. */
 const TIMEOUT_MS = 7_000;
 
 export type LeaseHost = Pick<
@@ -32,7 +32,7 @@ export class LeaseKeeper {
   /**
    * The next request id. It starts at random, so that responses from before a restart are not mistaken for new ones.
    */
-  #nextNumber = randomInt(2 ** 47);
+  #nextRequestId = randomInt(2 ** 47);
 
   constructor(host: LeaseHost, lessor: Lessor) {
     this.#host = host;
@@ -72,47 +72,48 @@ export class LeaseKeeper {
   }
 
   async #request(
-    question: LeaseRequestType,
+    requestType: LeaseRequestType,
     id: LeaseId,
     { signal, timeoutMs = TIMEOUT_MS }: CallOptions,
   ): Promise<number> {
-    const endsMs = performance.now() + timeoutMs;
-    for (let leftMs = timeoutMs; ; leftMs = endsMs - performance.now()) {
+    const deadlineMs = performance.now() + timeoutMs;
+    for (let remainingMs = timeoutMs; ; remainingMs = deadlineMs - performance.now()) {
       if (this.#closed.signal.aborted) throw new OperationError('Stopped', 'unknown', 'This member has stopped.');
       if (signal?.aborted === true) throw abortError(signal, true);
-      if (leftMs <= 0) throw timeoutError();
+      if (remainingMs <= 0) throw timeoutError();
       if (this.#host.isCutOff) throw noQuorumError();
-      const seconds = await this.#attempt(question, id, leftMs);
+      const seconds = await this.#attempt(requestType, id, remainingMs);
       if (seconds !== null) return seconds;
-      await sleep(Math.min(RETRY_DELAY_MS, leftMs));
+      await sleep(Math.min(RETRY_DELAY_MS, remainingMs));
     }
   }
 
   /** Resolves with null if the request must be retried. */
-  async #attempt(question: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
+  async #attempt(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     const { role, leader } = this.#host.status();
-    if (role === 'leader') return this.#serve(question, id, timeoutMs);
-    return leader === 0 ? null : this.#forward(leader, question, id, Math.min(timeoutMs, RESPONSE_TIMEOUT_MS));
+    if (role === 'leader') return this.#serve(requestType, id, timeoutMs);
+    return leader === 0 ? null : this.#forward(leader, requestType, id, Math.min(timeoutMs, RESPONSE_TIMEOUT_MS));
   }
 
   // ── at the leader ───────────────────────────────────────────────────────────────────────────────────────────
 
-  async #serve(question: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
+  async #serve(requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
     // A linearizable read succeeds only at the current leader, after it has applied all leases granted before.
     const found = await this.#host.read({ type: 'leaseGet', id }, { timeoutMs }).catch(ignoreReadError);
     if (found === null || !this.#lessor.leads) return null;
     if (found.value.type === 'error') return 0;
-    if (question === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
+    if (requestType === 'remaining') return Math.floor(this.#lessor.remainingUs(this.#host.nowUs(), id) / 1_000_000);
     const { response } = found.value;
-    // An expired lease is about to be revoked. Only after that is the client told, so that it finds none of the keys.
+    // An expired lease is about to be revoked. Retry until then, so that a client that learns of the expiry finds none
+    // of the keys.
     if (response.type !== 'leaseGet' || !this.#lessor.renew(this.#host.nowUs(), id)) return null;
     return response.lease.ttlSeconds;
   }
 
   // ── between members ─────────────────────────────────────────────────────────────────────────────────────────
 
-  #forward(leader: number, question: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
-    const number = this.#nextNumber++;
+  #forward(leader: number, requestType: LeaseRequestType, id: LeaseId, timeoutMs: number): Promise<number | null> {
+    const number = this.#nextRequestId++;
     return new Promise((resolve) => {
       const settle = (seconds: number | null): void => {
         this.#waiting.delete(number);
@@ -121,7 +122,7 @@ export class LeaseKeeper {
       };
       const timer = setTimeout(() => settle(null), timeoutMs);
       this.#waiting.set(number, settle);
-      this.#network.send(leader, encodeLeaseFrame({ type: 'question', number, question, id }));
+      this.#network.send(leader, encodeLeaseFrame({ type: 'question', number, question: requestType, id }));
     });
   }
 

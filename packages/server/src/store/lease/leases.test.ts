@@ -11,17 +11,17 @@ const UNRENEWED = 2n ** 62n;
 
 afterEach(closeMembers);
 
-async function isGone(member: Member, key: string): Promise<void> {
+async function waitForDeletion(member: Member, key: string): Promise<void> {
   await waitFor(`the deletion of ${key}`, async () => (await member.get(key)) === null);
 }
 
-async function isLost({ lost }: HeldLease): Promise<unknown> {
+async function waitForLoss({ lost }: HeldLease): Promise<unknown> {
   if (!lost.aborted) await once(lost, 'abort');
   return lost.reason as unknown;
 }
 
-describe('a lease that is held', () => {
-  it('keeps its keys while an unrenewed one expires, whichever member is asked', async () => {
+describe('a held lease', () => {
+  it('keeps its keys while an unrenewed one expires, whichever member holds it', async () => {
     const { leader, followers } = await startCluster();
     for (const [at, member] of [leader, ...followers].entries()) {
       const lease = await member.grantLease({ ttlSeconds: 1 });
@@ -29,7 +29,7 @@ describe('a lease that is held', () => {
     }
     await leader.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 1 }, {});
     await leader.put('silent', '', { lease: { id: UNRENEWED } });
-    await isGone(leader, 'silent');
+    await waitForDeletion(leader, 'silent');
     expect((await leader.range({ prefix: 'held/' })).count).toBe(3);
   });
 
@@ -42,7 +42,7 @@ describe('a lease that is held', () => {
     await expect(followers[1].keepAlive(7 as never)).rejects.toThrow(/lease/);
   });
 
-  it('deletes its keys at the end of its block', async () => {
+  it('deletes its keys when it is disposed', async () => {
     const { leader } = await startCluster();
     let held: HeldLease;
     {
@@ -76,7 +76,7 @@ describe('a lease that is held', () => {
     const { leader, followers } = await startCluster();
     const lease = await followers[0].grantLease({ ttlSeconds: 1 });
     await leader.propose({ type: 'leaseRevoke', id: lease.id }, {});
-    expect(await isLost(lease)).toMatchObject({ code: 'LeaseLost' });
+    expect(await waitForLoss(lease)).toMatchObject({ code: 'LeaseLost' });
   });
 
   it('is lost at a leader that is cut off before another member deletes its keys', async () => {
@@ -84,8 +84,8 @@ describe('a lease that is held', () => {
     const lease = await leader.grantLease({ ttlSeconds: 1 });
     await leader.put('mine', '', { lease });
     network.cut(leader.name);
-    const gone = isGone(followers[0], 'mine').then(() => lease.lost.aborted);
-    expect(await isLost(lease)).toMatchObject({ code: 'LeaseLost' });
+    const gone = waitForDeletion(followers[0], 'mine').then(() => lease.lost.aborted);
+    expect(await waitForLoss(lease)).toMatchObject({ code: 'LeaseLost' });
     expect(await gone).toBe(true);
   });
 
@@ -97,7 +97,7 @@ describe('a lease that is held', () => {
     await leader.close({ handOver: false });
     await two.propose({ type: 'leaseGrant', id: UNRENEWED, ttlSeconds: 3 }, {});
     await two.put('silent', '', { lease: { id: UNRENEWED } });
-    await isGone(two, 'silent');
+    await waitForDeletion(two, 'silent');
     expect(await one.get('held')).not.toBeNull();
     expect(lease.lost.aborted).toBe(false);
   });
@@ -119,7 +119,7 @@ describe('a lease that is held', () => {
     const member = await startMember();
     const lease = await member.grantLease({ ttlSeconds: 100 });
     await member.close();
-    expect(await isLost(lease)).toMatchObject({ code: 'LeaseLost' });
+    expect(await waitForLoss(lease)).toMatchObject({ code: 'LeaseLost' });
     await lease.close();
   });
 });
