@@ -60,7 +60,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
     await page.close();
   });
 
-  test('hands another run over to the cluster, and begins again when the visitor returns', async () => {
+  test('switching protocol opens the cluster view, and returning restarts the Dare', async () => {
     const page = await lab.open();
     await page.getByRole('button', { name: /^Raft/ }).click();
     await page.getByLabel('Protocol').selectOption('paxos');

@@ -16,7 +16,7 @@ import type { MemberAddresses } from '../base/member-addresses.ts';
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
 const QUICK = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
 const NOWHERE = 'nowhere';
-/** The point, and how often to pass it before. */
+/** Each crash point, and how many times to pass it before crashing. */
 const ALONE: readonly [string, number][] = [
   ['checkpoint', 1],
   ['checkpoint done', 2],
@@ -92,7 +92,7 @@ function valueOf(key: string): Uint8Array {
   return utf8(/[05]$/.test(key) ? key.padEnd(3_000, '.') : key);
 }
 
-/** A client of any running member. Each call is repeated until it is answered or no member is left. */
+/** A client of any running member. It retries each call until it gets a response or no member is left. */
 class Client {
   readonly #ports: readonly number[];
   #connected: GrpcClient | null = null;

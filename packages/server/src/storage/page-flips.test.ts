@@ -77,7 +77,7 @@ async function filled() {
 
 type Filled = Awaited<ReturnType<typeof filled>>;
 
-/** Each one returns a key that it affects. */
+/** Each function damages the file and returns an affected key. */
 const DAMAGE: Record<string, (file: Filled) => string> = {
   'a leaf has lost entries': ({ leaf, hideNodes }) => {
     hideNodes(leaf);

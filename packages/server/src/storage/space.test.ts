@@ -60,7 +60,7 @@ async function put(key: string, valueBytes = 10): Promise<void> {
   await call('KV/Put', PutRequest.encode({ ...PutRequest.decode(new Uint8Array(0)), ...fields }).finish());
 }
 
-/** Puts the key, repeatedly if necessary. */
+/** Retries a put until it is accepted. */
 async function untilTaken(key: string): Promise<void> {
   const attempt = () =>
     put(key).then(

@@ -9,7 +9,7 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((transport) => transport.close()));
 });
 
-/** `greeting` null: the first release, which refuses members with greetings by "no". */
+/** A null `greeting` simulates the first release. Otherwise the member rejects peers whose greeting is "no". */
 async function started(member: number, greeting: string | null) {
   const received: string[] = [];
   const warnings: string[] = [];

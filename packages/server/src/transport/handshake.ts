@@ -115,7 +115,7 @@ export interface Expectation {
   readonly member: number;
   /** Returns why the other side is rejected, or null. `greeting` is the frame that followed its hello. */
   readonly checkPeer: (hello: Hello, greeting: Uint8Array | null) => HandshakeRejection | null;
-  /** Returns why peers may look for this member under another number, or null. */
+  /** Returns why peers may look for this member under another id, or null. */
   readonly renumbering?: () => HandshakeRejection | null;
 }
 

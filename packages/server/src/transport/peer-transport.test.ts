@@ -296,7 +296,7 @@ test('members without messages stay connected', async () => {
   expect(one.received).toEqual([]);
 });
 
-test('why a member does not talk to this one is logged once, and not at each attempt', async () => {
+test('the reason for a rejection is logged once, not on every attempt', async () => {
   const { one, two } = await pair({}, { cluster: 'other' });
   await one.until(() => one.transport.counters.refusedByPeer >= 3 && two.transport.counters.refusedByPeer >= 3);
   for (const { warnings } of [one, two]) {
@@ -439,7 +439,7 @@ test('asking an address without a member fails with a code', async () => {
   await expect(one.transport.ask({ host: '127.0.0.1', port }, 5_000)).rejects.toMatchObject({ code: 'NotReachable' });
 });
 
-test('two processes with the same number do not connect', async () => {
+test('two processes with the same id do not connect', async () => {
   const one = new Probe(1, []);
   await one.transport.listen();
   const answer = await stranger(

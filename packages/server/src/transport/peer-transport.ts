@@ -69,7 +69,7 @@ export interface PeerTransportOptions {
     greeting(): Uint8Array;
     /** Returns why a connecting member is rejected, or null. `greeting` is the frame that followed its hello. */
     refusal(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
-    /** Returns why peers may look for this member under another number, or null. */
+    /** Returns why peers may look for this member under another id, or null. */
     renumbering?(): HandshakeRejection | null;
   };
   /** Called when the connection for sending opens or closes. */

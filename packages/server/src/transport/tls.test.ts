@@ -33,7 +33,7 @@ const logger = {
   warn: (_: object, message: string) => void warnings.push(message),
 };
 
-/** `files` null: without TLS. */
+/** Starts a transport, without TLS if `files` is null. */
 async function listening(
   member: number,
   files: (IssuedFiles & Pick<PeerTlsFiles, 'crlFile' | 'allowedCn' | 'allowedHostname'>) | null,

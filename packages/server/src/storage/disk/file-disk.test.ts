@@ -224,7 +224,7 @@ test('an append to an open file and its sync begin before other work', async () 
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('hello world');
 });
 
-test('an append that the system takes only in part is completed before its sync', async () => {
+test('a partially written append is completed before its sync', async () => {
   const fileSystem = new WatchedFileSystem();
   fileSystem.writesNow = 4;
   const disk = await opened(undefined, fileSystem);
@@ -314,7 +314,7 @@ test('the identity lasts as long as the directory, and an emptied directory gets
   expect((await opened(path)).identity.directory).not.toBe(first.directory);
 });
 
-test('the directory records which number its member has in the cluster, for good', async () => {
+test('the directory records its member’s id permanently', async () => {
   const path = join(root, 'data');
   for (const number of [3, 4]) {
     (await opened(path)).recordNumber(number);

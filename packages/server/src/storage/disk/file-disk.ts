@@ -115,7 +115,7 @@ export class FileDisk implements Disk {
     }
   }
 
-  /** Records the member's number in its cluster, unless the directory has one. */
+  /** Records the member's id, unless the directory already has one. */
   recordNumber(number: number): void {
     if (this.identity.number === undefined) this.updateIdentity({ number });
   }

@@ -31,7 +31,7 @@ export interface Identity {
    * The member's number. It is missing until the member belongs to a cluster, and earlier versions did not record it.
    */
   readonly number?: number;
-  /** Whether the directory was created to join a cluster, and so never founds one. */
+  /** Whether the directory was created to join a cluster, and so never bootstraps one. */
   readonly joins?: boolean;
   /** Name of the last recovery that this member has done. */
   readonly recovered?: string;

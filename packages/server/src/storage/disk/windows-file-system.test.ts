@@ -1,4 +1,4 @@
-/** Members on a file system that refuses what Windows refuses. */
+/** Tests members on a file system that rejects the same calls as Windows. */
 import { existsSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
