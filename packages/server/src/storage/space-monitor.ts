@@ -92,7 +92,7 @@ export class SpaceMonitor {
 
   /** Returns whether the request may be proposed, and counts it if so. */
   admits(request: KvRequest): boolean {
-    const bytes = bytesOf(request);
+    const bytes = requestGrowthBytes(request);
     if (bytes > 0 && (this.isFull || this.#mayFill(bytes))) {
       this.#report();
       return false;
@@ -156,7 +156,7 @@ export class SpaceMonitor {
   }
 
   async #checkDisk(): Promise<void> {
-    const { directory, spaceOf = realSpaceOf, unwrittenBytes = () => 0, onDisk } = this.#options;
+    const { directory, spaceOf = readDiskSpace, unwrittenBytes = () => 0, onDisk } = this.#options;
     const admittedBefore = this.#admittedBytes;
     // Not all file systems report their free space.
     const space = directory === null ? null : await spaceOf(directory).catch(() => null);
@@ -183,12 +183,12 @@ function quotaReached(quotaBytes: number): string {
  * Returns how much a request may add to the data. 0 means that it frees space. Such requests are always accepted,
  * because otherwise there would never be space again.
  */
-function bytesOf(request: KvRequest): number {
+function requestGrowthBytes(request: KvRequest): number {
   switch (request.type) {
     case 'put':
       return request.key.length + (request.value?.length ?? 0);
     case 'txn':
-      return [...request.success, ...request.failure].reduce((sum, each) => sum + bytesOf(each), 0);
+      return [...request.success, ...request.failure].reduce((sum, each) => sum + requestGrowthBytes(each), 0);
     case 'leaseGrant':
       return LEASE_BYTES;
     case 'range':
@@ -202,13 +202,13 @@ function bytesOf(request: KvRequest): number {
       // Users and roles have a limit of their own, and a client that cannot log in could not free space.
       return 0;
     case 'client':
-      return bytesOf(request.request);
+      return requestGrowthBytes(request.request);
     default:
       return unreachable(request);
   }
 }
 
-async function realSpaceOf(directory: string): Promise<DiskSpace> {
+async function readDiskSpace(directory: string): Promise<DiskSpace> {
   const { bavail, blocks, bsize } = await statfs(directory);
   return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
 }

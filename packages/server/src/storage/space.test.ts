@@ -61,7 +61,7 @@ async function put(key: string, valueBytes = 10): Promise<void> {
 }
 
 /** Retries a put until it is accepted. */
-async function untilTaken(key: string): Promise<void> {
+async function untilAccepted(key: string): Promise<void> {
   const attempt = () =>
     put(key).then(
       () => 'taken',
@@ -70,7 +70,7 @@ async function untilTaken(key: string): Promise<void> {
   await expect.poll(attempt).toBe('taken');
 }
 
-async function untilRefused(key: string): Promise<void> {
+async function untilRejected(key: string): Promise<void> {
   await expect.poll(() => put(key).catch((error: unknown) => error)).toMatchObject(NO_SPACE);
 }
 
@@ -150,12 +150,12 @@ describe('a member without space', () => {
     await start({}, { space: { spaceOf: async () => ({ freeBytes: free, totalBytes: 2 ** 40 }), everyMs: 10 } });
     await expect(put('from the start')).rejects.toMatchObject(NO_SPACE);
     free = 10 * RESERVE_BYTES;
-    await untilTaken('before');
+    await untilAccepted('before');
     free = RESERVE_BYTES - 1;
-    await untilRefused('full');
+    await untilRejected('full');
     expect(await count()).toBeGreaterThan(0);
     free = 10 * RESERVE_BYTES;
-    await untilTaken('after');
+    await untilAccepted('after');
   });
 
   it('continues if its store finds no space, and has all data when there is space and it restarts (T8 R29)', async () => {
@@ -163,10 +163,10 @@ describe('a member without space', () => {
     await start({}, { createStorage: (options) => fullness.createStorage(options), sizes: QUICK_CHECKPOINTS });
     await put('before');
     fullness.full = true;
-    await untilRefused('full');
+    await untilRejected('full');
     expect(await count()).toBeGreaterThan(0);
     fullness.full = false;
-    await untilTaken('after');
+    await untilAccepted('after');
     const keys = await count();
     await client?.close();
     await member?.close();

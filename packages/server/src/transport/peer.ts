@@ -7,13 +7,13 @@ import { FailureDetector, KEEP_ALIVE_FRAME, KEEP_ALIVE_MS } from './keep-alive.t
 import { FaultyLink } from './link-faults.ts';
 import { RateLimitedLogger, type TransportLogger } from './logger.ts';
 
-const BACKOFF_MIN_MS = 50;
-const BACKOFF_MAX_MS = 1_000;
+const MIN_BACKOFF_MS = 50;
+const MAX_BACKOFF_MS = 1_000;
 /**
  * TCP connect timeout. The kernel retransmits a lost SYN only after 1, 3 and 7 s, so a healed network would go
  * unnoticed for seconds. A new attempt sends one immediately.
  */
-const CONNECT_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 1_000;
 
 export interface Address {
   readonly host: string;
@@ -212,7 +212,7 @@ export class Peer {
         counters.handshakeTimeouts++;
         this.#warnings.warn({ peer: id }, `no connection: ${describeSilence(id)}`);
         socket.destroy();
-      }, CONNECT_MS);
+      }, CONNECT_TIMEOUT_MS);
       for (const event of ['connect', 'close']) socket.once(event, () => clearTimeout(timer));
     });
   }
@@ -231,11 +231,11 @@ export class Peer {
       onLink(false);
     } else counters.connectionsFailed++;
     if (!this.#dials) return;
-    const ceiling = Math.min(BACKOFF_MAX_MS, BACKOFF_MIN_MS * 2 ** Math.min(this.#failures, 10));
+    const ceiling = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
     this.#failures++;
     // Exponential backoff with jitter, so that members do not reconnect in lockstep. It counts from the last attempt.
     const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#dialledMs);
-    this.#retry = setTimeout(() => this.#dial(), Math.max(BACKOFF_MIN_MS, delayMs));
+    this.#retry = setTimeout(() => this.#dial(), Math.max(MIN_BACKOFF_MS, delayMs));
   }
 }
 

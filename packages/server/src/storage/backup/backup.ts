@@ -60,7 +60,7 @@ export class Backup {
   }
 
   #end(): Uint8Array {
-    const end = Buffer.alloc(sealedBytes(this.#snapshotBytes) - this.#snapshotBytes);
+    const end = Buffer.alloc(backupFileBytes(this.#snapshotBytes) - this.#snapshotBytes);
     end.writeBigUInt64LE(BigInt(this.#snapshotBytes), end.length - HASH_BYTES - LENGTH_BYTES);
     this.#hash
       .update(end.subarray(0, -HASH_BYTES))
@@ -79,7 +79,7 @@ export async function* readBackup(path: string): AsyncGenerator<Uint8Array, void
   const file = await open(path);
   try {
     const { size } = await file.stat();
-    let left = await snapshotBytesOf(file, size);
+    let left = await readSnapshotLength(file, size);
     const hash = createHash('sha256');
     for (let at = 0; at < size - HASH_BYTES; ) {
       const piece = await readAt(file, at, Math.min(PIECE_BYTES, size - HASH_BYTES - at));
@@ -107,11 +107,11 @@ export async function checksumOfBackup(path: string): Promise<number> {
 }
 
 /** Returns the length of the snapshot in the file. Throws if the file does not end with a valid trailer. */
-async function snapshotBytesOf(file: FileHandle, size: number): Promise<number> {
+async function readSnapshotLength(file: FileHandle, size: number): Promise<number> {
   const at = size - HASH_BYTES - LENGTH_BYTES;
   if (at < 0) throw await invalidBackupError(file, size);
   const length = Buffer.from(await readAt(file, at, LENGTH_BYTES)).readBigUInt64LE();
-  if (length >= size || sealedBytes(Number(length)) !== size) throw await invalidBackupError(file, size);
+  if (length >= size || backupFileBytes(Number(length)) !== size) throw await invalidBackupError(file, size);
   return Number(length);
 }
 
@@ -133,7 +133,7 @@ async function invalidBackupError(file: FileHandle, size: number): Promise<Polde
   return olderBackup();
 }
 
-function sealedBytes(snapshotBytes: number): number {
+function backupFileBytes(snapshotBytes: number): number {
   return Math.ceil((snapshotBytes + LENGTH_BYTES) / SECTOR_BYTES) * SECTOR_BYTES + HASH_BYTES;
 }
 

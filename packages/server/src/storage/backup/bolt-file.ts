@@ -54,18 +54,18 @@ export class BoltFile {
   end(): number {
     const root = this.#writeTree(this.#buckets, IS_BUCKET);
     this.#writePage(FREE_LIST, 2, Buffer.alloc(0), 0);
-    for (const id of [0, 1]) this.#writePage(META, id, metaOf(root, this.#nextPage, id), 0);
+    for (const id of [0, 1]) this.#writePage(META, id, encodeMeta(root, this.#nextPage, id), 0);
     return this.#nextPage * PAGE_BYTES;
   }
 
   /** Returns the root page of the tree. */
   #writeTree(items: Iterable<BoltItem>, flags: number): number {
     let level: Child[] = [];
-    for (const leaf of pagesOf(items, ({ key, value }) => key.length + value.length)) {
+    for (const leaf of packIntoPages(items, ({ key, value }) => key.length + value.length)) {
       level.push({ key: leaf[0]?.key ?? Buffer.alloc(0), page: this.#writeLeaf(leaf, flags) });
     }
     while (level.length > 1) {
-      const branches = withoutSingles([...pagesOf(level, ({ key }) => key.length)]);
+      const branches = rebalanceLastBranch([...packIntoPages(level, ({ key }) => key.length)]);
       level = branches.map((branch) => ({ key: branch[0]?.key ?? Buffer.alloc(0), page: this.#writeBranch(branch) }));
     }
     return level[0]?.page ?? this.#writeLeaf([], flags);
@@ -120,7 +120,7 @@ export class BoltFile {
 }
 
 /** Puts as many items on a page as fit. A larger item gets several pages of its own. */
-function* pagesOf<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): Generator<Item[], void, void> {
+function* packIntoPages<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): Generator<Item[], void, void> {
   let page: Item[] = [];
   let bytes = HEADER_BYTES;
   for (const item of items) {
@@ -137,14 +137,14 @@ function* pagesOf<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): 
 }
 
 /** Rebalances the last two branches so that each has at least two children, as bbolt requires. */
-function withoutSingles(branches: Child[][]): Child[][] {
+function rebalanceLastBranch(branches: Child[][]): Child[][] {
   const [before, last] = branches.slice(-2);
   const moved = last?.length === 1 ? before?.pop() : undefined;
   if (moved !== undefined) last?.unshift(moved);
   return branches;
 }
 
-function metaOf(root: number, pages: number, transaction: number): Uint8Array {
+function encodeMeta(root: number, pages: number, transaction: number): Uint8Array {
   const meta = Buffer.alloc(64);
   for (const [field, value] of [MAGIC, VERSION, PAGE_BYTES, 0].entries()) meta.writeUInt32LE(value, 4 * field);
   const numbers = [root, 0, 2, pages, transaction];

@@ -44,7 +44,7 @@ export async function writeEtcdFile(backup: string, to: string): Promise<KvSnaps
     const file = openSync(to, 'wx', 0o600);
     try {
       writeBuckets(new BoltFile((bytes, offset) => writeSync(file, bytes, 0, bytes.length, offset)), {
-        keys: itemsOf(locations, versions),
+        keys: readItems(locations, versions),
         leases,
         compactRevision: summary.compactRevision,
       });
@@ -70,28 +70,28 @@ async function spoolVersions(backup: string, versions: number) {
   const inspector = new KvSnapshotInspector({
     onLease: (lease) => void leases.push(lease),
     onVersion: (version) => {
-      const bytes = bytesOf(version);
+      const bytes = encodeVersion(version);
       writeSync(versions, bytes, 0, bytes.length, offset);
       const { modRevision: main, sub, value } = version;
       locations.push({ main, sub, offset, length: bytes.length, isTombstone: value === null });
       offset += bytes.length;
     },
   });
-  const opener = new SnapshotDecoder(inspector);
-  for await (const piece of readBackup(backup)) opener.write(piece);
-  opener.end();
+  const decoder = new SnapshotDecoder(inspector);
+  for await (const piece of readBackup(backup)) decoder.write(piece);
+  decoder.end();
   locations.sort((a, b) => a.main - b.main || a.sub - b.sub);
   return { locations, leases, summary: inspector.summary() };
 }
 
-function bytesOf({ key, createRevision, modRevision, version, value, lease }: Version): Uint8Array {
+function encodeVersion({ key, createRevision, modRevision, version, value, lease }: Version): Uint8Array {
   const revisions = { createRevision: BigInt(createRevision), modRevision: BigInt(modRevision) };
   const whole = { key, ...revisions, version: BigInt(version), value: value ?? new Uint8Array(0), lease };
   // For a tombstone etcd stores only the key.
   return KeyValue.encode(value === null ? { ...whole, modRevision: 0n } : whole).finish();
 }
 
-function* itemsOf(locations: readonly VersionLocation[], versions: number): Generator<BoltItem, void, void> {
+function* readItems(locations: readonly VersionLocation[], versions: number): Generator<BoltItem, void, void> {
   for (const { main, sub, offset, length, isTombstone } of locations) {
     const value = new Uint8Array(length);
     readSync(versions, value, 0, length, offset);

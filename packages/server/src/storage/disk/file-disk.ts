@@ -178,7 +178,7 @@ export class FileDisk implements Disk {
   submit(token: number, operation: DiskOperation): void {
     assert(!this.#closed, 'the disk is open');
     assert(this.#deliver !== null, 'completions have a receiver');
-    const names = namesOf(operation);
+    const names = affectedFiles(operation);
     for (const name of names) assert(NAME.test(name) && !isOwn(name), 'files go by plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#joinable.delete(name);
@@ -416,7 +416,7 @@ export class FileDisk implements Disk {
   }
 }
 
-function namesOf(operation: DiskOperation): readonly string[] {
+function affectedFiles(operation: DiskOperation): readonly string[] {
   switch (operation.type) {
     case 'append':
     case 'sync':

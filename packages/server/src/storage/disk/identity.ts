@@ -131,7 +131,7 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
   try {
     const { checksums = [], ...value } = JSON.parse(text(bytes)) as { checksums?: number[] };
     const isIntact = (identity: Identity): boolean =>
-      checksumsOf(identity).every((checksum, i) => checksum === (checksums[i] ?? checksum));
+      computeChecksums(identity).every((checksum, i) => checksum === (checksums[i] ?? checksum));
     if (isIdentity(value) && (value.formatVersion !== FORMAT_VERSION || isIntact(value))) return value;
   } catch {
     // Fall through: a malformed file is reported like an incomplete one.
@@ -146,7 +146,7 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
  * Without checksums, a flipped bit would look like the directory of another member. The number has its own checksum,
  * because earlier releases add it to the file and leave the checksums as they are.
  */
-function checksumsOf({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
+function computeChecksums({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
   const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];
   return parts.map((part) => crc32c(utf8(JSON.stringify(part))));
 }
@@ -190,7 +190,7 @@ export async function makeIdentity(
 }
 
 export async function writeIdentity(path: string, identity: Identity, fileSystem: FileSystem): Promise<void> {
-  const bytes = utf8(`${JSON.stringify({ ...identity, checksums: checksumsOf(identity) })}\n`);
+  const bytes = utf8(`${JSON.stringify({ ...identity, checksums: computeChecksums(identity) })}\n`);
   const draft = join(path, IDENTITY_TEMP_FILE);
   const file = await fileSystem.open(draft, 'replace');
   try {

@@ -35,17 +35,17 @@ export function splitLists(file: Buffer): Buffer[] {
 
 /** Throws a RangeError if `der` is not a list. Returns null if none of these CAs signed it. */
 export function readRevocationList(der: Buffer, authorities: readonly X509Certificate[]): RevocationList | null {
-  const [signed, , signature] = elementsOf(der, elementAt(der, 0), SEQUENCE);
-  const parts = elementsOf(der, signed, SEQUENCE);
+  const [signed, , signature] = readChildren(der, readElement(der, 0), SEQUENCE);
+  const parts = readChildren(der, signed, SEQUENCE);
   // The version is optional. Then follow the signature's algorithm, the issuer and the time of this list.
   if (parts[0]?.tag === INTEGER) parts.shift();
   const [, , , next, afterNext] = parts;
   const hasNext = next?.tag === UTC_TIME || next?.tag === GENERALIZED_TIME;
   const revoked = hasNext ? afterNext : next;
   const serials = revoked?.tag === SEQUENCE ? readSerials(der, revoked) : new Set<string>();
-  const nextUpdateMs = hasNext ? timeOf(next.tag, contentOf(der, next, next.tag)) : Number.POSITIVE_INFINITY;
+  const nextUpdateMs = hasNext ? parseTime(next.tag, readContent(der, next, next.tag)) : Number.POSITIVE_INFINITY;
   // A bit string begins with the number of unused bits.
-  const bytes = contentOf(der, signature, BIT_STRING).subarray(1);
+  const bytes = readContent(der, signature, BIT_STRING).subarray(1);
   const data = der.subarray(signed?.at, signed?.end);
   const ca = authorities.find(({ publicKey }) => isSigned(data, publicKey, bytes));
   return ca === undefined ? null : { ca, serials, nextUpdateMs };
@@ -61,8 +61,8 @@ export function plainSerial(hexadecimal: string): string {
 function readSerials(der: Buffer, { from, end }: Element): Set<string> {
   const found = new Set<string>();
   for (let at = from; at < end; ) {
-    const entry = elementAt(der, at);
-    const serial = elementAt(der, entry.from);
+    const entry = readElement(der, at);
+    const serial = readElement(der, entry.from);
     if (entry.tag !== SEQUENCE || serial.tag !== INTEGER) throw new RangeError('an entry has no serial number');
     found.add(plainSerial(der.toString('hex', serial.from, serial.end)));
     at = entry.end;
@@ -81,20 +81,20 @@ function isSigned(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   return digests.some((digest) => ways.some((way) => verify(digest, data, { key, ...way }, signature)));
 }
 
-function elementsOf(der: Buffer, parent: Element | undefined, tag: number): Element[] {
+function readChildren(der: Buffer, parent: Element | undefined, tag: number): Element[] {
   if (parent?.tag !== tag) throw new RangeError('a part is missing or of another type');
   const found: Element[] = [];
-  for (let at = parent.from; at < parent.end; at = found.at(-1)?.end ?? parent.end) found.push(elementAt(der, at));
+  for (let at = parent.from; at < parent.end; at = found.at(-1)?.end ?? parent.end) found.push(readElement(der, at));
   return found;
 }
 
-function contentOf(der: Buffer, element: Element | undefined, tag: number): Buffer {
+function readContent(der: Buffer, element: Element | undefined, tag: number): Buffer {
   if (element?.tag !== tag) throw new RangeError('a part is missing or of another type');
   return der.subarray(element.from, element.end);
 }
 
 /** Reads the header of an element: a tag, and a length in one or more bytes. */
-function elementAt(der: Buffer, at: number): Element {
+function readElement(der: Buffer, at: number): Element {
   const first = der.readUInt8(at + 1);
   const lengthBytes = first < 0x80 ? 0 : first - 0x80;
   const from = at + 2 + lengthBytes;
@@ -104,7 +104,7 @@ function elementAt(der: Buffer, at: number): Element {
 }
 
 /** Reads `YYMMDDhhmmssZ` (1950 to 2049) or `YYYYMMDDhhmmssZ`. */
-function timeOf(tag: number, content: Buffer): number {
+function parseTime(tag: number, content: Buffer): number {
   const text = content.toString('latin1');
   const century = Number(text.slice(0, 2)) < 50 ? '20' : '19';
   const whole = tag === UTC_TIME ? century + text : text;
