@@ -1,4 +1,7 @@
-/** What the pages show exists: files, headings, test projects, benchmarks. The pages are short, and GitHub shows all of them. */
+/**
+ * Checks that files, headings, projects and benchmarks named in the docs exist, that pages meet the word limits,
+ * and that GitHub renders them without dropping text.
+ */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { anchorsOf, brokenRows, codeOf, lostTags, tableOf, wordsIn } from '@polder/test-support/markdown';

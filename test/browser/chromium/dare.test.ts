@@ -8,7 +8,7 @@ describe.skipIf(lacksChromium)('the dare', () => {
   const stopLeader = (page: Page) => page.getByRole('button', { name: /^Stop ., which leads/ }).click();
   const counters = (page: Page) => page.locator('.score strong').allInnerTexts();
 
-  test('loses a write only with the bug, fits a phone, and invites whoever opens its link', async () => {
+  test('loses a write only with the bug, fits a phone, and its shared link offers a new run', async () => {
     const page = await lab.open('', { viewport: PHONE, colorScheme: 'dark' });
     await page.getByRole('heading', { name: 'Five computers keep one number. Make them lose it.' }).waitFor();
     await page
