@@ -1,4 +1,4 @@
-/** Tests the built command and its processes, also with clients of other projects. */
+/** Tests the built command and its processes, also with third-party clients. */
 import { type ChildProcess, execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 const COMMAND = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 const BUCKETS = ['--strong-prefix', 'locks/', '--siblings-prefix', 'carts/'];
 /** Longer time limits for etcdctl, whose default is five seconds. */
-const PATIENT = ['--command-timeout=60s', '--dial-timeout=20s'];
+const ETCDCTL_TIMEOUT_FLAGS = ['--command-timeout=60s', '--dial-timeout=20s'];
 const run = promisify(execFile);
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 if (!hasEtcdctl)
@@ -104,32 +104,32 @@ describe('a cluster of processes', () => {
     }
   });
 
-  it('watches until Ctrl-C, also after the watched member is killed', async () => {
+  it('watches until Ctrl-C, and survives the loss of the watched member', async () => {
     const words = ['watch', 'job/', '--prefix', '--prev-kv', '--json'];
     const watching = spawn(process.execPath, [COMMAND, ...words], { env: environment() });
     const lines = createInterface({ input: watching.stdout })[Symbol.asyncIterator]();
     const next = async (): Promise<unknown> => JSON.parse((await lines.next()).value as string);
     // Repeats a write until the watch has started.
     const first = next();
-    let heard = false;
-    void first.then(() => (heard = true));
-    while (!heard) await polder('put', 'job/1', 'waiting');
-    const told = await leader();
+    let hasEvent = false;
+    void first.then(() => (hasEvent = true));
+    while (!hasEvent) await polder('put', 'job/1', 'waiting');
+    const watchedMember = await leader();
     await polder('put', 'job/2', 'waiting');
     for (let event = await first; !JSON.stringify(event).includes('job/2'); event = await next());
-    await polder('fail', told);
+    await polder('fail', watchedMember);
     await polder('put', 'job/2', 'running');
     expect(await next()).toMatchObject({ type: 'put', kv: { value: 'running' }, prevKv: { value: 'waiting' } });
     await polder('del', 'job/2');
     expect(await next()).toMatchObject({ type: 'delete', key: 'job/2', prevKv: { value: 'running' } });
-    await polder('recover', told);
+    await polder('recover', watchedMember);
     watching.kill('SIGINT');
     expect(await once(watching, 'exit')).toEqual([0, null]);
   });
 
   it('serves registers at every level on both sides of a partition, and keeps them after a kill', async () => {
     const session = join(directory, 'session');
-    const refusal = (...words: string[]) =>
+    const runForFailure = (...words: string[]) =>
       polder(...words).then(
         () => ({ code: 0, stderr: '' }),
         ({ code, stderr }: { code: number; stderr: string }) => ({ code, stderr }),
@@ -142,11 +142,11 @@ describe('a cluster of processes', () => {
 
     await polder('partition', 'm1', 'm2,m3');
     const mine = ['write', 'name', 'mine', '--level', 'strong', '--timeout-ms', '500', '--member', 'm1'];
-    // Repeats the request if a busy machine exceeds its time limit.
+    // Retries, because the request may time out on a busy machine.
     const refused = { code: 1, stderr: expect.stringContaining('NoMajority') };
-    await expect.poll(() => refusal(...mine)).toMatchObject(refused);
-    const less = () => polder(...mine, '--degrade-to', 'eventual', '--json').catch(String);
-    await expect.poll(less).toContain('"level":"eventual"');
+    await expect.poll(() => runForFailure(...mine)).toMatchObject(refused);
+    const writeDegraded = () => polder(...mine, '--degrade-to', 'eventual', '--json').catch(String);
+    await expect.poll(writeDegraded).toContain('"level":"eventual"');
     expect(await polder('read', 'name', '--member', 'm1')).toBe('mine\n');
     expect(await polder('read', 'name', '--level', 'strong', '--member', 'm2')).toBe('taken\n');
     await polder('fail', 'm1');
@@ -156,12 +156,12 @@ describe('a cluster of processes', () => {
     expect(await polder('read', 'name', '--member', 'm1')).toBe('mine\n');
 
     await polder('put', 'elsewhere', '1');
-    const absent = async () => refusal('read', 'elsewhere', '--member', await leader());
-    const pointsThere = { code: 1, stderr: expect.stringContaining('polder get elsewhere') };
-    await expect.poll(absent).toMatchObject(pointsThere);
-    const mistaken = await run(process.execPath, [COMMAND, 'get', 'question'], { env: environment() });
-    expect(mistaken).toMatchObject({ stdout: '', stderr: expect.stringContaining('polder read question') });
-    expect(await refusal('write', 'locks/a', 'mine')).toMatchObject({
+    const readMissingKey = async () => runForFailure('read', 'elsewhere', '--member', await leader());
+    const suggestsGet = { code: 1, stderr: expect.stringContaining('polder get elsewhere') };
+    await expect.poll(readMissingKey).toMatchObject(suggestsGet);
+    const wrongCommand = await run(process.execPath, [COMMAND, 'get', 'question'], { env: environment() });
+    expect(wrongCommand).toMatchObject({ stdout: '', stderr: expect.stringContaining('polder read question') });
+    expect(await runForFailure('write', 'locks/a', 'mine')).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('LevelRefused'),
     });
@@ -170,13 +170,13 @@ describe('a cluster of processes', () => {
     expect(await polder('read', ...cart)).toBe('bread\nmilk\n');
     await polder('write', 'carts/a', 'both', ...cart.slice(1));
     expect(await polder('read', ...cart)).toBe('both\n');
-    const standings = async () => {
+    const memberStates = async () => {
       const { members } = JSON.parse(await polder('registers', 'status', '--json')) as {
         members: { name: string; status: { state: string } | null }[];
       };
       return members.map(({ name, status: of }) => `${name} ${of?.state}`);
     };
-    await expect.poll(standings).toEqual(['m1 ready', 'm2 ready', 'm3 ready']);
+    await expect.poll(memberStates).toEqual(['m1 ready', 'm2 ready', 'm3 ready']);
   });
 
   it('writes consistent event logs, although members were killed and links cut', async () => {
@@ -189,10 +189,10 @@ describe('a cluster of processes', () => {
     expect(await polder('trace', 'diagram', join(directory, 'events'), '--limit', '20')).toContain('m1');
   });
 
-  it.runIf(hasEtcdctl)('answers etcdctl before, during and after the death of its leader', async () => {
+  it.runIf(hasEtcdctl)('serves etcdctl before, during and after a leader crash', async () => {
     const hosts = await endpoints();
     const etcdctl = async (...words: string[]) =>
-      (await run('etcdctl', [`--endpoints=${hosts}`, ...PATIENT, ...words], { env: environment() })).stdout.trim();
+      (await run('etcdctl', [`--endpoints=${hosts}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })).stdout.trim();
     const round = async (value: string): Promise<void> => {
       expect(await etcdctl('put', 'key', value)).toBe('OK');
       expect(await etcdctl('get', 'key', '--print-value-only')).toBe(value);

@@ -1,4 +1,4 @@
-/** What the commands' help texts have in common. */
+/** The parts that the commands' help texts share. */
 import { type Command, Help, type HelpConfiguration } from 'commander';
 import type { ExitCode } from './exit-code.ts';
 
@@ -17,34 +17,34 @@ type ExitCodes = Readonly<Partial<Record<ExitCode, string>>>;
 /** The additional exit codes of commands that change the cluster or its data. */
 export const WRITE_EXIT_CODES: ExitCodes = { 2: 'outcome unknown, or wrong usage' };
 
-const exitCodesOf = new WeakMap<Command, ExitCodes>();
+const exitCodesByCommand = new WeakMap<Command, ExitCodes>();
 
 /** Lists exit codes at the end of a command's help. A second call adds to the list, or replaces entries. */
 export function withExitCodes(command: Command, codes: ExitCodes): Command {
-  const before = exitCodesOf.get(command);
-  exitCodesOf.set(command, { ...before, ...codes });
+  const before = exitCodesByCommand.get(command);
+  exitCodesByCommand.set(command, { ...before, ...codes });
   if (before !== undefined) return command;
   // Subcommands without exit codes of their own have those of their parent.
   return command.addHelpText('afterAll', ({ command: shown }) =>
-    shown === command || !exitCodesOf.has(shown) ? exitCodeText(command) : '',
+    shown === command || !exitCodesByCommand.has(shown) ? exitCodeText(command) : '',
   );
 }
 
 function exitCodeText(command: Command): string {
-  const lines = Object.entries(exitCodesOf.get(command) ?? {}).map(([code, meaning]) => `  ${code}  ${meaning}`);
+  const lines = Object.entries(exitCodesByCommand.get(command) ?? {}).map(([code, meaning]) => `  ${code}  ${meaning}`);
   return ['', 'Exit codes:', ...lines].join('\n');
 }
 
-const standard = new Help();
+const defaultHelp = new Help();
 
 /** Changes to commander's help, for `configureHelp`. */
 export const HELP_LAYOUT: HelpConfiguration = {
   subcommandTerm: (command) => command.name(),
-  optionDescription: (option) => standard.optionDescription(option).replace(' (default: false)', ''),
+  optionDescription: (option) => defaultHelp.optionDescription(option).replace(' (default: false)', ''),
   /** Lists a command's own flags before those that choose the cluster. */
   groupItems: (unsorted, visible, getGroup) => {
-    const groups = [...standard.groupItems(unsorted, visible, getGroup)];
-    const isLast = (heading: string): number => (heading === CONNECTION_FLAGS ? 1 : 0);
-    return new Map(groups.toSorted(([a], [b]) => isLast(a) - isLast(b)));
+    const groups = [...defaultHelp.groupItems(unsorted, visible, getGroup)];
+    const sortRank = (heading: string): number => (heading === CONNECTION_FLAGS ? 1 : 0);
+    return new Map(groups.toSorted(([a], [b]) => sortRank(a) - sortRank(b)));
   },
 };

@@ -8,8 +8,8 @@ import { addMemberFlags } from './serve/program.ts';
 
 const PAGE = '../../../docs/COMMANDS.md';
 const WIDTH_COLUMNS = 110;
-/** A flag that has the same text in this many commands is explained only once. */
-const COMMON_FROM = 4;
+/** A flag with identical text in at least this many commands is documented only once. */
+const COMMON_FLAG_MIN_COMMANDS = 4;
 /** Lines of a command's help that add nothing to the general list of exit codes. */
 const USUAL_EXIT_CODES = [
   '0  done',
@@ -23,7 +23,7 @@ const USUAL_EXIT_CODES = [
   '3  no cluster found, or no member answers',
 ];
 
-const DAILY = `| to | run |
+const DAILY_COMMANDS_TABLE = `| to | run |
 |---|---|
 | [start a cluster](#polder-up) on this machine | \`polder up --members 3\` |
 | [see who leads](#polder-status), and who is healthy | \`polder status\` |
@@ -43,55 +43,57 @@ const DAILY = `| to | run |
 const terminal = { data() {}, bytes() {}, progress() {}, style: (_: unknown, text: string) => text };
 const program = await buildProgram(undefined, terminal, () => {});
 
-function family(command: Command): Command[] {
-  return [command, ...command.commands.flatMap(family)];
+function withSubcommands(command: Command): Command[] {
+  return [command, ...command.commands.flatMap(withSubcommands)];
 }
 
-function nameOf(command: Command): string {
-  return command.parent === null ? command.name() : `${nameOf(command.parent)} ${command.name()}`;
+function fullName(command: Command): string {
+  return command.parent === null ? command.name() : `${fullName(command.parent)} ${command.name()}`;
 }
 
-/** Whether it only has subcommands, and does nothing by itself. */
+/** Whether the command only groups subcommands and has no action of its own. */
 function isGroup(command: Command): boolean {
   return command.commands.length > 0 && command.options.length === 0;
 }
 
-const keyOf = ({ flags, description }: Option): string => `${flags} ${description}`;
-const allOptions = family(program).flatMap(({ options }) => options);
-const settings = addMemberFlags(new Command()).options.map(keyOf);
-const connects = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS;
-const isSetting = (option: Option): boolean => settings.includes(keyOf(option));
+const optionKey = ({ flags, description }: Option): string => `${flags} ${description}`;
+const allOptions = withSubcommands(program).flatMap(({ options }) => options);
+const settings = addMemberFlags(new Command()).options.map(optionKey);
+const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHeading === CONNECTION_FLAGS;
+const isSetting = (option: Option): boolean => settings.includes(optionKey(option));
 const isCommon = (option: Option): boolean =>
-  !connects(option) &&
-  allOptions.filter((other) => !connects(other) && keyOf(other) === keyOf(option)).length >= COMMON_FROM;
+  !isConnectionFlag(option) &&
+  allOptions.filter((other) => !isConnectionFlag(other) && optionKey(other) === optionKey(option)).length >= COMMON_FLAG_MIN_COMMANDS;
 const startsMember = ({ options }: Command): boolean => options.filter(isSetting).length === settings.length;
 
 /** Returns the first line of a command's help. It names the flags that the page explains elsewhere. */
-function usageOf(command: Command): string {
+function formatUsage(command: Command): string {
   const common = command.options
     .filter(isCommon)
     .map(({ long, required, defaultValue }) => (required ? `[${long}=${defaultValue ?? '…'}]` : `[${long}]`));
   return [
-    nameOf(command),
+    fullName(command),
     command.usage().replace(/\[options\] ?/, ''),
     ...common,
-    command.options.some(connects) ? '[CONNECTION]' : '',
+    command.options.some(isConnectionFlag) ? '[CONNECTION]' : '',
     startsMember(command) ? '[SETTINGS]' : '',
   ]
     .filter((part) => part !== '')
     .join(' ');
 }
 
-/** Returns the help of a command, without what it has in common with others. `seen`: who had each list of exit codes first. */
-function helpOf(command: Command, seen: Map<string, string>): string {
+/**
+ * Returns a command's help without the shared parts. `seen` maps each list of exit codes to the first command with it.
+ */
+function formatHelp(command: Command, seen: Map<string, string>): string {
   const printed: string[] = [];
   const isOwn = (option: Option) =>
-    !(option.hidden || connects(option) || isCommon(option) || (startsMember(command) && isSetting(option)));
+    !(option.hidden || isConnectionFlag(option) || isCommon(option) || (startsMember(command) && isSetting(option)));
   command.configureOutput({ writeOut: (text) => void printed.push(text) });
   command.configureHelp({
     ...HELP_LAYOUT,
     helpWidth: WIDTH_COLUMNS,
-    commandUsage: usageOf,
+    commandUsage: formatUsage,
     commandDescription: () => '',
     visibleOptions: ({ options }) => options.filter(isOwn),
     visibleCommands: () => [],
@@ -102,23 +104,23 @@ function helpOf(command: Command, seen: Map<string, string>): string {
   const codes = all.replace(/\n {2}(.*)/g, (line, code: string) => (USUAL_EXIT_CODES.includes(code) ? '' : line));
   if (codes === '') return own;
   const first = codes.split(/\s+/).length > 10 ? seen.get(codes) : undefined;
-  if (first === undefined) seen.set(codes, nameOf(command));
+  if (first === undefined) seen.set(codes, fullName(command));
   return `${own}\n\nExit codes:${first === undefined ? codes : ` as for ${first}`}`;
 }
 
-function listOf(options: readonly Option[]): string {
+function formatOptions(options: readonly Option[]): string {
   const help = Object.assign(new Help(), HELP_LAYOUT, { helpWidth: WIDTH_COLUMNS });
-  const unique = [...new Map(options.map((option) => [keyOf(option), option])).values()];
+  const unique = [...new Map(options.map((option) => [optionKey(option), option])).values()];
   const width = Math.max(...unique.map(({ flags }) => flags.length));
-  return block(unique.map(({ flags, description }) => help.formatItem(flags, width, description, help)).join('\n'));
+  return codeBlock(unique.map(({ flags, description }) => help.formatItem(flags, width, description, help)).join('\n'));
 }
 
-function block(text: string): string {
+function codeBlock(text: string): string {
   return `\`\`\`\n${text}\n\`\`\`\n`;
 }
 
 /** Writes arguments and flags as code: GitHub would take `<file>` for an HTML tag and drop it. */
-function sentence(text: string): string {
+function formatSentence(text: string): string {
   const shown = text.replace(/<[\w-]+>|\[\w+\]|--[\w-]+/g, '`$&`');
   return `${shown.charAt(0).toUpperCase()}${shown.slice(1)}${text.endsWith('?') ? '' : '.'}`;
 }
@@ -127,22 +129,22 @@ function anchor(heading: string): string {
   return `#${heading.toLowerCase().replaceAll(' ', '-')}`;
 }
 
-function sectionOf(command: Command, seen: Map<string, string>): string {
+function formatSection(command: Command, seen: Map<string, string>): string {
   const note = startsMember(command) ? ' `SETTINGS` are the [settings of a member](CONFIGURATION.md).' : '';
-  const help = helpOf(command, seen);
-  const shown = help.includes('\n') ? block(help) : `\`${help}\`\n`;
-  return `### ${nameOf(command)}\n\n${sentence(command.description())}${note}\n\n${shown}`;
+  const help = formatHelp(command, seen);
+  const shown = help.includes('\n') ? codeBlock(help) : `\`${help}\`\n`;
+  return `### ${fullName(command)}\n\n${formatSentence(command.description())}${note}\n\n${shown}`;
 }
 
 function commandsPage(): string {
-  const headingOf = (command: Command) => command.helpGroup().replace(':', '');
-  const groups = [...new Set(program.commands.map(headingOf))].map((heading) => ({
+  const groupHeading = (command: Command) => command.helpGroup().replace(':', '');
+  const groups = [...new Set(program.commands.map(groupHeading))].map((heading) => ({
     heading,
-    commands: program.commands.filter((command) => headingOf(command) === heading),
+    commands: program.commands.filter((command) => groupHeading(command) === heading),
   }));
-  const shown = (command: Command) => family(command).filter((each) => !isGroup(each));
+  const shown = (command: Command) => withSubcommands(command).filter((each) => !isGroup(each));
   const contents = groups.map(({ heading, commands }) => {
-    const links = commands.map((command) => `[${command.name()}](${anchor(nameOf(shown(command)[0] ?? command))})`);
+    const links = commands.map((command) => `[${command.name()}](${anchor(fullName(shown(command)[0] ?? command))})`);
     return `- [${heading}](${anchor(heading)}): ${links.join(', ')}`;
   });
   const seen = new Map<string, string>();
@@ -150,18 +152,18 @@ function commandsPage(): string {
     '# Commands\n',
     '`npm run commands` generates this page from the help texts, which `polder COMMAND --help` prints.',
     'In a clone, write `npx polder`. Results go to stdout, and progress and errors to stderr.\n',
-    `## Daily commands\n\n${DAILY}`,
+    `## Daily commands\n\n${DAILY_COMMANDS_TABLE}`,
     '## All commands\n',
     ...contents,
     '\nThe first line of a command names its [common flags](#common-flags), with their defaults. `CONNECTION` stands for the',
     '[connection flags](#connection-flags). A command lists only the exit codes that differ from the [usual ones](#exit-codes-and-environment).\n',
     ...groups.flatMap(({ heading, commands }) => [
       `## ${heading}\n`,
-      ...commands.flatMap(shown).map((command) => sectionOf(command, seen)),
+      ...commands.flatMap(shown).map((command) => formatSection(command, seen)),
     ]),
-    `## Common flags\n\n${listOf(allOptions.filter(isCommon))}`,
-    `## Connection flags\n\n${listOf(allOptions.filter(connects))}`,
-    `## Exit codes and environment\n\n${block(EXIT_CODE_HELP.slice(EXIT_CODE_HELP.indexOf('Exit codes:')))}`,
+    `## Common flags\n\n${formatOptions(allOptions.filter(isCommon))}`,
+    `## Connection flags\n\n${formatOptions(allOptions.filter(isConnectionFlag))}`,
+    `## Exit codes and environment\n\n${codeBlock(EXIT_CODE_HELP.slice(EXIT_CODE_HELP.indexOf('Exit codes:')))}`,
   ].join('\n');
 }
 

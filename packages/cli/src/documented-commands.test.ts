@@ -12,8 +12,8 @@ beforeAll(async () => {
   for (const { load } of GROUPS) (await load())(program, terminal, () => {});
 });
 
-/** The words of each `polder …` in a line of code, up to what ends a command in a shell. */
-function invocations(line: string): string[][] {
+/** Returns the words of each `polder …` command in a line of code, up to the next shell separator. */
+function findInvocations(line: string): string[][] {
   return [...line.matchAll(/(?:^\s*|npx |&& |\| )polder (?=[a-z])([^#;]*)/g)].map(([, rest = '']) => {
     const words = rest
       .split(/ (?:&&|\\?\||--)(?: |$)/)[0]
@@ -23,8 +23,8 @@ function invocations(line: string): string[][] {
   });
 }
 
-/** What the command line would not take; undefined: nothing. */
-function mistakeIn(words: readonly string[]): string | undefined {
+/** Returns the unknown command or flag among the words, or undefined if all exist. */
+function findUnknownWord(words: readonly string[]): string | undefined {
   let command = program;
   for (const word of words) {
     const next = command.commands.find((each) => each.name() === word);
@@ -39,5 +39,5 @@ function mistakeIn(words: readonly string[]): string | undefined {
 }
 
 test.each(documentationPages())('%s shows commands and flags that exist', (path) => {
-  expect(codeOf(text(path)).flatMap(invocations).map(mistakeIn).filter(Boolean)).toEqual([]);
+  expect(codeOf(text(path)).flatMap(findInvocations).map(findUnknownWord).filter(Boolean)).toEqual([]);
 });

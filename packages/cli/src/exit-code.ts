@@ -26,7 +26,7 @@ export class CommandError extends Error {
   }
 }
 
-/** The reason in an error of the file system: `permission denied` for `EACCES: permission denied, open 'x'`. */
+/** Extracts the reason from a file system error: `permission denied` from `EACCES: permission denied, open 'x'`. */
 export function systemReason(error: unknown): string {
   const message = messageOf(error);
   return /^E[A-Z]+: ([^,]+)/.exec(message)?.[1] ?? message;

@@ -18,7 +18,7 @@ import { runProgram } from './program.ts';
 
 const COMMAND = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 /** Longer time limits for etcdctl, whose default is five seconds. */
-const PATIENT = ['--command-timeout=60s', '--dial-timeout=20s'];
+const ETCDCTL_TIMEOUT_FLAGS = ['--command-timeout=60s', '--dial-timeout=20s'];
 const run = promisify(execFile);
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
 if (!hasEtcdctl) {
@@ -37,8 +37,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  for (const joiner of joiners) joiner.kill('SIGKILL');
-  await stopped(cluster);
+  for (const startJoiner of joiners) startJoiner.kill('SIGKILL');
+  await stop(cluster);
 });
 
 function environment(): NodeJS.ProcessEnv {
@@ -52,17 +52,17 @@ async function up(...flags: string[]): Promise<ChildProcess> {
   });
   child.stdout.resume();
   await new Promise<void>((resolve, reject) => {
-    const said: string[] = [];
+    const errorLines: string[] = [];
     createInterface({ input: child.stderr }).on('line', (line) => {
-      said.push(line);
+      errorLines.push(line);
       if (line.startsWith('The cluster stays up')) resolve();
     });
-    child.once('exit', (code) => reject(new Error(`polder up ended with ${code}: ${said.join('\n')}`)));
+    child.once('exit', (code) => reject(new Error(`polder up ended with ${code}: ${errorLines.join('\n')}`)));
   });
   return child;
 }
 
-async function stopped(child: ChildProcess): Promise<void> {
+async function stop(child: ChildProcess): Promise<void> {
   child.kill('SIGTERM');
   if (child.exitCode === null) await once(child, 'exit');
 }
@@ -70,15 +70,15 @@ async function stopped(child: ChildProcess): Promise<void> {
 /** Runs the command in this process, and returns its stdout. */
 async function polder(...words: string[]): Promise<string> {
   const out: string[] = [];
-  const said: string[] = [];
+  const errorLines: string[] = [];
   const terminal = {
     data: (text: string) => void out.push(text),
     bytes: () => undefined,
-    progress: (text: string) => void said.push(text),
+    progress: (text: string) => void errorLines.push(text),
     style: (_: unknown, text: string) => text,
   };
   const code = await runProgram(words, terminal);
-  if (code !== 0) throw new Error(`polder ${words.join(' ')} ended with ${code}: ${said.join('\n')}`);
+  if (code !== 0) throw new Error(`polder ${words.join(' ')} ended with ${code}: ${errorLines.join('\n')}`);
   return out.join('\n');
 }
 
@@ -102,12 +102,12 @@ function pidOf(name: string): number {
   return pid;
 }
 
-async function listed(): Promise<{ name: string; id: string; isLearner: boolean }[]> {
+async function listMembers(): Promise<{ name: string; id: string; isLearner: boolean }[]> {
   return (JSON.parse(await member('list', '--json')) as { members: { name: string; id: string; isLearner: boolean }[] })
     .members;
 }
 
-async function nextMember(): Promise<number> {
+async function nextMemberId(): Promise<number> {
   const [first] = file().members;
   if (first === undefined) throw new Error('the cluster has members');
   let status = await fetchStatus(clientUrl(file(), first));
@@ -115,13 +115,13 @@ async function nextMember(): Promise<number> {
   return status.configuration.nextMember;
 }
 
-/** Starts a process that waits to be added. `place` is its ID and port if it was added before. */
-async function joiner(
+/** Starts a process that waits to be added. `reserved` is its ID and port if it was added before. */
+async function startJoiner(
   name: string,
-  place?: { readonly id: number; readonly peerPort: number },
+  reserved?: { readonly id: number; readonly peerPort: number },
 ): Promise<{ child: ChildProcess; peerUrl: string; ended: Promise<unknown[]> }> {
   const clientPort = await freePort();
-  const { id, peerPort } = place ?? { id: await nextMember(), peerPort: await freePort() };
+  const { id, peerPort } = reserved ?? { id: await nextMemberId(), peerPort: await freePort() };
   const self = `${name}=${id}@127.0.0.1:${peerPort}/127.0.0.1:${clientPort}`;
   const flags = ['--name', name, '--cluster', file().cluster, '--members', self, '--data', join(directory, name)];
   const child = spawn(process.execPath, [COMMAND, 'serve', '--join', '--log-level', 'error', ...flags], {
@@ -133,14 +133,14 @@ async function joiner(
   return { child, peerUrl: `http://127.0.0.1:${peerPort}`, ended: once(child, 'exit') };
 }
 
-describe('the members of a cluster of processes', () => {
-  it('grow from 1 to 3 to 5, are all replaced, and shrink to 1, while every acknowledged write is kept', async () => {
+describe('membership of a cluster of processes', () => {
+  it('grows from 1 to 3 to 5, replaces all members, and shrinks to 1 without losing acknowledged writes', async () => {
     const load = new SteadyLoad(data);
     load.start();
     onTestFinished(() => load.stop());
     for (let size = 2; size <= 5; size++) await member('add', `m${size}`);
     expect(names()).toEqual(['m1', 'm2', 'm3', 'm4', 'm5']);
-    expect((await listed()).filter(({ isLearner }) => isLearner)).toEqual([]);
+    expect((await listMembers()).filter(({ isLearner }) => isLearner)).toEqual([]);
     // Replacing a dead member must work, too.
     process.kill(pidOf('m5'), 'SIGKILL');
     for (let old = 1; old <= 5; old++) await member('replace', `m${old}`);
@@ -156,16 +156,16 @@ describe('the members of a cluster of processes', () => {
     }
   });
 
-  it('can have an old name with a new ID, continue after an interrupted command, and survive a restart of "polder up"', async () => {
+  it('reuses a name with a new ID, resumes an interrupted command, and survives a restart of "polder up"', async () => {
     // Simulates an interrupted run of the command.
     await sendControlRequest({ directory: data, file: file() }, { type: 'join', id: 11 }, 'm1');
-    const left = pidOf('m1');
+    const pidBefore = pidOf('m1');
     const added = JSON.parse(await member('add', 'm1', '--learner', '--json')) as { id: number; isLearner: boolean };
     expect(added).toMatchObject({ id: 11, isLearner: true });
-    expect(pidOf('m1')).toBe(left);
-    await stopped(cluster);
+    expect(pidOf('m1')).toBe(pidBefore);
+    await stop(cluster);
     cluster = await up();
-    expect((await listed()).map(({ name, isLearner }) => [name, isLearner])).toEqual([
+    expect((await listMembers()).map(({ name, isLearner }) => [name, isLearner])).toEqual([
       ['m9', false],
       ['m1', true],
     ]);
@@ -175,44 +175,44 @@ describe('the members of a cluster of processes', () => {
     expect(names()).toEqual(['m9']);
   });
 
-  it('can be started by the user; after its removal, such a member stops with exit code 4', async () => {
-    const { peerUrl, ended } = await joiner('own');
+  it('adds a manually started member, which exits with code 4 after its removal', async () => {
+    const { peerUrl, ended } = await startJoiner('own');
     await polder('member', 'add', '--endpoints', endpoints(), '--peer-url', peerUrl);
-    expect((await listed()).map(({ name }) => name)).toEqual(['m9', 'own']);
+    expect((await listMembers()).map(({ name }) => name)).toEqual(['m9', 'own']);
     await polder('member', 'remove', 'own', '--endpoints', endpoints());
     expect((await ended)[0]).toBe(4);
   });
 
-  it('can be added before they run, and the command explains how to start them', async () => {
+  it('adds a member before it runs, and explains how to start it', async () => {
     const peerPort = await freePort();
-    const id = await nextMember();
+    const id = await nextMemberId();
     const add = ['member', 'add', 'late', '--endpoints', endpoints(), '--peer-url', `http://127.0.0.1:${peerPort}`];
     expect(await polder(...add)).toBe(`number ${id}  not started  peers http://127.0.0.1:${peerPort}`);
-    const { ended } = await joiner('late', { id, peerPort });
+    const { ended } = await startJoiner('late', { id, peerPort });
     expect(await polder(...add)).toMatch(new RegExp(`^late  number ${id}  voter`));
     await polder('member', 'remove', 'late', '--endpoints', endpoints());
     expect((await ended)[0]).toBe(4);
   });
 
   it.runIf(hasEtcdctl)(
-    'are changed by etcdctl, which adds a process that runs, and one that is started afterwards',
+    'etcdctl adds both a running member and one that starts later',
     async () => {
       const etcdctl = async (...words: string[]): Promise<string> =>
         (
-          await run('etcdctl', [`--endpoints=${endpoints()}`, ...PATIENT, ...words], { env: environment() })
+          await run('etcdctl', [`--endpoints=${endpoints()}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })
         ).stdout.trim();
       const peerPort = await freePort();
       const lateUrl = `http://127.0.0.1:${peerPort}`;
-      const late = async (): Promise<string> =>
+      const findLateMember = async (): Promise<string> =>
         (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(lateUrl)) ?? '';
-      const number = await nextMember();
+      const number = await nextMemberId();
       await etcdctl('member', 'add', 'late2', `--peer-urls=${lateUrl}`);
-      expect(await late()).toMatch(/, unstarted, , .*, , true$/);
-      await joiner('late2', { id: number, peerPort });
-      await expect.poll(late).toMatch(/, started, late2, .*, false$/);
-      await etcdctl('member', 'remove', (await late()).split(',')[0] ?? '');
+      expect(await findLateMember()).toMatch(/, unstarted, , .*, , true$/);
+      await startJoiner('late2', { id: number, peerPort });
+      await expect.poll(findLateMember).toMatch(/, started, late2, .*, false$/);
+      await etcdctl('member', 'remove', (await findLateMember()).split(',')[0] ?? '');
 
-      const { peerUrl, ended } = await joiner('etcd');
+      const { peerUrl, ended } = await startJoiner('etcd');
       expect(await etcdctl('member', 'add', 'etcd', '--learner', `--peer-urls=${peerUrl}`)).toContain(
         'added to cluster',
       );

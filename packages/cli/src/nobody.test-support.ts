@@ -1,6 +1,6 @@
 import { freePort } from '@polder/test-support/ports';
 
-/** Returns an address on loopback where nobody listens. */
-export async function addressOfNobody(): Promise<string> {
+/** Returns a loopback address on which nothing listens. */
+export async function unusedAddress(): Promise<string> {
   return `127.0.0.1:${await freePort()}`;
 }

@@ -5,7 +5,7 @@ import { expect, onTestFinished } from 'vitest';
 
 const POLDER = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 
-/** A process of one test, with all that it has printed. */
+/** A child process of one test, with its captured output. */
 export class TestProcess {
   out = '';
   err = '';

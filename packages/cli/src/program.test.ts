@@ -7,7 +7,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { Command } from 'commander';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { GROUPS } from './command-groups.ts';
-import { addressOfNobody } from './nobody.test-support.ts';
+import { unusedAddress } from './nobody.test-support.ts';
 import { runProgram } from './program.ts';
 import type { Terminal } from './terminal.ts';
 
@@ -52,7 +52,7 @@ test('every group lists exactly the commands that it adds', async () => {
 });
 
 test('wrong usage exits with 2, explains the problem on stderr and prints no data', async () => {
-  for (const [args, said] of [
+  for (const [args, message] of [
     [['frobnicate'], 'unknown command'],
     [['get', 'caf\uFFFD'], 'not valid UTF-8'],
     [['put', 'key'], "missing required argument 'value'"],
@@ -79,13 +79,13 @@ test('wrong usage exits with 2, explains the problem on stderr and prints no dat
     [['fail', 'm1', '--endpoints', '127.0.0.1:1'], 'Run it on the machine where'],
   ] as const) {
     const { code, out, progress } = await run(...args);
-    expect(progress, args.join(' ')).toContain(said);
+    expect(progress, args.join(' ')).toContain(message);
     expect(code, args.join(' ')).toBe(2);
     expect(out, args.join(' ')).toBe('');
   }
 });
 
-test('rejects unknown fields in a member’s file, because they may be misspelt', async () => {
+test('rejects unknown fields in a member’s configuration, because they may be typos', async () => {
   const path = join(directory, 'm1.json');
   writeFileSync(path, JSON.stringify({ name: 'm1', quotaByte: 1 }));
   const { code, progress } = await run('serve', '--config', path);
@@ -102,11 +102,11 @@ test('without a cluster, commands exit with 3 and explain how to start one', asy
 });
 
 test('if no member answers, status still prints JSON, and commands exit with 3', async () => {
-  const nobody = await addressOfNobody();
-  const { code, out } = await run('status', '--json', '--endpoints', nobody);
+  const unreachable = await unusedAddress();
+  const { code, out } = await run('status', '--json', '--endpoints', unreachable);
   expect(code).toBe(3);
   expect(JSON.parse(out).members[0].state).toBe('failed');
-  expect((await run('put', 'a', 'b', '--endpoints', nobody)).code).toBe(3);
+  expect((await run('put', 'a', 'b', '--endpoints', unreachable)).code).toBe(3);
 });
 
 test('rejects a cluster file of another version', async () => {
@@ -131,7 +131,7 @@ test('check exits with 0 for a linearizable history, and with 1 for a violation'
 
 const PROGRAM = fileURLToPath(new URL('../bin/polder.js', import.meta.url));
 
-test('the command runs where Node cannot keep compiled code', async () => {
+test('the command runs when Node’s compile cache is not writable', async () => {
   const env = { ...process.env, NODE_COMPILE_CACHE: join(PROGRAM, 'no directory'), NO_COLOR: '1' };
   const start = (...args: string[]) => promisify(execFile)(process.execPath, [PROGRAM, ...args], { env });
   await expect(start('serve', '--help')).resolves.toMatchObject({

@@ -15,7 +15,7 @@ const PADDING = 'v'.repeat(1_000);
 const [, section = ''] = text('docs/QUEUE-OPERATIONS.md').split('\n## When the store is full\n');
 
 /** Returns the section's command that begins with `start`. */
-function commandOf(start: string): string {
+function findCommand(start: string): string {
   const command = codeOf(section).find((line) => line.trim().startsWith(start));
   if (command === undefined) throw new Error(`The page has no command that begins with "${start}".`);
   return command.trim();
@@ -53,7 +53,7 @@ class Deployment {
     void this.#queue.work(({ value }) => this.done.add(value.number), { concurrency: 16 });
   }
 
-  /** Adds up to 100 jobs, a fifth of them in groups. Returns whether the store had room for all. */
+  /** Adds up to 100 jobs, a fifth of them in groups. Returns whether all fit within the quota. */
   async addJobs(): Promise<boolean> {
     const add = async (number: number): Promise<boolean> => {
       try {
@@ -111,31 +111,31 @@ class Deployment {
   }
 }
 
-test('after finished jobs have filled the store, the compaction alone lets a worker continue', async () => {
+test('when finished jobs have filled the store, compaction alone lets a worker continue', async () => {
   const deployment = await Deployment.start(polderProgram({}), '--quota-bytes', 3);
   deployment.startWorker();
   while (await deployment.addJobs()) await expect.poll(() => deployment.isIdleOrFull(), { interval: 250 }).toBe(true);
-  await deployment.runCommand(commandOf('polder compact'));
+  await deployment.runCommand(findCommand('polder compact'));
   await deployment.expectWorkedOff();
 });
 
-test('a backlog that has filled the store is worked off after both steps, by a worker that started while it was full', async () => {
+test('a worker started on a full store drains the backlog after compaction and a quota increase', async () => {
   const deployment = await Deployment.start(polderProgram({}), '--quota-bytes', 3);
   while (await deployment.addJobs());
   deployment.startWorker();
-  await deployment.runCommand(commandOf('polder compact'));
-  await deployment.restartWith(commandOf('polder serve'));
+  await deployment.runCommand(findCommand('polder compact'));
+  await deployment.restartWith(findCommand('polder serve'));
   await deployment.expectWorkedOff();
   expect(deployment.done.size).toBeGreaterThan(1_000);
 });
 
 test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd is worked off after the steps for etcd', async () => {
   const deployment = await Deployment.start(etcdProgram(), '--quota-backend-bytes', 1);
-  // etcd notices the size of its file only at its next commit, so some batches pass the quota.
+  // etcd checks its file size only at the next commit, so some batches exceed the quota.
   while (await deployment.addJobs()) expect(deployment.added.size).toBeLessThan(20_000);
   deployment.startWorker();
-  await deployment.restartWith(commandOf('etcd --'));
-  await deployment.runCommand(commandOf('etcdctl'));
+  await deployment.restartWith(findCommand('etcd --'));
+  await deployment.runCommand(findCommand('etcdctl'));
   await deployment.expectWorkedOff();
   expect(deployment.done.size).toBeGreaterThan(500);
 });

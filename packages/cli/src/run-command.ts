@@ -24,7 +24,7 @@ export async function runCommand(
     });
     await program.parseAsync([...args], { from: 'user' }).catch((error: unknown) => {
       if (error instanceof CommanderError && ARGUMENT_ERRORS.includes(error.code))
-        terminal.progress(usageOf(program, args));
+        terminal.progress(formatUsage(program, args));
       throw error;
     });
     return exitCode;
@@ -39,7 +39,7 @@ export async function runCommand(
 /** Commander's messages for these do not say which arguments the command takes. */
 const ARGUMENT_ERRORS = ['commander.excessArguments', 'commander.missingArgument'];
 
-function usageOf(program: Command, args: readonly string[]): string {
+function formatUsage(program: Command, args: readonly string[]): string {
   const path = [program];
   for (const arg of args) {
     const next = path.at(-1)?.commands.find((command) => command.name() === arg);
@@ -73,8 +73,8 @@ export async function newProgram(
       writeOut: (text) => terminal.data(text.trimEnd()),
       writeErr: (text) => terminal.progress(text.trimEnd()),
     });
-  const asked = groups.filter(({ commands }) => command !== undefined && commands.includes(command));
-  for (const { heading, load } of asked.length > 0 ? asked : groups) {
+  const matchingGroups = groups.filter(({ commands }) => command !== undefined && commands.includes(command));
+  for (const { heading, load } of matchingGroups.length > 0 ? matchingGroups : groups) {
     program.commandsGroup(heading);
     (await load())(program, terminal, setExit);
   }

@@ -6,7 +6,7 @@ import { POLDER } from '@polder/test-support/polder-process';
 import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test } from 'vitest';
 
-test('a member whose log nobody reads keeps serving, and SIGTERM ends it', async () => {
+test('a member whose stdout is never read keeps serving, and SIGTERM ends it', async () => {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   // Each log line has the name, so that a few lines fill the pipe.
   const name = 'm'.repeat(50_000);

@@ -1,4 +1,4 @@
-/** Text from a file or a cluster cannot control the terminal of whoever runs a command on it. */
+/** Text from a file or a cluster must not be able to control the user's terminal. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startMember } from '@polder/server';
@@ -11,43 +11,43 @@ import { visibleTerminal } from './visible-text.ts';
 const CONTROLS = '\u001b[2J\u009b2J\u202e';
 const ESCAPED = '\\u001b[2J\\u009b2J\\u202e';
 
-async function outputOf(...args: string[]): Promise<string> {
+async function runForOutput(...args: string[]): Promise<string> {
   const lines: string[] = [];
   const print = (text: string): void => void lines.push(text);
   await runProgram(args, { data: print, progress: print, bytes: () => {}, style: (_, text) => text });
   return lines.join('\n');
 }
 
-function fileWith(content: string): string {
+function writeInput(content: string): string {
   const path = join(temporaryDirectory(), 'input.json');
   writeFileSync(path, content);
   return path;
 }
 
-function traceWith(fields: object): string {
+function writeTrace(fields: object): string {
   const trace = { polder: 'trace', version: 1, scenario: 'raft', seed: 1, members: 3, troubleUs: 1 };
-  return fileWith(JSON.stringify({ ...trace, script: [], frames: [], hashes: [], ...fields }));
+  return writeInput(JSON.stringify({ ...trace, script: [], frames: [], hashes: [], ...fields }));
 }
 
 test('replay escapes the rule that a trace names', async () => {
-  const output = await outputOf('replay', traceWith({ violation: { rule: CONTROLS, sentence: '' } }));
+  const output = await runForOutput('replay', writeTrace({ violation: { rule: CONTROLS, sentence: '' } }));
   expect(output).toContain(`no longer violates "${ESCAPED}`);
 });
 
 test('an error escapes what it quotes from a file', async () => {
-  expect(await outputOf('replay', traceWith({ scenario: CONTROLS }))).toContain(`scenario "${ESCAPED}"`);
+  expect(await runForOutput('replay', writeTrace({ scenario: CONTROLS }))).toContain(`scenario "${ESCAPED}"`);
 });
 
 test('trace escapes the text of an event, also in JSON', async () => {
-  const log = fileWith(`a {"a":1} ${CONTROLS}\na {"a":2} last\n`);
+  const log = writeInput(`a {"a":1} ${CONTROLS}\na {"a":2} last\n`);
   const parser = '(?<host>\\S+) (?<clock>{.*}) (?<event>.*)';
-  expect(await outputOf('trace', 'past', log, 'a:2', '--parser', parser, '--json')).toContain(ESCAPED);
+  expect(await runForOutput('trace', 'past', log, 'a:2', '--parser', parser, '--json')).toContain(ESCAPED);
 });
 
 test('plan escapes the name of a file', async () => {
   // Windows allows no ESC in file names.
   const svg = join(temporaryDirectory(), 'plan\u202e.svg');
-  expect(await outputOf('plan', '--requests', '10', '--svg', svg)).toContain('plan\\u202e.svg');
+  expect(await runForOutput('plan', '--requests', '10', '--svg', svg)).toContain('plan\\u202e.svg');
 });
 
 test('the name of a member is escaped, and adds no row to a table', async () => {
@@ -55,11 +55,11 @@ test('the name of a member is escaped, and adds no row to a table', async () => 
   await using member = await startMember({ name, members: [{ name, id: 1, clientPort: 0 }] });
   await member.put('ready', '');
   for (const command of [['status'], ['member', 'list']]) {
-    expect(await outputOf(...command, '--endpoints', member.clientUrl ?? '')).toContain(`a${ESCAPED}\\u000ab`);
+    expect(await runForOutput(...command, '--endpoints', member.clientUrl ?? '')).toContain(`a${ESCAPED}\\u000ab`);
   }
 });
 
-test('the colours of a message stay, and those of a name in it do not', () => {
+test('keeps a message’s own colours, but escapes those in a name', () => {
   const lines: string[] = [];
   const print = (text: string): void => void lines.push(text);
   const red = (text: string): string => `\u001b[31m${text}\u001b[39m`;

@@ -9,23 +9,23 @@ async function logIn({ clientUrl }: Member, name: string, password: string): Pro
   const client = await GrpcClient.connect('127.0.0.1', Number(new URL(clientUrl ?? '').port), 60_000);
   const message = rpc.AuthenticateRequest.encode({ name, password }).finish();
   try {
-    const answer = await client.call('/etcdserverpb.Auth/Authenticate', message, { timeoutMs: 60_000 });
-    return rpc.AuthenticateResponse.decode(answer).token;
+    const response = await client.call('/etcdserverpb.Auth/Authenticate', message, { timeoutMs: 60_000 });
+    return rpc.AuthenticateResponse.decode(response).token;
   } finally {
     await client.close();
   }
 }
 
-test('changes a user whose name has a colon, instead of creating one with the part before it', async () => {
+test('updates a user whose name contains a colon, instead of creating a user from its prefix', async () => {
   const directory = temporaryDirectory();
   const config = { name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }], dataDirectory: directory };
-  const meanings = [
+  const interpretations = [
     { name: 'team', password: 'ann' },
     { name: 'team:ann', password: 'new' },
   ] as const;
   await resetLostPassword(config, { name: 'root', password: 'root' }, terminal);
   await resetLostPassword(config, { name: 'team:ann', password: 'lost' }, terminal);
-  await resetLostPassword(config, meanings[0], terminal, meanings[1]);
+  await resetLostPassword(config, interpretations[0], terminal, interpretations[1]);
   const member = await startMember(config);
   await member.propose({ type: 'auth', command: { do: 'enable' } }, {});
   expect((await logIn(member, 'team:ann', 'new')).length).toBeGreaterThan(0);

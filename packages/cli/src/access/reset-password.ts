@@ -9,24 +9,24 @@ const TIMEOUT_MS = 60_000;
 const RETRY_MS = 100;
 
 /**
- * Starts the member, changes the password in the whole cluster, and stops the member. `orUser` is the other reading of
- * ambiguous flags, which applies if that user exists.
+ * Starts the member, changes the password in the whole cluster, and stops the member. If the flags are ambiguous,
+ * `alternativeUser` is their other interpretation, which wins if that user exists.
  */
 export async function resetLostPassword(
   config: MemberConfig,
   given: User | null,
   terminal: Terminal,
-  orUser: User | null = null,
+  alternativeUser: User | null = null,
 ): Promise<void> {
   let user = given;
   if (user === null || user.password === '') {
     throw new CommandError(ExitCode.unknown, 'The new password is missing. Set --password-file or POLDER_PASSWORD.');
   }
-  expectOwner(config.dataDirectory);
+  checkOwner(config.dataDirectory);
   const member = await startMember({ ...config, logLevel: 'silent' });
   const signal = AbortSignal.timeout(TIMEOUT_MS);
   try {
-    if (orUser !== null && (await exists(member, orUser.name, signal))) user = orUser;
+    if (alternativeUser !== null && (await userExists(member, alternativeUser.name, signal))) user = alternativeUser;
     await resetPassword(member, user.name, user.password, signal);
   } catch (error) {
     if (!signal.aborted) throw error;
@@ -39,7 +39,7 @@ export async function resetLostPassword(
 }
 
 /** Retries while the member, which has just started, knows no leader. */
-async function exists(member: Member, user: string, signal: AbortSignal): Promise<boolean> {
+async function userExists(member: Member, user: string, signal: AbortSignal): Promise<boolean> {
   for (;;) {
     try {
       const { type } = await member.propose({ type: 'auth', command: { do: 'getUser', user } }, { signal });
@@ -52,7 +52,7 @@ async function exists(member: Member, user: string, signal: AbortSignal): Promis
 }
 
 /** Files written by another user, even root, would be unreadable for the member. */
-function expectOwner(directory: string): void {
+function checkOwner(directory: string): void {
   const owner = statSync(directory, { throwIfNoEntry: false })?.uid;
   if (owner === undefined) {
     throw new CommandError(

@@ -8,7 +8,7 @@ import { writeFounderConfig, writeJoinerConfig } from '../up/member-config.ts';
 import { HOST, newPlan, type Plan } from '../up/plan.ts';
 import { ChaosMember } from './chaos-member.ts';
 import { Cluster, type ClusterFault } from './cluster.ts';
-import { obstacleToDamage } from './damage.ts';
+import { findDamageBlocker } from './damage.ts';
 import { MEMBERS_MAX } from './fault-script.ts';
 import { pollUntil } from './script.ts';
 
@@ -21,7 +21,7 @@ export interface ClusterObserver {
   onJoining(member: ChaosMember): void;
   onStarted(member: string): void;
   onLeads(member: string, term: number): void;
-  onStopped(member: string, lastLines: string, excuse: string | null): void;
+  onStopped(member: string, lastLines: string, expectedCause: string | null): void;
 }
 
 export class ChaosCluster extends Cluster<ChaosMember> {
@@ -29,13 +29,13 @@ export class ChaosCluster extends Cluster<ChaosMember> {
   readonly #plan: Plan;
   readonly #observer: ClusterObserver;
   /** Serializes the joins, so that one member joins at a time. */
-  #joining: Promise<void> = Promise.resolve();
-  #joiners = 0;
+  #joinQueue: Promise<void> = Promise.resolve();
+  #joinerCount = 0;
   /** Why a member could not join yet, or null. */
-  #notJoined: string | null = null;
+  #joinFailure: string | null = null;
   #isStopping = false;
   /** The member whose files were damaged, until it is known to be repaired. */
-  #damaged: ChaosMember | null = null;
+  #damagedMember: ChaosMember | null = null;
 
   private constructor(directory: string, plan: Plan, slowdown: number, observer: ClusterObserver) {
     super([], slowdown);
@@ -66,16 +66,16 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     return new ChaosMember(this.#directory, entry, data, {
       onStarted: () => observer.onStarted(name),
       onLeads: (term) => observer.onLeads(name, term),
-      onStopped: (lastLines, excuse) => observer.onStopped(name, lastLines, excuse),
+      onStopped: (lastLines, expectedCause) => observer.onStopped(name, lastLines, expectedCause),
     });
   }
 
   override async apply(fault: ClusterFault): Promise<string | null> {
     if (fault.type !== 'wipe' && fault.type !== 'storeRot') return super.apply(fault);
-    const obstacle = obstacleToDamage(fault.member, this.#plan.members.length, this.#damaged?.id ?? null);
-    const refusal = obstacle ?? (await super.apply(fault));
-    if (refusal === null) this.#damaged = this.members.find(({ id }) => id === fault.member) ?? null;
-    return refusal;
+    const obstacle = findDamageBlocker(fault.member, this.#plan.members.length, this.#damagedMember?.id ?? null);
+    const skipReason = obstacle ?? (await super.apply(fault));
+    if (skipReason === null) this.#damagedMember = this.members.find(({ id }) => id === fault.member) ?? null;
+    return skipReason;
   }
 
   /**
@@ -83,34 +83,34 @@ export class ChaosCluster extends Cluster<ChaosMember> {
    * detect latent bit rot. Returns null, or after the time limit the reason why it is not repaired.
    */
   async waitForRepair(limitMs: number, signal: AbortSignal): Promise<string | null> {
-    const damaged = this.#damaged;
+    const damaged = this.#damagedMember;
     if (damaged === null) return null;
     const isRepaired = async (): Promise<boolean> => {
       const status = await fetchStatus(damaged.url);
-      const votes = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
-      return votes && !status.configuration.joint && knowsLeader(status) && readsAllData(damaged.url);
+      const isVoter = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
+      return isVoter && !status.configuration.joint && knowsLeader(status) && readsAllData(damaged.url);
     };
     if ((await pollUntil(isRepaired, { limitMs, signal })) === null) return `${damaged.name} has not repaired itself`;
-    this.#damaged = null;
+    this.#damagedMember = null;
     return null;
   }
 
   protected override join(): string | null {
-    if (this.#plan.members.length + this.#joiners === MEMBERS_MAX) return `there are ${MEMBERS_MAX} members`;
-    this.#joiners++;
-    this.#joining = this.#joining.then(() => this.#join());
+    if (this.#plan.members.length + this.#joinerCount === MEMBERS_MAX) return `there are ${MEMBERS_MAX} members`;
+    this.#joinerCount++;
+    this.#joinQueue = this.#joinQueue.then(() => this.#join());
     return null;
   }
 
   protected override get unfinished(): readonly string[] {
-    return this.#notJoined === null ? [] : [`a new member could not join: ${this.#notJoined}`];
+    return this.#joinFailure === null ? [] : [`a new member could not join: ${this.#joinFailure}`];
   }
 
   /** Starts a new member as soon as the cluster has added it to its configuration, which needs a leader. */
   async #join(): Promise<void> {
     const [clientPort = 0, peerPort = 0] = await findFreePorts(2);
     const request = { type: 'add', host: HOST, port: peerPort, keepsPlaceFor: 'voter' } as const;
-    this.#notJoined = 'nobody was asked';
+    this.#joinFailure = 'nobody was asked';
     while (!this.#isStopping) {
       const members = this.members.map(({ name, url }) => ({ name, url, pid: null }));
       try {
@@ -121,12 +121,12 @@ export class ChaosCluster extends Cluster<ChaosMember> {
         const member = this.#newMember(entry, `${entry.name}-${id}`);
         if (this.#isStopping) return;
         this.members.push(member);
-        this.#notJoined = null;
+        this.#joinFailure = null;
         this.#observer.onJoining(member);
         return member.start();
       } catch (error) {
         if (!(error instanceof CommandError)) throw error;
-        this.#notJoined = messageOf(error);
+        this.#joinFailure = messageOf(error);
         await sleep(POLL_MS);
       }
     }
@@ -134,7 +134,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    await this.#joining;
+    await this.#joinQueue;
     await Promise.all(this.members.map((member) => member.stop()));
   }
 }

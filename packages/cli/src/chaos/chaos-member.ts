@@ -28,8 +28,8 @@ const LINKS_WAIT_MS = 1_000;
 export interface MemberObserver {
   readonly onStarted: () => void;
   readonly onLeads: (term: number) => void;
-  /** Called when the member exits without being killed. `excuse` is the fault that explains the exit, if any. */
-  readonly onStopped: (lastLines: string, excuse: string | null) => void;
+  /** Called when the member exits without being killed. `expectedCause` is the fault that explains the exit, if any. */
+  readonly onStopped: (lastLines: string, expectedCause: string | null) => void;
 }
 
 export class ChaosMember implements ClusterMember {
@@ -39,12 +39,12 @@ export class ChaosMember implements ClusterMember {
   readonly #directory: string;
   readonly #observer: MemberObserver;
   #conditions: ToMember = HEALTHY;
-  #excuse: string | null = null;
+  #expectedExitCause: string | null = null;
   /** A flipped bit in LMDB's own structures can crash the process. The next start then repairs the store. */
   #hasRot = false;
   #shouldRun = false;
-  #serves = false;
-  #restart: NodeJS.Timeout | null = null;
+  #isServing = false;
+  #restartTimer: NodeJS.Timeout | null = null;
   #rules: readonly LinkFault[] = [];
 
   /** `directory` holds the member's configuration and log file; `data` names its data directory inside it. */
@@ -60,7 +60,7 @@ export class ChaosMember implements ClusterMember {
       (_, code) => this.#onExit(code),
       {
         path: PROGRAM,
-        arguments: [syncRecordPathOf(this.#directory)],
+        arguments: [syncRecordPath(this.#directory)],
         onMessage: (message) => this.#onMessage(message as FromMember),
       },
     );
@@ -84,17 +84,17 @@ export class ChaosMember implements ClusterMember {
 
   /** Whether the process has replayed its write-ahead log since its last start. */
   get serves(): boolean {
-    return this.#serves;
+    return this.#isServing;
   }
 
   /** Does nothing if the member is running. */
   start(): void {
-    if (this.#restart !== null) clearTimeout(this.#restart);
-    this.#restart = null;
+    if (this.#restartTimer !== null) clearTimeout(this.#restartTimer);
+    this.#restartTimer = null;
     this.#shouldRun = true;
     if (this.isUp) return;
     // A disk that is still full may stop it again.
-    this.#excuse = this.#conditions.disk.isFull ? 'its disk is full' : null;
+    this.#expectedExitCause = this.#conditions.disk.isFull ? 'its disk is full' : null;
     this.#process.start();
     this.#process.send(this.#conditions);
   }
@@ -105,7 +105,7 @@ export class ChaosMember implements ClusterMember {
       case 'crash':
         this.#shouldRun = false;
         if (this.isUp) await this.#process.kill();
-        if (fault.power) new UnsyncedData(this.#directory, syncRecordPathOf(this.#directory)).losePower();
+        if (fault.power) new UnsyncedData(this.#directory, syncRecordPath(this.#directory)).losePower();
         break;
       case 'restart':
         this.start();
@@ -119,22 +119,22 @@ export class ChaosMember implements ClusterMember {
         break;
       case 'clock':
         // The step is relative to the wall clock's current offset.
-        this.#set({ disk, clock: { driftPpm: fault.driftPpm, aheadMs: clock.aheadMs + fault.stepMs } });
+        this.#setConditions({ disk, clock: { driftPpm: fault.driftPpm, aheadMs: clock.aheadMs + fault.stepMs } });
         break;
       case 'diskFull':
-        if (fault.full) this.#excuse = 'its disk is full';
-        this.#set({ clock, disk: { ...disk, isFull: fault.full } });
+        if (fault.full) this.#expectedExitCause = 'its disk is full';
+        this.#setConditions({ clock, disk: { ...disk, isFull: fault.full } });
         break;
       case 'diskSlow':
-        this.#set({ clock, disk: { ...disk, times: fault.times } });
+        this.#setConditions({ clock, disk: { ...disk, times: fault.times } });
         break;
       case 'diskStall':
-        this.#set({ clock, disk: { ...disk, stalledPrefix: fault.stalled ? fault.prefix : null } });
+        this.#setConditions({ clock, disk: { ...disk, stalledPrefix: fault.stalled ? fault.prefix : null } });
         break;
       case 'wipe':
         this.#shouldRun = false;
         if (this.isUp) await this.#process.kill();
-        for (const path of [this.#directory, syncRecordPathOf(this.#directory)])
+        for (const path of [this.#directory, syncRecordPath(this.#directory)])
           rmSync(path, { recursive: true, force: true });
         break;
       case 'storeRot':
@@ -142,7 +142,7 @@ export class ChaosMember implements ClusterMember {
         this.#hasRot = true;
         break;
       case 'diskError':
-        this.#excuse = `its disk failed (${fault.code})`;
+        this.#expectedExitCause = `its disk failed (${fault.code})`;
         this.#process.send({ disk, clock, failNext: fault as DiskFailure });
         break;
     }
@@ -156,11 +156,11 @@ export class ChaosMember implements ClusterMember {
 
   /** Ends the faults of its disk and its clock. */
   repair(): void {
-    this.#set(HEALTHY);
+    this.#setConditions(HEALTHY);
   }
 
   /**
-   * Resolves when the member has applied these rules, or after a short wait if it is unreachable. They are then sent
+   * Resolves when the member has applied these rules. If it is unreachable, resolves after a short wait and sends them
    * later.
    */
   async setLinks(rules: readonly LinkFault[]): Promise<void> {
@@ -171,7 +171,7 @@ export class ChaosMember implements ClusterMember {
   /** Asks the member to stop, and waits for it. */
   async stop(): Promise<void> {
     this.#shouldRun = false;
-    if (this.#restart !== null) clearTimeout(this.#restart);
+    if (this.#restartTimer !== null) clearTimeout(this.#restartTimer);
     await this.#process.stop();
   }
 
@@ -181,14 +181,14 @@ export class ChaosMember implements ClusterMember {
     void this.#sendRules();
   }
 
-  #set(conditions: ToMember): void {
+  #setConditions(conditions: ToMember): void {
     this.#conditions = conditions;
     this.#process.send(conditions);
   }
 
   async #sendRules(): Promise<void> {
     const rules = this.#rules;
-    while (this.#serves && !this.isPaused && rules === this.#rules) {
+    while (this.#isServing && !this.isPaused && rules === this.#rules) {
       try {
         return await postLinks({ name: this.entry.name, url: this.url }, rules, null);
       } catch {
@@ -200,23 +200,23 @@ export class ChaosMember implements ClusterMember {
 
   #onMessage(message: FromMember): void {
     if (message.type === 'leads') return this.#observer.onLeads(message.term);
-    this.#serves = true;
+    this.#isServing = true;
     this.#observer.onStarted();
     void this.#sendRules();
   }
 
   /** `code` is null if a signal ended the process. */
   #onExit(code: number | null): void {
-    this.#serves = false;
+    this.#isServing = false;
     if (!this.#shouldRun) return;
-    const excuse = this.#excuse ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
+    const expectedCause = this.#expectedExitCause ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
     this.#hasRot = false;
-    this.#observer.onStopped(formatLogTail(this.#process.logTail()), excuse);
-    this.#restart = setTimeout(() => this.start(), RESTART_AFTER_MS);
+    this.#observer.onStopped(formatLogTail(this.#process.logTail()), expectedCause);
+    this.#restartTimer = setTimeout(() => this.start(), RESTART_AFTER_MS);
   }
 }
 
 /** The directory in which `UnsyncedData` tracks what was synced, next to the member's data. */
-function syncRecordPathOf(directory: string): string {
+function syncRecordPath(directory: string): string {
   return `${directory}-synced`;
 }

@@ -11,7 +11,7 @@ import {
   countFaults,
   describeAnyFault,
   type FaultScript,
-  repairs,
+  isRepairStep,
   type TimedFault,
 } from './fault-script.ts';
 import { pollUntil, runScript, type Step } from './script.ts';
@@ -22,13 +22,13 @@ import type { WorkloadEvent } from './workload/workload.ts';
 const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 180_000;
 /** After a full repair, the run waits for this many successful operations, but no longer than `CALM_LIMIT_MS`. */
-const CALM_SUCCESSES = 50;
+const RECOVERY_SUCCESSES = 50;
 const CALM_LIMIT_MS = 30_000;
 const REPAIR_LIMIT_MS = 60_000;
 /** Scripts with more faults than this show a progress line instead of printing each fault. */
 const MAX_PRINTED_FAULTS = 60;
 
-/** What a run provides to its load. */
+/** The context that a run passes to its load. */
 export interface LoadContext {
   /** The directory of the members' data. It is kept after a violation. */
   readonly directory: string;
@@ -106,11 +106,11 @@ export class ChaosRun {
   readonly #signal: AbortSignal;
   readonly #load: Load;
   readonly #timeline = new Timeline();
-  readonly #done: TimedFault[] = [];
-  readonly #leftOut: Record<string, number> = {};
+  readonly #injected: TimedFault[] = [];
+  readonly #skipped: Record<string, number> = {};
   /** Violations by members and processes, such as unexpected exits. */
   readonly #failures: string[] = [];
-  #played = 0;
+  #stepsPlayed = 0;
   #startedMs = 0;
 
   constructor(options: RunOptions, terminal: Terminal, signal: AbortSignal) {
@@ -121,7 +121,7 @@ export class ChaosRun {
       directory: options.directory,
       signal,
       failures: this.#failures,
-      say: (text) => this.#say(text),
+      say: (text) => this.#log(text),
       onStopped: (name, lastLines) => this.#onStopped(name, lastLines, null),
     });
   }
@@ -133,11 +133,11 @@ export class ChaosRun {
       onJoining: (member) => load.onJoining?.(member),
       onStarted: (member) => this.#timeline.member(member, 'serves'),
       onLeads: (member, term) => this.#timeline.member(member, `leads term ${term}`),
-      onStopped: (member, lastLines, excuse) => this.#onStopped(member, lastLines, excuse),
+      onStopped: (member, lastLines, expectedCause) => this.#onStopped(member, lastLines, expectedCause),
     });
     const ended = new AbortController();
     try {
-      await this.#untilReady(cluster);
+      await this.#waitUntilReady(cluster);
       await load.start(cluster);
       this.#startedMs = performance.now();
       this.#timeline.begin();
@@ -152,21 +152,21 @@ export class ChaosRun {
     }
     return {
       ...load.result(),
-      faultTimes: this.#done,
-      played: this.#played,
+      faultTimes: this.#injected,
+      played: this.#stepsPlayed,
       timeline: this.#timeline.format(),
-      leftOut: this.#leftOut,
+      leftOut: this.#skipped,
       failures: this.#failures,
       interrupted: this.#signal.aborted,
     };
   }
 
-  async #untilReady(cluster: ChaosCluster): Promise<void> {
-    const missing = await cluster.waitForConvergence(START_LIMIT_MS, this.#signal);
-    if (missing === null) return;
+  async #waitUntilReady(cluster: ChaosCluster): Promise<void> {
+    const problem = await cluster.waitForConvergence(START_LIMIT_MS, this.#signal);
+    if (problem === null) return;
     const why = this.#signal.aborted ? 'Interrupted' : `The members did not start within ${START_LIMIT_MS / 1_000} s`;
     const logs = this.#failures.length === 0 ? '' : `\n${this.#failures.join('\n')}`;
-    throw new CommandError(ExitCode.unknown, `${why}: ${missing}. Nothing was tested.${logs}`);
+    throw new CommandError(ExitCode.unknown, `${why}: ${problem}. Nothing was tested.${logs}`);
   }
 
   async #injectAll(cluster: ChaosCluster): Promise<void> {
@@ -186,7 +186,7 @@ export class ChaosRun {
       if (faults.length <= MAX_PRINTED_FAULTS) line.print(text);
     };
     try {
-      this.#played = await runScript(steps, { apply, forMs, signal: this.#signal });
+      this.#stepsPlayed = await runScript(steps, { apply, forMs, signal: this.#signal });
     } finally {
       line.end();
     }
@@ -196,16 +196,16 @@ export class ChaosRun {
     const atUs = Math.round((performance.now() - this.#startedMs) * 1_000);
     const member = 'member' in fault ? cluster.members.find(({ entry }) => entry.id === fault.member) : undefined;
     this.#timeline.fault(text, 'process' in fault ? `p${fault.process}` : member?.entry.name);
-    if (!repairs(fault)) this.#load.setCalm?.(false);
-    const obstacle =
+    if (!isRepairStep(fault)) this.#load.setCalm?.(false);
+    const skipReason =
       ('process' in fault ? null : await cluster.apply(fault)) ?? (await this.#load.apply?.(fault)) ?? null;
-    if (obstacle === null || repairs(fault)) {
-      this.#done.push({ atUs, fault });
+    if (skipReason === null || isRepairStep(fault)) {
+      this.#injected.push({ atUs, fault });
       return `${this.#timeline.now}: ${text}`;
     }
-    const what = `${fault.type} (${obstacle})`;
-    this.#leftOut[what] = (this.#leftOut[what] ?? 0) + 1;
-    return `${this.#timeline.now}: skipped: ${text} (${obstacle})`;
+    const what = `${fault.type} (${skipReason})`;
+    this.#skipped[what] = (this.#skipped[what] ?? 0) + 1;
+    return `${this.#timeline.now}: skipped: ${text} (${skipReason})`;
   }
 
   /**
@@ -214,46 +214,46 @@ export class ChaosRun {
    */
   async #waitForRecovery(cluster: ChaosCluster): Promise<void> {
     await cluster.waitForRepair(REPAIR_LIMIT_MS, this.#signal);
-    const wanted = this.#load.successes + CALM_SUCCESSES;
-    await pollUntil(() => this.#load.successes >= wanted, { limitMs: CALM_LIMIT_MS, signal: this.#signal });
+    const target = this.#load.successes + RECOVERY_SUCCESSES;
+    await pollUntil(() => this.#load.successes >= target, { limitMs: CALM_LIMIT_MS, signal: this.#signal });
     this.#load.setCalm?.(true);
   }
 
   #progress(): string {
     const { script, forMs } = this.#options;
-    const broken = countFaults({ faults: this.#done });
+    const faultCount = countFaults({ faults: this.#injected });
     const operations = plural(this.#load.successes, 'operation');
     const { now } = this.#timeline;
     if (forMs !== undefined)
-      return `${now} of ${formatDuration(forMs)}: ${plural(broken, 'fault')}, ${operations} done`;
-    return `${now}: ${broken} of ${plural(countFaults(script), 'fault')}, ${operations} done`;
+      return `${now} of ${formatDuration(forMs)}: ${plural(faultCount, 'fault')}, ${operations} done`;
+    return `${now}: ${faultCount} of ${plural(countFaults(script), 'fault')}, ${operations} done`;
   }
 
-  #say(text: string): void {
+  #log(text: string): void {
     this.#terminal.progress(`${this.#timeline.now}: ${text}`);
   }
 
   /** Heals all faults and stops the load. Returns whether the members have converged. */
   async #recover(cluster: ChaosCluster): Promise<boolean> {
     if (this.#signal.aborted) return false;
-    this.#say('all faults end; waiting until the clients have finished and the members have converged');
+    this.#log('all faults end; waiting until the clients have finished and the members have converged');
     this.#timeline.fault('all faults end');
     await cluster.repair();
     await this.#load.settle();
-    const missing =
+    const problem =
       (await cluster.waitForRepair(RECOVERY_LIMIT_MS, this.#signal)) ??
       (await cluster.waitForConvergence(RECOVERY_LIMIT_MS, this.#signal));
-    if (missing === null) return !this.#signal.aborted;
+    if (problem === null) return !this.#signal.aborted;
     if (!this.#signal.aborted)
       this.#failures.push(
-        `${RECOVERY_LIMIT_MS / 1_000} s after the last fault, the members have not converged: ${missing}`,
+        `${RECOVERY_LIMIT_MS / 1_000} s after the last fault, the members have not converged: ${problem}`,
       );
     return false;
   }
 
-  #onStopped(member: string, lastLines: string, excuse: string | null): void {
-    this.#timeline.member(member, `exits${excuse === null ? ' unexpectedly' : `, as expected: ${excuse}`}`);
-    if (excuse !== null || this.#signal.aborted) return;
+  #onStopped(member: string, lastLines: string, expectedCause: string | null): void {
+    this.#timeline.member(member, `exits${expectedCause === null ? ' unexpectedly' : `, as expected: ${expectedCause}`}`);
+    if (expectedCause !== null || this.#signal.aborted) return;
     const text = `${member} exited unexpectedly.`;
     // The member is restarted and may exit for the same reason each time, so it is reported only once.
     if (this.#failures.some((failure) => failure.startsWith(text))) return;

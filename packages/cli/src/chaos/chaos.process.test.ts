@@ -32,22 +32,22 @@ async function chaos(words: readonly string[], onLine: (line: string, interrupt:
   });
   const ended = once(child, 'exit');
   let out = '';
-  const said: string[] = [];
+  const stderr: string[] = [];
   child.stdout.setEncoding('utf8').on('data', (text: string) => void (out += text));
   for await (const line of createInterface({ input: child.stderr })) {
-    said.push(line);
+    stderr.push(line);
     onLine(line, () => child.kill('SIGINT'));
   }
   const [code] = await ended;
-  return { code, out, said: said.join('\n') };
+  return { code, out, said: stderr.join('\n') };
 }
 
-test('the script in the README breaks a real cluster, which loses nothing and is gone afterwards', async () => {
+test('the README’s script breaks a real cluster, which loses no data and is removed afterwards', async () => {
   const [, script = ''] = /```json\n(\{\n {2}"members".*?)```/s.exec(readFileSync(PAGE, 'utf8')) ?? [];
   const path = join(directory, 'faults.json');
   writeFileSync(path, script);
-  const { code, out, said } = await chaos([path, '--json']);
-  expect(code, out + said).toBe(0);
+  const { code, out, said: stderr } = await chaos([path, '--json']);
+  expect(code, out + stderr).toBe(0);
   const result = JSON.parse(out);
   expect(result).toMatchObject({ outcome: 'valid', leftOut: {}, failures: [], interrupted: false });
   expect(result.faults).toEqual({
@@ -68,7 +68,7 @@ test('the script in the README breaks a real cluster, which loses nothing and is
   expect(readFileSync(result.files.timeline, 'utf8')).toContain('member 1 loses power');
 });
 
-test('members that all restart, and one that joins, show nobody an older state than before', async () => {
+test('no stale state is served after all members restart or a new one joins', async () => {
   const path = join(directory, 'restarts.json');
   const script = [
     { type: 'join' },
@@ -76,14 +76,14 @@ test('members that all restart, and one that joins, show nobody an older state t
     { type: 'pause', member: 4 },
   ].map((fault, i) => ({ atUs: (1 + 3 * i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, said } = await chaos([path, '--json']);
-  expect(code, out + said).toBe(0);
+  const { code, out, said: stderr } = await chaos([path, '--json']);
+  expect(code, out + stderr).toBe(0);
   const { faults, revisions, leftOut } = JSON.parse(out);
   expect([faults, leftOut]).toEqual([{ join: 1, restartAll: 3, pause: 1 }, {}]);
   expect(revisions).toBeGreaterThan(200);
 });
 
-test('members whose disks hang, rot and get wiped, one after the other, are all repaired at the end', async () => {
+test('members recover from successive disk stalls, bit rot and wipes', async () => {
   const path = join(directory, 'disks.json');
   const script = [
     { type: 'diskStall', member: 1 },
@@ -95,42 +95,42 @@ test('members whose disks hang, rot and get wiped, one after the other, are all 
     { type: 'storeRot', member: 3, pick: 100_000 },
   ].map((fault, i) => ({ atUs: (1 + i) * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ script }));
-  const { code, out, said } = await chaos([path, '--json']);
-  expect(code, out + said).toBe(0);
+  const { code, out, said: stderr } = await chaos([path, '--json']);
+  expect(code, out + stderr).toBe(0);
   const { faults, leftOut } = JSON.parse(out);
   expect(faults).toEqual({ diskStall: 1, wipe: 1, storeRot: 1 });
   expect(leftOut).toEqual({ 'storeRot (another member is still damaged)': 1 });
 });
 
 test('Ctrl-C ends the run, its members and their data', async () => {
-  const { code, out, said } = await chaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
+  const { code, out, said: stderr } = await chaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();
   });
-  expect(code, said).toBe(2);
+  expect(code, stderr).toBe(2);
   expect(out).toContain('Interrupted, with no violation so far');
   expect(existsSync(join(directory, 'seed-1', 'members'))).toBe(false);
 });
 
-/** Runs a workload of the fixtures under faults, each with its second. */
+/** Runs a fixture workload under faults, given as `[second, fault]` pairs. */
 async function withWorkload(fixture: string, faults: readonly (readonly [number, object])[]) {
   const path = join(directory, 'own.json');
   const script = faults.map(([second, fault]) => ({ atUs: second * 1_000_000, do: 'fault', fault }));
   writeFileSync(path, JSON.stringify({ members: 1, script }));
   const workload = fileURLToPath(new URL(`workload/${fixture}.fixture.ts`, import.meta.url));
-  const { code, out, said } = await chaos([path, '--workload', workload, '--json']);
-  return { code, told: out + said, result: JSON.parse(out) };
+  const { code, out, said: stderr } = await chaos([path, '--workload', workload, '--json']);
+  return { code, told: out + stderr, result: JSON.parse(out) };
 }
 
-test('the workload jobs has no finding when a worker and a holder stand still for longer than their leases last', async () => {
-  const { code, told, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
-  expect(code, told).toBe(0);
+test('the jobs workload passes when a worker and a lock holder pause for longer than their leases', async () => {
+  const { code, told: output, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
+  expect(code, output).toBe(0);
   expect(result.summary.join()).toMatch(/told of [1-9]\d* lost locks? and [1-9]\d* lost job/);
 });
 
-test('the workload jobs finds a worker that ignores job.held, a lost job, and a holder that ignores its lost lock', async () => {
+test('the jobs workload finds a worker that ignores job.held, a lost job, and a holder that ignores its lost lock', async () => {
   vi.stubEnv('MISTAKES', 'yes');
-  const { code, told, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
-  expect(code, told).toBe(1);
+  const { code, told: output, result } = await withWorkload('mistakes', [[25, { type: 'heal' }]]);
+  expect(code, output).toBe(1);
   for (const finding of [
     / is duplicated: it was done 2 times/,
     /^The keyed job p3\.1-1 is lost/,
@@ -141,28 +141,28 @@ test('the workload jobs finds a worker that ignores job.held, a lost job, and a 
   }
 });
 
-test('the workload jobs finds a job that stalls beside idle workers', async () => {
+test('the jobs workload finds a job that stalls while workers are idle', async () => {
   vi.stubEnv('MISTAKES', 'stall');
-  const { code, told, result } = await withWorkload('mistakes', [[5, { type: 'heal' }]]);
-  expect(code, told).toBe(1);
+  const { code, told: output, result } = await withWorkload('mistakes', [[5, { type: 'heal' }]]);
+  expect(code, output).toBe(1);
   expect(result.failures).toContainEqual(expect.stringMatching(/^The job p\d\.1-1 stalled: it was ready from /));
 });
 
 test("a workload's process is killed, paused and cut off, and its clock is shifted", async () => {
-  // The repair of everything waits for answers, so the process runs when the next fault comes.
-  const calm = { type: 'heal', all: true };
-  const { code, told, result } = await withWorkload('probe', [
-    [0, calm],
+  // A full heal waits for successful operations, so the process is running when the next fault arrives.
+  const healAll = { type: 'heal', all: true };
+  const { code, told: output, result } = await withWorkload('probe', [
+    [0, healAll],
     [0, { type: 'cutOff', process: 1, how: 'reset' }],
-    [2, calm],
+    [2, healAll],
     [2, { type: 'shiftClock', process: 1, aheadMs: 3_600_000 }],
-    [4, calm],
+    [4, healAll],
     [4, { type: 'pauseProcess', process: 1 }],
-    [7, calm],
+    [7, healAll],
     [7, { type: 'killProcess', process: 1 }],
-    [8, calm],
+    [8, healAll],
   ]);
-  expect(code, told).toBe(0);
+  expect(code, output).toBe(0);
   expect(result.faults).toEqual({ cutOff: 1, shiftClock: 1, pauseProcess: 1, killProcess: 1 });
   const lines = readFileSync(result.files.events, 'utf8').trim().split('\n');
   const events = lines.map((line) => JSON.parse(line) as WorkloadEvent & { value: { wallAheadMs: number } });
@@ -175,12 +175,12 @@ test("a workload's process is killed, paused and cut off, and its clock is shift
   expect(first.some(({ atMs }, i) => atMs - (first[i - 1]?.atMs ?? atMs) > 2_000)).toBe(true);
 });
 
-test('the workload in the README runs under random faults for the time that is asked for', async () => {
+test('the README’s workload runs under random faults for the requested duration', async () => {
   const [, module = ''] =
     /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(PAGE, 'utf8')) ?? [];
   writeFileSync(join(directory, 'counter.mjs'), module);
   symlinkSync(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(directory, 'node_modules'));
-  const { code, out, said } = await chaos([
+  const { code, out, said: stderr } = await chaos([
     '--workload',
     join(directory, 'counter.mjs'),
     '--for',
@@ -188,11 +188,11 @@ test('the workload in the README runs under random faults for the time that is a
     '--seed',
     '3',
   ]);
-  expect(code, out + said).toBe(0);
+  expect(code, out + stderr).toBe(0);
   expect(out).toMatch(/found nothing wrong after [1-9]\d* faults.*counted to [1-9]/s);
 });
 
-test("a workload's process that throws is a finding, with its error", async () => {
+test('an exception in a workload process is reported as a finding', async () => {
   vi.stubEnv('MISTAKES', 'yes');
   const { code, result } = await withWorkload('probe', [[1, { type: 'heal' }]]);
   expect(code).toBe(1);
@@ -205,6 +205,6 @@ test.each([
   ['many.mjs', 'export default { processes: 99, run() {}, check() {} }', 'must be an integer from 1 to 32'],
 ])('rejects the workload %s before it starts a member', async (name, text, why) => {
   if (text !== null) writeFileSync(join(directory, name), text);
-  const { code, said } = await chaos(['--workload', join(directory, name)]);
-  expect([code, said]).toEqual([2, expect.stringContaining(why)]);
+  const { code, said: stderr } = await chaos(['--workload', join(directory, name)]);
+  expect([code, stderr]).toEqual([2, expect.stringContaining(why)]);
 });

@@ -9,7 +9,7 @@ import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
 import { countFaults, type FaultScript, MEMBERS_DEFAULT, readScript } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
-import { checkRun, exitCodeOf, resultJson, resultText } from './result.ts';
+import { checkRun, toExitCode, resultJson, resultText } from './result.ts';
 import { RunFiles } from './run-files.ts';
 import { loadWorkload } from './workload/workload.ts';
 import { WorkloadLoad } from './workload/workload-load.ts';
@@ -37,7 +37,7 @@ export async function chaos(
 ): Promise<ExitCode> {
   const seed = flags.seed ?? randomInt(1_000_000);
   const workload = flags.workload === undefined ? null : await loadWorkload(flags.workload);
-  const script = scriptOf(path, flags, seed, workload?.processes ?? 0);
+  const script = resolveScript(path, flags, seed, workload?.processes ?? 0);
   const slowdown = flags.slowdown ?? script.slowdown;
   const name = path === undefined ? `seed-${seed}` : basename(path).replace(/(\.trace)?\.json$/, '');
   const files = new RunFiles(join(flags.out, name));
@@ -57,7 +57,7 @@ export async function chaos(
   if (flags.for !== undefined)
     files.writeScript({ ...script, faults: script.faults.slice(0, record.played) }, slowdown);
   const result = checkRun(record);
-  const exitCode = exitCodeOf(result);
+  const exitCode = toExitCode(result);
   const { script: faults, timeline, history, events } = files;
   const json = resultJson(result, { faults, timeline, ...(workload === null ? { history } : { events }) });
   files.write(record, json);
@@ -76,12 +76,12 @@ export async function chaos(
   return exitCode;
 }
 
-function scriptOf(path: string | undefined, flags: ChaosFlags, seed: number, processes: number): FaultScript {
+function resolveScript(path: string | undefined, flags: ChaosFlags, seed: number, processes: number): FaultScript {
   if (path === undefined) {
     const amount = flags.for === undefined ? { faults: flags.faults ?? FAULTS_DEFAULT } : { forMs: flags.for };
     return generateFaults(seed, flags.members ?? MEMBERS_DEFAULT, amount, processes);
   }
-  const drawn = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
-  if (drawn === undefined) return readScript(path, processes);
-  throw new CommandError(ExitCode.unknown, `--${drawn} applies only to random faults. Omit it, or omit ${path}.`);
+  const randomOnlyFlag = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
+  if (randomOnlyFlag === undefined) return readScript(path, processes);
+  throw new CommandError(ExitCode.unknown, `--${randomOnlyFlag} applies only to random faults. Omit it, or omit ${path}.`);
 }

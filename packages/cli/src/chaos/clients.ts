@@ -3,11 +3,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
 import type { HistoryEvent, ToldRevisions } from '@polder/core/checkers';
 import { clientFor } from '../cluster/clients.ts';
-import { type OperationOutcome, RecordedClient, Recorder, type Written } from './recorded-client.ts';
+import { type OperationOutcome, RecordedClient, Recorder, type CompletedWrite } from './recorded-client.ts';
 import { expectEventually } from './script.ts';
 
 const REGISTER_CLIENTS = 5;
-const KEYS_AT_A_TIME = 4;
+const ACTIVE_KEYS = 4;
 /** Clients switch to new keys after this time. Short histories keep the search for a violation fast. */
 const KEY_GROUP_MS = 3_000;
 const THINK_MS = 20;
@@ -21,8 +21,8 @@ interface Member {
   readonly url: string;
 }
 
-/** An acknowledged write to a key that nobody else writes. `by`: the member's name. */
-interface Acknowledged {
+/** An acknowledged write to a key that nobody else writes. `by` is the name of the member that acknowledged it. */
+interface AcknowledgedWrite {
   readonly by: string;
   readonly key: string;
   readonly value: string;
@@ -39,21 +39,21 @@ export class Clients {
   readonly #recorder = new Recorder();
   readonly #members: readonly Member[];
   readonly #prefix: string;
-  readonly #told: ClientsOptions['told'];
+  readonly #revisionLog: ClientsOptions['told'];
   readonly #padsValues: boolean;
   readonly #startedMs = performance.now();
   /** Keys that are written only once, with their value. Each must still have it at the end. */
   readonly #ledger = new Map<string, string>();
   readonly #keys = new Set<string>();
   #clients: Promise<void>[] = [];
-  #running = false;
-  #values = 0;
+  #isRunning = false;
+  #valueCount = 0;
 
   constructor(members: readonly Member[], prefix: string, { told, padsValues = false }: ClientsOptions = {}) {
     this.#padsValues = padsValues;
     this.#members = members;
     this.#prefix = prefix;
-    this.#told = told;
+    this.#revisionLog = told;
   }
 
   get history(): readonly HistoryEvent[] {
@@ -70,21 +70,21 @@ export class Clients {
 
   /** Starts clients that use all members until `pause`. */
   start(): void {
-    this.#running = true;
-    const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) => this.#loop(n, THINK_MS, this.#registers()));
+    this.#isRunning = true;
+    const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) => this.#loop(n, THINK_MS, this.#newRegisterOperation()));
     this.#clients = [
       ...loops,
       this.#loop(
         REGISTER_CLIENTS,
         LEDGER_THINK_MS,
-        async (...both) => (await this.#writeOnce(...both, OPERATION_TIMEOUT_MS)).outcome,
+        async (...args) => (await this.#writeOnce(...args, OPERATION_TIMEOUT_MS)).outcome,
       ),
     ];
   }
 
   /** Stops the clients, and waits for their operations in progress. */
   async pause(): Promise<void> {
-    this.#running = false;
+    this.#isRunning = false;
     await Promise.all(this.#clients);
   }
 
@@ -99,14 +99,14 @@ export class Clients {
   }
 
   /** Tries once to write a new key. Returns null if the member did not acknowledge it. */
-  async write(member: Member, timeoutMs: number): Promise<Acknowledged | null> {
-    const { key, value, outcome } = await this.at(member, (...both) => this.#writeOnce(...both, timeoutMs));
+  async write(member: Member, timeoutMs: number): Promise<AcknowledgedWrite | null> {
+    const { key, value, outcome } = await this.at(member, (...args) => this.#writeOnce(...args, timeoutMs));
     return outcome.type === 'ok' ? { by: member.name, key, value } : null;
   }
 
   /** Writes to all `members` concurrently, with retries, and returns the first acknowledged write. */
-  async writeUntilAcknowledged(members: readonly Member[], timeoutMs = OPERATION_TIMEOUT_MS): Promise<Acknowledged> {
-    let first: Acknowledged | null = null;
+  async writeUntilAcknowledged(members: readonly Member[], timeoutMs = OPERATION_TIMEOUT_MS): Promise<AcknowledgedWrite> {
+    let first: AcknowledgedWrite | null = null;
     const missing = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
     const attempts = members.map((member) =>
       this.at(member, (client, connection) =>
@@ -122,7 +122,7 @@ export class Clients {
   }
 
   untilRead(member: Member, key: string): Promise<string | null> {
-    return this.at(member, (...both) => untilRead(...both, key));
+    return this.at(member, (...args) => untilRead(...args, key));
   }
 
   /**
@@ -135,8 +135,8 @@ export class Clients {
     const read = async (client: RecordedClient, member: EtcdClient): Promise<void> => {
       for (let key = keys.pop(); key !== undefined; key = keys.pop()) {
         const found = await untilRead(client, member, key);
-        const wanted = this.#ledger.get(key);
-        if (wanted !== undefined && found !== wanted) lost.push(`${key} = ${wanted}, read ${found}`);
+        const expected = this.#ledger.get(key);
+        if (expected !== undefined && found !== expected) lost.push(`${key} = ${expected}, read ${found}`);
       }
     };
     const members = this.#members;
@@ -153,11 +153,11 @@ export class Clients {
     const client = new RecordedClient(this.#recorder, this.#padsValues);
     const members = this.#members.map(({ name, url }) => ({ name, client: clientFor([url]) }));
     let at = n % members.length;
-    while (this.#running) {
+    while (this.#isRunning) {
       const { name, client: member } = members[at] as (typeof members)[number];
-      const atLeast = this.#told?.newest(name) ?? 0;
+      const minRevision = this.#revisionLog?.newest(name) ?? 0;
       const outcome = await operate(client, member);
-      if (outcome.type === 'ok' && outcome.written !== undefined) this.#reportWrite(name, atLeast, outcome.written);
+      if (outcome.type === 'ok' && outcome.written !== undefined) this.#reportWrite(name, minRevision, outcome.written);
       const failed = outcome.type === 'info' || (outcome.type === 'fail' && outcome.failure !== null);
       if (failed) at = (at + 1) % members.length;
       await sleep(failed ? AFTER_FAILURE_MS : thinkMs);
@@ -166,27 +166,27 @@ export class Clients {
   }
 
   /** Reports a write as a read of its key at the write's revision. */
-  #reportWrite(member: string, atLeast: number, { key, value, revision }: Written): void {
+  #reportWrite(member: string, minRevision: number, { key, value, revision }: CompletedWrite): void {
     const answer = { revision, kvs: [{ key, value, modRevision: revision }] };
-    this.#told?.add({ type: 'read', member, atLeast, asked: { key }, answer });
+    this.#revisionLog?.add({ type: 'read', member, atLeast: minRevision, asked: { key }, answer });
   }
 
   /** Returns random reads, writes and compare-and-sets on the current keys. Every written value is unique. */
-  #registers(): (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome> {
+  #newRegisterOperation(): (client: RecordedClient, member: EtcdClient) => Promise<OperationOutcome> {
     const seen = new Map<string, string>();
     return async (client, member) => {
       const group = Math.floor((performance.now() - this.#startedMs) / KEY_GROUP_MS);
-      const key = `${this.#prefix}register/${group}/${Math.floor(Math.random() * KEYS_AT_A_TIME)}`;
+      const key = `${this.#prefix}register/${group}/${Math.floor(Math.random() * ACTIVE_KEYS)}`;
       this.#keys.add(key);
-      const dice = Math.random();
+      const roll = Math.random();
       const old = seen.get(key);
       let outcome: OperationOutcome;
-      if (dice < 0.3) {
-        this.#values++;
-        outcome = await client.write(member, key, `v${this.#values}`, OPERATION_TIMEOUT_MS);
-      } else if (dice < 0.6 && old !== undefined) {
-        this.#values++;
-        outcome = await client.cas(member, key, old, `v${this.#values}`, OPERATION_TIMEOUT_MS);
+      if (roll < 0.3) {
+        this.#valueCount++;
+        outcome = await client.write(member, key, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
+      } else if (roll < 0.6 && old !== undefined) {
+        this.#valueCount++;
+        outcome = await client.cas(member, key, old, `v${this.#valueCount}`, OPERATION_TIMEOUT_MS);
       } else {
         outcome = await client.read(member, key, OPERATION_TIMEOUT_MS);
       }
@@ -198,8 +198,8 @@ export class Clients {
 
   /** Writes a key that nobody else writes. If that is acknowledged, the key must have the value at the end. */
   async #writeOnce(client: RecordedClient, member: EtcdClient, timeoutMs: number) {
-    const value = `v${++this.#values}`;
-    const key = `${this.#prefix}once/${String(this.#values).padStart(6, '0')}`;
+    const value = `v${++this.#valueCount}`;
+    const key = `${this.#prefix}once/${String(this.#valueCount).padStart(6, '0')}`;
     this.#keys.add(key);
     const outcome = await client.write(member, key, value, timeoutMs);
     if (outcome.type === 'ok') this.#ledger.set(key, value);

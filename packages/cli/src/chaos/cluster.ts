@@ -44,17 +44,17 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
 
   /** Returns why the fault cannot be injected into these members, or null. */
   async apply(fault: ClusterFault): Promise<string | null> {
-    const effect = this.#effects[fault.type] as string | ((fault: ClusterFault) => Promise<string | null | void>);
-    return typeof effect === 'string' ? effect : ((await effect(fault)) ?? null);
+    const injector = this.#injectors[fault.type] as string | ((fault: ClusterFault) => Promise<string | null | void>);
+    return typeof injector === 'string' ? injector : ((await injector(fault)) ?? null);
   }
 
-  readonly #toMember = async (fault: MemberFault): Promise<string | null> => {
+  readonly #applyToMember = async (fault: MemberFault): Promise<string | null> => {
     const member = this.members.find(({ id }) => id === fault.member);
     return member === undefined ? `there is no member ${fault.member}` : member.apply(fault);
   };
 
   /** For each type of fault: the function that injects it, or the reason why it is unsupported. */
-  readonly #effects: {
+  readonly #injectors: {
     readonly [Type in FaultType | 'lie']:
       | string
       | ((fault: Extract<ClusterFault, { type: Type }>) => Promise<string | null | void>);
@@ -76,17 +76,17 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     terminate: 'real members get SIGTERM only all at once, by `restartAll` with "how": "stop"',
     crashInCall: 'only a simulated program can be stopped at a chosen write; use `crash`',
     join: async () => this.join(),
-    crash: this.#toMember,
-    restart: this.#toMember,
-    pause: this.#toMember,
-    resume: this.#toMember,
-    clock: this.#toMember,
-    diskFull: this.#toMember,
-    diskSlow: this.#toMember,
-    diskError: this.#toMember,
-    diskStall: this.#toMember,
-    wipe: this.#toMember,
-    storeRot: this.#toMember,
+    crash: this.#applyToMember,
+    restart: this.#applyToMember,
+    pause: this.#applyToMember,
+    resume: this.#applyToMember,
+    clock: this.#applyToMember,
+    diskFull: this.#applyToMember,
+    diskSlow: this.#applyToMember,
+    diskError: this.#applyToMember,
+    diskStall: this.#applyToMember,
+    wipe: this.#applyToMember,
+    storeRot: this.#applyToMember,
     rot: OTHER_FILES,
     misdirect: OTHER_FILES,
     truncate: OTHER_FILES,
@@ -98,7 +98,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     return 'these members were not started by this command';
   }
 
-  /** Reasons other than the members' states why the cluster has not converged. */
+  /** Reasons why the cluster has not converged, apart from the members' states. */
   protected get unfinished(): readonly string[] {
     return [];
   }
@@ -109,7 +109,7 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
     await this.apply({ type: 'heal', all: true });
   }
 
-  /** null for a member that does not answer. */
+  /** Returns each member's status, or null for a member that does not respond. */
   statuses(): Promise<(MemberStatus | null)[]> {
     return Promise.all(this.members.map(({ url }) => fetchStatus(url)));
   }
@@ -119,20 +119,20 @@ export class Cluster<Member extends ClusterMember = ClusterMember> {
    * why they have not converged.
    */
   async waitForConvergence(limitMs: number, signal?: AbortSignal): Promise<string | null> {
-    let missing: string[] = [];
-    const isEqual = async (): Promise<boolean> => {
+    let problems: string[] = [];
+    const hasConverged = async (): Promise<boolean> => {
       const statuses = await this.statuses();
       const last = Math.max(...statuses.map((each) => each?.commit ?? 0));
-      missing = this.members.flatMap(({ name }, i) => {
+      problems = this.members.flatMap(({ name }, i) => {
         const status = statuses[i] ?? null;
         if (status === null) return [`${name} does not answer`];
         if (!knowsLeader(status)) return [`${name} knows no leader`];
         return status.applied === last ? [] : [`${name} has applied ${status.applied} of ${last} entries`];
       });
-      missing.push(...this.unfinished);
-      return missing.length === 0;
+      problems.push(...this.unfinished);
+      return problems.length === 0;
     };
-    return (await pollUntil(isEqual, { limitMs, signal })) === null ? missing.join('; ') : null;
+    return (await pollUntil(hasConverged, { limitMs, signal })) === null ? problems.join('; ') : null;
   }
 
   /** Waits until every member answers and knows the same leader in the same term. */

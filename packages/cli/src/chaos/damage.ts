@@ -38,7 +38,7 @@ function openIfExists(path: string): number | null {
 }
 
 /** Returns why a member must not be damaged now, or null. `damaged` is the member that has not recovered yet. */
-export function obstacleToDamage(member: number, members: number, damaged: number | null): string | null {
+export function findDamageBlocker(member: number, members: number, damaged: number | null): string | null {
   if (members < MIN_MEMBERS) return `a cluster needs ${MIN_MEMBERS} members to repair one`;
   return damaged === null || damaged === member ? null : 'another member is still damaged';
 }

@@ -5,7 +5,7 @@ import { parseScript, readScript } from './fault-script.ts';
 const step = (fault: object, atUs = 1): object => ({ atUs, do: 'fault', fault });
 const script = (steps: readonly object[], more: object = {}): string => JSON.stringify({ ...more, script: steps });
 
-test('fills in what a script leaves out, and sorts its steps by time', () => {
+test('fills in defaults, and sorts the steps by time', () => {
   const text = script([
     step({ type: 'crash', member: 3 }, 500),
     step({ type: 'partition', links: [[2, 1]] }, 20),
@@ -24,7 +24,7 @@ test('fills in what a script leaves out, and sorts its steps by time', () => {
   });
 });
 
-test('lets a script break the members that it has let join', () => {
+test('allows faults on members that joined earlier in the script', () => {
   const text = script([
     step({ type: 'join' }, 10),
     step({ type: 'restartAll' }, 20),
@@ -37,7 +37,7 @@ test('lets a script break the members that it has let join', () => {
   ]);
 });
 
-test('takes the faults of a trace, and plays them slower because real members have longer time-outs', () => {
+test('reads the faults of a trace, and slows them down because real members have longer timeouts', () => {
   const path = new URL('../../../../test/traces/no-room-for-a-peers-snapshot.trace.json', import.meta.url);
   const { members, faults, slowdown } = readScript(fileURLToPath(path));
   expect([members, slowdown]).toEqual([3, 10]);
@@ -62,11 +62,11 @@ test.each([
   [script([step({ type: 'restartAll', how: 'softly' })]), 'needs "how": stop, kill or power'],
   [script([step({ type: 'partition', links: [1, 2] })]), 'needs "links": the links to cut, each as [from, to]'],
   [script([step({ type: 'diskSlow', member: 1, times: 'very' })]), 'needs "times": an integer from 1'],
-])('rejects %s, and says what to do', (text, said) => {
-  expect(() => parseScript(text)).toThrow(said);
+])('rejects %s, and says what to do', (text, message) => {
+  expect(() => parseScript(text)).toThrow(message);
 });
 
-test('fills in what a fault of a process leaves out', () => {
+test('fills in the defaults of process faults', () => {
   const text = script([step({ type: 'cutOff', process: 2 }), step({ type: 'shiftClock', process: 1, aheadMs: -5 })]);
   expect(parseScript(text, 2).faults.map(({ fault }) => fault)).toEqual([
     { type: 'cutOff', process: 2, how: 'silent' },
@@ -80,6 +80,6 @@ test.each([
   [{ type: 'cutOff', process: 1, members: [4] }, 2, 'names member 4, and processes reach only 3'],
   [{ type: 'cutOff', process: 1, how: 'gently' }, 2, 'needs "how": silent, answers or reset'],
   [{ type: 'pause', process: 1 }, 2, 'cannot name a process. Processes have killProcess'],
-])('rejects %j with %i processes', (fault, processes, said) => {
-  expect(() => parseScript(script([step(fault)]), processes)).toThrow(said);
+])('rejects %j with %i processes', (fault, processes, message) => {
+  expect(() => parseScript(script([step(fault)]), processes)).toThrow(message);
 });

@@ -14,7 +14,7 @@ import {
 } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { PROCESS_FAULTS, type ProcessFault, rowOf } from './workload/process-faults.ts';
+import { PROCESS_FAULTS, type ProcessFault, getFaultDefinition } from './workload/process-faults.ts';
 
 /** A fault of members, or of a process of the workload. */
 export type AnyFault = Fault | ProcessFault;
@@ -33,17 +33,17 @@ export interface FaultScript {
 }
 
 /** Whether this step is a repair rather than a fault. */
-export function repairs(fault: AnyFault): boolean {
-  return 'process' in fault ? rowOf(fault).repairs?.(fault) === true : isRepair(fault);
+export function isRepairStep(fault: AnyFault): boolean {
+  return 'process' in fault ? getFaultDefinition(fault).repairs?.(fault) === true : isRepair(fault);
 }
 
 export function describeAnyFault(fault: AnyFault): string {
-  return 'process' in fault ? `process ${fault.process} ${rowOf(fault).sentence(fault)}` : describeFault(fault);
+  return 'process' in fault ? `process ${fault.process} ${getFaultDefinition(fault).sentence(fault)}` : describeFault(fault);
 }
 
 /** Returns the number of faults, without repairs. */
 export function countFaults({ faults }: Pick<FaultScript, 'faults'>): number {
-  return faults.filter(({ fault }) => !repairs(fault)).length;
+  return faults.filter(({ fault }) => !isRepairStep(fault)).length;
 }
 
 export const MEMBERS_DEFAULT = 3;
@@ -51,7 +51,7 @@ export const MEMBERS_DEFAULT = 3;
 export const MEMBERS_MAX = 7;
 /** The election timeout is 100 ms in the simulator, and one second for real members. */
 const TRACE_SLOWDOWN = 10;
-const LONGEST_US = 30 * 24 * 3_600_000_000;
+const MAX_TIME_US = 30 * 24 * 3_600_000_000;
 
 const KINDS: Readonly<Record<string, { readonly fields: Readonly<Record<string, FaultField>> }>> = {
   ...FAULTS,
@@ -60,7 +60,9 @@ const KINDS: Readonly<Record<string, { readonly fields: Readonly<Record<string, 
 
 type Fields = Record<string, unknown>;
 
-/** `processes`: how many the workload has. Throws a `CommandError` that names the step and says how to repair it. */
+/**
+ * `processes` is the number of workload processes. Throws a `CommandError` that names the invalid step and the remedy.
+ */
 export function readScript(path: string, processes = 0): FaultScript {
   try {
     return parseScript(readTextFile(path), processes);
@@ -70,12 +72,12 @@ export function readScript(path: string, processes = 0): FaultScript {
 }
 
 export function parseScript(text: string, processes = 0): FaultScript {
-  const file = jsonOf(text);
+  const file = parseJsonObject(text);
   const isTrace = file['polder'] === 'trace';
   const steps = isTrace ? parseTrace(text).script : file['script'];
   if (!Array.isArray(steps))
     throw scriptError('it has no list "script". Write a file such as {"members": 3, "script": [...]}');
-  const members = sizeOf(file, isTrace);
+  const members = parseClusterSize(file, isTrace);
   const joiners = steps.filter(
     (step: Partial<ScriptStep> | null) => step?.do === 'fault' && step.fault?.type === 'join',
   );
@@ -83,12 +85,12 @@ export function parseScript(text: string, processes = 0): FaultScript {
     const where = `step ${i + 1} of its script`;
     if (step?.do === 'operation') return [];
     const { atUs, fault } = (step ?? {}) as { atUs?: unknown; fault?: Fields };
-    if (!isIntegerBetween(atUs, 0, LONGEST_US))
+    if (!isIntegerBetween(atUs, 0, MAX_TIME_US))
       throw scriptError(`${where} needs "atUs", the time in microseconds since the start`);
     if (step?.do !== 'fault' || typeof fault !== 'object' || fault === null) {
       throw scriptError(`${where} needs "do": "fault" and a "fault" such as {"type": "crash", "member": 1}`);
     }
-    const complete = faultOf(fault, where);
+    const complete = parseFault(fault, where);
     if ('process' in complete) checkProcess(complete, processes, members, where);
     else if (!isTrace) checkMembers(complete, members + joiners.length, where);
     return [{ atUs, fault: complete }];
@@ -101,7 +103,7 @@ export function parseScript(text: string, processes = 0): FaultScript {
   };
 }
 
-function jsonOf(text: string): Fields {
+function parseJsonObject(text: string): Fields {
   let file: unknown;
   try {
     file = JSON.parse(text);
@@ -112,13 +114,13 @@ function jsonOf(text: string): Fields {
   throw scriptError('it is not a JSON object. Write a file such as {"members": 3, "script": [...]}');
 }
 
-function sizeOf({ members = MEMBERS_DEFAULT }: Fields, isTrace: boolean): number {
+function parseClusterSize({ members = MEMBERS_DEFAULT }: Fields, isTrace: boolean): number {
   if (isTrace) return Math.min(Number(members), MEMBERS_MAX);
   if (isIntegerBetween(members, 1, MEMBERS_MAX)) return members;
   throw scriptError(`"members" is ${JSON.stringify(members)}, and must be an integer from 1 to ${MEMBERS_MAX}`);
 }
 
-function faultOf(fault: Fields, where: string): AnyFault {
+function parseFault(fault: Fields, where: string): AnyFault {
   const { type } = fault;
   if (typeof type !== 'string' || !Object.hasOwn(KINDS, type)) {
     throw scriptError(`${where} has the fault ${JSON.stringify(type)}. There are ${Object.keys(KINDS).join(', ')}`);
@@ -141,19 +143,19 @@ function faultOf(fault: Fields, where: string): AnyFault {
 
 /** A trace may name members that this cluster does not have. In a script that is an error. */
 function checkMembers(fault: Fault, members: number, where: string): void {
-  const stranger = membersOf(fault).find((member) => member > members);
-  if (stranger === undefined) return;
-  throw scriptError(`${where} names member ${stranger}, and there are only ${members}`);
+  const unknownMember = membersOf(fault).find((member) => member > members);
+  if (unknownMember === undefined) return;
+  throw scriptError(`${where} names member ${unknownMember}, and there are only ${members}`);
 }
 
-/** Processes reach only the members that were there at the start. */
+/** Processes connect only to the initial members. */
 function checkProcess(fault: ProcessFault, processes: number, members: number, where: string): void {
   if (processes === 0) throw scriptError(`${where} breaks a process of a workload. Name the workload with --workload`);
   if (fault.process > processes)
     throw scriptError(`${where} names process ${fault.process}, and there are only ${processes}`);
-  const stranger = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;
-  if (stranger !== undefined)
-    throw scriptError(`${where} names member ${stranger}, and processes reach only ${members}`);
+  const unknownMember = fault.type === 'cutOff' ? fault.members?.find((member) => member > members) : undefined;
+  if (unknownMember !== undefined)
+    throw scriptError(`${where} names member ${unknownMember}, and processes reach only ${members}`);
 }
 
 function isIntegerBetween(value: unknown, from: number, to: number): value is number {

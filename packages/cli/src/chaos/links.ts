@@ -71,7 +71,7 @@ export class Links {
   }
 }
 
-/** 0 for distributions that only the simulator has. */
+/** Returns the mean latency, or 0 for distributions that only the simulator supports. */
 function averageUs(latency: NetworkConditions['latency']): number {
   if (latency?.type === 'uniform') return (latency.minUs + latency.maxUs) / 2;
   return latency?.type === 'exponential' ? latency.minUs + latency.meanUs : 0;

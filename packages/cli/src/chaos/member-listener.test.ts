@@ -15,7 +15,7 @@ let log: RevisionLog;
 let listening: Promise<void>;
 const ended = new AbortController();
 
-/** Without a directory, a member has forgotten everything when it starts again. */
+/** Starts the member without a data directory, so a restart loses all its data. */
 async function start(): Promise<void> {
   member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort }] });
 }
@@ -35,7 +35,7 @@ afterEach(async () => {
   await member.close();
 });
 
-test('hears every change, and that a member shows an older state after a restart', async () => {
+test('receives every change, and detects a stale state after a restart', async () => {
   for (const value of ['1', '2', '3']) await member.put('a', value);
   await member.delete('a');
   await expect.poll(() => log.known).toBe(5);

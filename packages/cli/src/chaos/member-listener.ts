@@ -11,14 +11,14 @@ import { GrpcClient } from '@polder/client/grpc/client';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import type { ToldChange } from '@polder/core/checkers';
 import { fetchStatus } from '../cluster/member-http.ts';
-import { textOf } from './recorded-client.ts';
+import { decodeValue } from './recorded-client.ts';
 import type { RevisionLog } from './revision-log.ts';
 
-const CONNECT_MS = 1_000;
+const CONNECT_TIMEOUT_MS = 1_000;
 /** Short, because a member that has just started may serve stale data for less than a second. */
 const RETRY_MS = 50;
 const READ_EVERY_MS = 100;
-const ANSWER_MS = 1_000;
+const READ_TIMEOUT_MS = 1_000;
 /** The lifetime of each watch that starts at the current revision. */
 const NEW_WATCH_MS = 1_000;
 
@@ -41,17 +41,17 @@ export class MemberListener {
   async listen(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const { hostname, port } = this.#url;
-      const member = await GrpcClient.connect(hostname, Number(port), CONNECT_MS).catch(() => null);
+      const member = await GrpcClient.connect(hostname, Number(port), CONNECT_TIMEOUT_MS).catch(() => null);
       if (member !== null) await this.#listenTo(member, signal);
       await sleep(RETRY_MS);
     }
   }
 
   async #listenTo(member: GrpcClient, signal: AbortSignal): Promise<void> {
-    await this.#untilServed(member, signal);
+    await this.#waitUntilServing(member, signal);
     const ended = new AbortController();
     const until = AbortSignal.any([signal, ended.signal]);
-    const clients = [this.#resume(member, until), this.#begin(member, until), this.#read(member, until)].map((client) =>
+    const clients = [this.#resumeWatch(member, until), this.#runShortWatches(member, until), this.#runReads(member, until)].map((client) =>
       client
         .catch((error: unknown) => {
           if (!(error instanceof GrpcError)) throw error;
@@ -63,7 +63,7 @@ export class MemberListener {
   }
 
   /** Waits until the member serves, and records how it caught up, which determines what its reads may return. */
-  async #untilServed(member: GrpcClient, signal: AbortSignal): Promise<void> {
+  async #waitUntilServing(member: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && !member.closed) {
       const status = await fetchStatus(this.#url.origin);
       if (status?.catchUp === 'alone') this.#log.add({ type: 'alone', member: this.#name });
@@ -73,12 +73,12 @@ export class MemberListener {
   }
 
   /** Resumes the watch that must deliver every event of the run. */
-  #resume(member: GrpcClient, signal: AbortSignal): Promise<void> {
+  #resumeWatch(member: GrpcClient, signal: AbortSignal): Promise<void> {
     return this.#watch(member, this.#name, this.#log.next(this.#name), signal);
   }
 
   /** Repeatedly opens short watches from the current revision. */
-  async #begin(member: GrpcClient, signal: AbortSignal): Promise<void> {
+  async #runShortWatches(member: GrpcClient, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#watch(
         member,
@@ -90,7 +90,7 @@ export class MemberListener {
   }
 
   async #watch(member: GrpcClient, watch: string, from: number | null, signal: AbortSignal): Promise<void> {
-    const atLeast = this.#log.newest(this.#name);
+    const minRevision = this.#log.newest(this.#name);
     const value = messageOf(rpc.WatchCreateRequest, { ...ALL_KEYS, startRevision: BigInt(from ?? 0) });
     const request = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value } }).finish();
     for await (const bytes of member.stream('/etcdserverpb.Watch/Watch', request, { signal })) {
@@ -98,9 +98,9 @@ export class MemberListener {
       if (canceled) throw new GrpcError(GrpcCode.unavailable, cancelReason);
       if (created) {
         const revision = Number(header?.revision);
-        this.#log.add({ type: 'watch', watch, member: this.#name, atLeast, from, revision });
+        this.#log.add({ type: 'watch', watch, member: this.#name, atLeast: minRevision, from, revision });
       } else if (events.length > 0) {
-        const changes = events.map(changeOf);
+        const changes = events.map(toChange);
         // The header may name a later revision, whose events are still to come.
         this.#log.add({ type: 'changes', watch, changes, through: changes.at(-1)?.revision ?? 0 });
       }
@@ -108,10 +108,10 @@ export class MemberListener {
   }
 
   /** Alternates between reading the newest key, and reading an older key at a past revision. */
-  async #read(member: GrpcClient, signal: AbortSignal): Promise<void> {
-    for (let turn = 0; !signal.aborted; turn++) {
+  async #runReads(member: GrpcClient, signal: AbortSignal): Promise<void> {
+    for (let iteration = 0; !signal.aborted; iteration++) {
       const { known } = this.#log;
-      const revision = turn % 2 === 0 ? undefined : 1 + Math.floor(Math.random() * known);
+      const revision = iteration % 2 === 0 ? undefined : 1 + Math.floor(Math.random() * known);
       const key = this.#log.keyChangedAt(revision ?? known);
       if (key !== null) await this.#readOnce(member, key, revision, signal);
       await sleep(READ_EVERY_MS);
@@ -119,7 +119,7 @@ export class MemberListener {
   }
 
   async #readOnce(member: GrpcClient, key: string, revision: number | undefined, signal: AbortSignal): Promise<void> {
-    const atLeast = this.#log.newest(this.#name);
+    const minRevision = this.#log.newest(this.#name);
     const request = messageOf(rpc.RangeRequest, {
       key: encoder.encode(key),
       revision: BigInt(revision ?? 0),
@@ -127,7 +127,7 @@ export class MemberListener {
     });
     const message = rpc.RangeRequest.encode(request).finish();
     const bytes = await member
-      .call('/etcdserverpb.KV/Range', message, { timeoutMs: ANSWER_MS, signal })
+      .call('/etcdserverpb.KV/Range', message, { timeoutMs: READ_TIMEOUT_MS, signal })
       .catch((error: unknown) => {
         // The member has not reached that revision yet.
         if (error instanceof GrpcError && error.code === GrpcCode.outOfRange) return null;
@@ -137,14 +137,14 @@ export class MemberListener {
     const { header, kvs } = rpc.RangeResponse.decode(bytes);
     const answer = {
       revision: Number(header?.revision),
-      kvs: kvs.map((kv) => ({ key, value: textOf(kv.value), modRevision: Number(kv.modRevision) })),
+      kvs: kvs.map((kv) => ({ key, value: decodeValue(kv.value), modRevision: Number(kv.modRevision) })),
     };
     const asked = revision === undefined ? { key } : { key, revision };
-    this.#log.add({ type: 'read', member: this.#name, atLeast, asked, answer });
+    this.#log.add({ type: 'read', member: this.#name, atLeast: minRevision, asked, answer });
   }
 }
 
-function changeOf({ type, kv }: Event): ToldChange {
-  const value = type === EventType.DELETE ? null : textOf(kv?.value);
+function toChange({ type, kv }: Event): ToldChange {
+  const value = type === EventType.DELETE ? null : decodeValue(kv?.value);
   return { revision: Number(kv?.modRevision), key: decoder.decode(kv?.key), value };
 }

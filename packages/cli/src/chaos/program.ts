@@ -16,7 +16,7 @@ const MAX_SLOWDOWN = 1_000;
 /** The limit exists because the record of a run is kept in memory. */
 const MAX_HOURS = 12;
 
-function length(text: string): number {
+function parseRunDuration(text: string): number {
   const ms = duration(text);
   if (ms <= MAX_HOURS * 3_600_000) return ms;
   throw new InvalidArgumentError(`It must be at most ${MAX_HOURS}h. Start several runs instead.`);
@@ -30,7 +30,7 @@ export function addChaos(program: Command, output: Terminal, setExit: (code: Exi
     .option('--faults <n>', 'number of random faults (default: 30)', integer(1, MAX_FAULTS))
     .addOption(
       new Option('--for <duration>', 'inject random faults for this long instead, such as 1h')
-        .argParser(length)
+        .argParser(parseRunDuration)
         .conflicts('faults'),
     )
     .option(

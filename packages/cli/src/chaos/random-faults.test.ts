@@ -4,13 +4,13 @@ import { countFaults, type TimedFault } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { PROCESS_FAULTS } from './workload/process-faults.ts';
 
-test('draws the wanted number of faults of every kind, and the same ones for the same seed', () => {
-  const drawn = generateFaults(5, 3, { faults: 200 });
-  expect(countFaults(drawn)).toBe(200);
-  expect(generateFaults(5, 3, { faults: 200 })).toEqual(drawn);
-  expect(generateFaults(6, 3, { faults: 200 })).not.toEqual(drawn);
+test('generates the requested number of faults, of every kind, deterministically for a seed', () => {
+  const generated = generateFaults(5, 3, { faults: 200 });
+  expect(countFaults(generated)).toBe(200);
+  expect(generateFaults(5, 3, { faults: 200 })).toEqual(generated);
+  expect(generateFaults(6, 3, { faults: 200 })).not.toEqual(generated);
   const types = new Set(
-    drawn.faults.map(({ fault }) => (fault.type === 'crash' && fault.power ? 'power' : fault.type)),
+    generated.faults.map(({ fault }) => (fault.type === 'crash' && fault.power ? 'power' : fault.type)),
   );
   expect([...types].sort()).toEqual([
     'clock',
@@ -30,29 +30,29 @@ test('draws the wanted number of faults of every kind, and the same ones for the
     'weather',
     'wipe',
   ]);
-  expect(drawn.faults.filter(({ fault }) => fault.type === 'join')).toHaveLength(1);
-  expect(drawn.faults.every(({ fault }) => membersOf(fault as Fault).every((member) => member <= 3))).toBe(true);
+  expect(generated.faults.filter(({ fault }) => fault.type === 'join')).toHaveLength(1);
+  expect(generated.faults.every(({ fault }) => membersOf(fault as Fault).every((member) => member <= 3))).toBe(true);
 });
 
-test('lets clients work in between: after every ten faults everything is repaired', () => {
+test('heals everything after every ten faults, so that clients make progress', () => {
   const { faults } = generateFaults(7, 5, { faults: 40 });
   const down = new Set<number>();
-  let [since, repairs] = [0, 0];
+  let [sinceHeal, repairs] = [0, 0];
   for (const { fault } of faults) {
     if (fault.type === 'crash') down.add(fault.member);
     if (fault.type === 'restart') down.delete(fault.member);
     if (fault.type === 'restartAll') down.clear();
     if (fault.type === 'heal' && fault.all === true) {
       expect([...down]).toEqual([]);
-      expect(since).toBeLessThanOrEqual(10);
-      [since, repairs] = [0, repairs + 1];
+      expect(sinceHeal).toBeLessThanOrEqual(10);
+      [sinceHeal, repairs] = [0, repairs + 1];
     }
-    since += countFaults({ faults: [{ atUs: 0, fault }] });
+    sinceHeal += countFaults({ faults: [{ atUs: 0, fault }] });
   }
   expect(repairs).toBe(3);
 });
 
-test('damages one member between two repairs of everything, and none in a cluster that could not repair it', () => {
+test('damages one member between two full heals, and none if the cluster is too small to repair it', () => {
   const isDamage = ({ fault }: TimedFault) => fault.type === 'wipe' || fault.type === 'storeRot';
   const counts = [0];
   for (const step of generateFaults(7, 3, { faults: 100 }).faults) {
@@ -68,17 +68,17 @@ test('a single member has no links to cut', () => {
   expect(types).not.toContain('partition');
 });
 
-test('with a workload, fills the time with faults of members and every fault of processes', () => {
+test('with a workload, fills the duration with member faults and every type of process fault', () => {
   const { faults } = generateFaults(3, 3, { forMs: 300_000 }, 2);
   expect(faults.at(-1)?.atUs).toBeGreaterThanOrEqual(300_000_000);
-  const ofProcesses = faults.flatMap(({ fault }) => ('process' in fault ? [fault] : []));
-  expect(new Set(ofProcesses.map(({ type }) => type))).toEqual(new Set(Object.keys(PROCESS_FAULTS)));
-  expect(new Set(ofProcesses.map(({ process }) => process))).toEqual(new Set([1, 2]));
+  const processFaults = faults.flatMap(({ fault }) => ('process' in fault ? [fault] : []));
+  expect(new Set(processFaults.map(({ type }) => type))).toEqual(new Set(Object.keys(PROCESS_FAULTS)));
+  expect(new Set(processFaults.map(({ process }) => process))).toEqual(new Set([1, 2]));
   expect(faults.map(({ fault }) => fault.type)).toContain('crash');
   expect(countFaults(generateFaults(3, 3, { faults: 25 }, 2))).toBe(25);
 });
 
-test('with a workload, no fault follows a repair of everything for half a minute', () => {
+test('with a workload, 30 fault-free seconds follow each full heal', () => {
   const { faults } = generateFaults(3, 3, { forMs: 300_000 }, 2);
   const gapsUs = faults.flatMap(({ atUs, fault }, i) =>
     fault.type === 'heal' && fault.all === true ? (faults[i + 1]?.atUs ?? 0) - atUs : [],

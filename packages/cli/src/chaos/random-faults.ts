@@ -18,15 +18,18 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { endsFault } from '../simulate/fault-spans.ts';
-import { obstacleToDamage } from './damage.ts';
-import { countFaults, type FaultScript, repairs, type TimedFault } from './fault-script.ts';
+import { findDamageBlocker } from './damage.ts';
+import { countFaults, type FaultScript, isRepairStep, type TimedFault } from './fault-script.ts';
 import { SeededStream, StreamPurpose } from './seeded-stream.ts';
 import { CUTS, type ProcessFault } from './workload/process-faults.ts';
 
 /** The average time from one fault to the next. Members need about two seconds to elect a leader. */
-const EVERY_US = 1_000_000;
-/** The same with a workload. Its processes have their own faults, which only matter while the cluster is available. */
-const WORKLOAD_EVERY_US = 8_000_000;
+const FAULT_INTERVAL_US = 1_000_000;
+/**
+ * The same average with a workload. Its processes have their own faults, which only matter while the cluster is
+ * available.
+ */
+const WORKLOAD_FAULT_INTERVAL_US = 8_000_000;
 /** With a workload, a full repair is followed by this long without faults, so that its check can verify liveness. */
 const WORKLOAD_CALM_US = 30_000_000;
 /** The longest time between two faults of a process, and the longest fault. */
@@ -37,7 +40,7 @@ const PROCESS_DRIFT_PPM = 50_000;
 /** Kept small, because a job delayed by a fast clock holds up the end of the run for this long. */
 const PROCESS_JUMP_MS = 30_000;
 /** After this many faults everything is repaired, so that clients make progress. */
-const FAULTS_AT_A_TIME = 10;
+const FAULTS_PER_ROUND = 10;
 /** Data is damaged early in each round, so that most of the other faults hit the member's repair. */
 const FAULTS_BEFORE_DAMAGE = 2;
 /** The largest drift that leases tolerate. */
@@ -61,22 +64,22 @@ type MemberFault = TimedFault & { readonly fault: Fault };
 
 /** Returns faults and the repairs between them. `processes` is the number of workload processes. */
 export function generateFaults(seed: number, members: number, amount: Amount, processes = 0): FaultScript {
-  const everyUs = processes === 0 ? EVERY_US : WORKLOAD_EVERY_US;
-  const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / everyUs);
-  let drawn: MemberFault[] = [];
-  for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: drawn }) < count; faultPhaseUs *= 2) {
-    drawn = insertRepairs(faultsOf(seed, members, faultPhaseUs), count, damageOf(seed, members));
+  const intervalUs = processes === 0 ? FAULT_INTERVAL_US : WORKLOAD_FAULT_INTERVAL_US;
+  const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / intervalUs);
+  let generated: MemberFault[] = [];
+  for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: generated }) < count; faultPhaseUs *= 2) {
+    generated = insertRepairs(generateMemberFaults(seed, members, faultPhaseUs), count, newDamageGenerator(seed, members));
   }
   // Rescales the times, because some seeds generate faults five times as often as others.
-  const slowdown = (count * everyUs) / (drawn.at(-1)?.atUs ?? 1);
+  const slowdown = (count * intervalUs) / (generated.at(-1)?.atUs ?? 1);
   const merged = [
-    ...drawn.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * slowdown), fault })),
-    ...processFaultsOf(seed, members, processes, count * everyUs),
+    ...generated.map(({ atUs, fault }) => ({ atUs: Math.round(atUs * slowdown), fault })),
+    ...generateProcessFaults(seed, members, processes, count * intervalUs),
   ].sort((a, b) => a.atUs - b.atUs);
   const faults = processes === 0 ? merged : withCalmPeriods(merged);
-  let broken = 0;
+  let faultCount = 0;
   const last =
-    'faults' in amount ? faults.findIndex(({ fault }) => !repairs(fault) && ++broken === count) : faults.length;
+    'faults' in amount ? faults.findIndex(({ fault }) => !isRepairStep(fault) && ++faultCount === count) : faults.length;
   return { members, faults: faults.slice(0, last + 1), slowdown: 1 };
 }
 
@@ -90,14 +93,14 @@ function withCalmPeriods(faults: readonly TimedFault[]): TimedFault[] {
 }
 
 /** Each process has at most one fault at a time, independently of the other processes. */
-function processFaultsOf(seed: number, members: number, processes: number, untilUs: number): TimedFault[] {
+function generateProcessFaults(seed: number, members: number, processes: number, untilUs: number): TimedFault[] {
   const random = new SeededStream(seed, StreamPurpose.processes);
-  const within = (max: number): number => random.below(2 * max + 1) - max;
+  const randomOffset = (max: number): number => random.below(2 * max + 1) - max;
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const faults: TimedFault[] = [];
   for (let process = 1; process <= processes; process++) {
     for (let atUs = random.below(PROCESS_CALM_US); atUs < untilUs; atUs += random.below(PROCESS_CALM_US)) {
-      const [how, some] = [random.pick(CUTS), random.shuffled(ids).slice(random.below(members))];
+      const [how, subset] = [random.pick(CUTS), random.shuffled(ids).slice(random.below(members))];
       const [fault, repair] = random.pick<readonly [ProcessFault, ProcessFault]>([
         [
           { type: 'killProcess', process },
@@ -112,11 +115,11 @@ function processFaultsOf(seed: number, members: number, processes: number, until
           { type: 'reconnect', process },
         ],
         [
-          { type: 'cutOff', process, how, members: some },
+          { type: 'cutOff', process, how, members: subset },
           { type: 'reconnect', process },
         ],
         [
-          { type: 'shiftClock', process, driftPpm: within(PROCESS_DRIFT_PPM), aheadMs: within(PROCESS_JUMP_MS) },
+          { type: 'shiftClock', process, driftPpm: randomOffset(PROCESS_DRIFT_PPM), aheadMs: randomOffset(PROCESS_JUMP_MS) },
           { type: 'shiftClock', process, driftPpm: 0, aheadMs: 0 },
         ],
       ]);
@@ -128,12 +131,12 @@ function processFaultsOf(seed: number, members: number, processes: number, until
   return faults;
 }
 
-function faultsOf(seed: number, members: number, faultPhaseUs: number): MemberFault[] {
+function generateMemberFaults(seed: number, members: number, faultPhaseUs: number): MemberFault[] {
   const { trace } = scenario({
     name: 'chaos',
     replicas: participants({ name: 'bystanders', members, messages: [], create: () => new IdleParticipant() }),
     faultPhaseUs,
-    paceUs: EVERY_US,
+    paceUs: FAULT_INTERVAL_US,
   })
     .faults(
       ...(members > 1 ? [partition(), network.lossy(), newcomer()] : []),
@@ -152,11 +155,11 @@ function faultsOf(seed: number, members: number, faultPhaseUs: number): MemberFa
 }
 
 /** Returns a generator of damage to one member's files: bit rot in its store, or the loss of its directory. */
-function damageOf(seed: number, members: number): () => Fault[] {
+function newDamageGenerator(seed: number, members: number): () => Fault[] {
   const random = new SeededStream(seed, StreamPurpose.damage);
   return () => {
     const member = 1 + random.below(members);
-    if (obstacleToDamage(member, members, null) !== null) return [];
+    if (findDamageBlocker(member, members, null) !== null) return [];
     if (random.below(2) === 0) return [{ type: 'storeRot', member, pick: random.below(2 ** 30) }];
     return [
       { type: 'wipe', member },
@@ -169,46 +172,46 @@ function damageOf(seed: number, members: number): () => Fault[] {
  * Keeps the first `count` faults that have an effect, and inserts a full repair after every few of them. One member is
  * damaged between two such repairs.
  */
-function insertRepairs(drawn: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
-  const kept: MemberFault[] = [];
+function insertRepairs(generated: readonly MemberFault[], count: number, damage: () => Fault[]): MemberFault[] {
+  const schedule: MemberFault[] = [];
   const stopped = new Map<number, string>();
-  let broken = 0;
-  const queue = drawn.toReversed();
+  let faultCount = 0;
+  const queue = generated.toReversed();
   for (let next = queue.pop(); next !== undefined; next = queue.pop()) {
     const { atUs, fault } = next;
     // At most one member joins, because each adds a process for the rest of the run.
-    const isOneTooMany = fault.type === 'join' && kept.some((earlier) => earlier.fault.type === 'join');
-    if (isOneTooMany || !changesSomething(fault, stopped)) continue;
-    kept.push({ atUs, fault });
+    const isSecondJoin = fault.type === 'join' && schedule.some((earlier) => earlier.fault.type === 'join');
+    if (isSecondJoin || !trackEffect(fault, stopped)) continue;
+    schedule.push({ atUs, fault });
     if (isRepair(fault)) continue;
-    broken++;
-    if (broken === count) break;
-    if (broken % FAULTS_AT_A_TIME === FAULTS_BEFORE_DAMAGE)
+    faultCount++;
+    if (faultCount === count) break;
+    if (faultCount % FAULTS_PER_ROUND === FAULTS_BEFORE_DAMAGE)
       queue.push(
         ...damage()
           .map((each) => ({ atUs, fault: each }))
           .reverse(),
       );
-    if (broken % FAULTS_AT_A_TIME > 0) continue;
+    if (faultCount % FAULTS_PER_ROUND > 0) continue;
     const ends: Fault[] = [
-      ...STARTS.flatMap((type) =>
+      ...REVIVING_FAULTS.flatMap((type) =>
         [...stopped].flatMap(([member, end]) => (end === type ? [{ type, member } as Fault] : [])),
       ),
       { type: 'heal', all: true },
     ];
-    kept.push(...ends.map((repair) => ({ atUs, fault: repair })));
+    schedule.push(...ends.map((repair) => ({ atUs, fault: repair })));
     stopped.clear();
   }
-  return kept;
+  return schedule;
 }
 
 /** The faults that bring a paused or crashed member back. */
-const STARTS: readonly string[] = ['resume', 'restart'];
+const REVIVING_FAULTS: readonly string[] = ['resume', 'restart'];
 
 /**
  * Whether the fault has any effect. Also updates `stopped`, which maps each halted member to the fault that revives it.
  */
-function changesSomething(fault: Fault, stopped: Map<number, string>): boolean {
+function trackEffect(fault: Fault, stopped: Map<number, string>): boolean {
   const { until = fault.type } = FAULTS[fault.type];
   if (!('member' in fault)) {
     for (const [member, end] of stopped) if (endsFault(fault, end, [member])) stopped.delete(member);
@@ -216,8 +219,8 @@ function changesSomething(fault: Fault, stopped: Map<number, string>): boolean {
   }
   if (fault.type === 'wipe') stopped.set(fault.member, 'restart');
   const end = stopped.get(fault.member);
-  if (STARTS.includes(fault.type)) return end === fault.type && stopped.delete(fault.member);
-  if (!STARTS.includes(until)) return true;
+  if (REVIVING_FAULTS.includes(fault.type)) return end === fault.type && stopped.delete(fault.member);
+  if (!REVIVING_FAULTS.includes(until)) return true;
   // A member that is down cannot be paused.
   if (end === until || end === 'restart') return false;
   stopped.set(fault.member, until);

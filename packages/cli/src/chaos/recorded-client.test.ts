@@ -6,61 +6,61 @@ import { clientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { ExitCode } from '../exit-code.ts';
 import { callCluster } from '../kv/call-cluster.ts';
-import { addressOfNobody } from '../nobody.test-support.ts';
+import { unusedAddress } from '../nobody.test-support.ts';
 import { type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 
-type Refusal = readonly [code: number, message: string];
+type ErrorStatus = readonly [code: number, message: string];
 
 const TIMEOUT_MS = 1_000;
 /** gRPC's frame around a message whose fields all have their default. */
 const EMPTY = Buffer.alloc(5);
-const UNCLEAR: readonly Refusal[] = [
+const AMBIGUOUS_ERRORS: readonly ErrorStatus[] = [
   [14, 'connection lost'],
   [4, 'no answer'],
   [2, 'no code that anybody knows'],
 ];
-const INVALID: Refusal = [3, 'etcdserver: key is not provided'];
-const LEADERLESS: Refusal = [14, 'etcdserver: no leader'];
+const INVALID: ErrorStatus = [3, 'etcdserver: key is not provided'];
+const LEADERLESS: ErrorStatus = [14, 'etcdserver: no leader'];
 
 let server: Http2Server;
 let url: string;
-/** Nobody listens there. */
-let nobody: string;
-/** What the member answers to the next calls. Afterwards they succeed. */
-let refusals: Refusal[];
-/** Number of calls that the member has received. */
+/** A URL on which nothing listens. */
+let unreachableUrl: string;
+/** The errors that the member returns for the next requests. Later requests succeed. */
+let errorStatuses: ErrorStatus[];
+/** Number of requests that the member has received. */
 let calls: number;
 
 beforeEach(async () => {
-  refusals = [];
+  errorStatuses = [];
   calls = 0;
   const opened = new Set<Http2Session | undefined>();
   server = createServer();
   server.on('stream', (stream, { ':path': path }) => {
-    // A client begins with questions of its own: for the members, and whether it may read.
-    const isQuestion = path === '/etcdserverpb.Cluster/MemberList' || !opened.has(stream.session);
+    // A client first sends requests of its own: a member list and a check of its read permission.
+    const isSetupRequest = path === '/etcdserverpb.Cluster/MemberList' || !opened.has(stream.session);
     if (path !== '/etcdserverpb.Cluster/MemberList') opened.add(stream.session);
-    if (!isQuestion) calls++;
-    const [code, message] = (isQuestion ? undefined : refusals.shift()) ?? [0, ''];
+    if (!isSetupRequest) calls++;
+    const [code, message] = (isSetupRequest ? undefined : errorStatuses.shift()) ?? [0, ''];
     stream.respond({ ':status': 200, 'content-type': 'application/grpc' }, { waitForTrailers: true });
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': String(code), 'grpc-message': message }));
     stream.end(code === 0 ? EMPTY : undefined);
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  nobody = `http://${await addressOfNobody()}`;
+  unreachableUrl = `http://${await unusedAddress()}`;
 });
 
 afterEach(() => void server.close());
 
-/** Answers every call with `refusal`. */
-function always(refusal: Refusal): void {
-  refusals = Array.from({ length: 1_000 }, () => refusal);
+/** Fails every request with `status`. */
+function alwaysFailWith(status: ErrorStatus): void {
+  errorStatuses = Array.from({ length: 1_000 }, () => status);
 }
 
-async function outcome(f: 'read' | 'write' | 'cas', at = url): Promise<OperationOutcome['type']> {
+async function outcome(f: 'read' | 'write' | 'cas', target = url): Promise<OperationOutcome['type']> {
   const client = new RecordedClient(new Recorder());
-  const member = clientFor([at]);
+  const member = clientFor([target]);
   const operate = {
     read: () => client.read(member, 'a', TIMEOUT_MS),
     write: () => client.write(member, 'a', '1', TIMEOUT_MS),
@@ -79,8 +79,8 @@ function command(type: 'read' | 'write', ...urls: readonly string[]): Promise<un
 }
 
 test('a write that timed out, lost its connection or failed in another way is unknown, not failed (R23)', async () => {
-  for (const refusal of UNCLEAR) {
-    refusals = [refusal, refusal, refusal];
+  for (const status of AMBIGUOUS_ERRORS) {
+    errorStatuses = [status, status, status];
     expect(await outcome('write')).toBe('info');
     expect(await outcome('cas')).toBe('info');
     const message = expect.stringContaining('The write may have been applied') as string;
@@ -88,8 +88,8 @@ test('a write that timed out, lost its connection or failed in another way is un
   }
 });
 
-test('a write without a leader has failed, is tried again, and says what the cluster needs', async () => {
-  always(LEADERLESS);
+test('a write without a leader is retried, fails definitely, and says what the cluster needs', async () => {
+  alwaysFailWith(LEADERLESS);
   expect(await outcome('write')).toBe('fail');
   expect(calls).toBeGreaterThan(1);
   const message = expect.stringMatching(/^No leader, so nothing was written. More than half/) as string;
@@ -97,37 +97,37 @@ test('a write without a leader has failed, is tried again, and says what the clu
 });
 
 test('reports the rejection of one member rather than a failure to connect to another', async () => {
-  always(LEADERLESS);
+  alwaysFailWith(LEADERLESS);
   const message = expect.stringMatching(/^No leader/) as string;
-  await expect(command('write', url, nobody)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
+  await expect(command('write', url, unreachableUrl)).rejects.toMatchObject({ exitCode: ExitCode.failure, message });
 });
 
 test('a write to a full store says how to free space', async () => {
-  refusals = [[8, 'etcdserver: mvcc: database space exceeded']];
+  errorStatuses = [[8, 'etcdserver: mvcc: database space exceeded']];
   await expect(command('write', url)).rejects.toThrow(/nothing was written. Delete keys \(polder del .*polder compact/);
 });
 
 test('a read of a revision that does not exist yet says what to do', async () => {
-  refusals = [[11, 'etcdserver: mvcc: required revision is a future revision']];
+  errorStatuses = [[11, 'etcdserver: mvcc: required revision is a future revision']];
   await expect(command('read', url)).rejects.toThrow('not reached that revision yet. Choose an earlier one');
 });
 
 test('a write that was never sent, or that was rejected, has failed', async () => {
-  expect(await outcome('write', nobody)).toBe('fail');
-  refusals = [INVALID, INVALID];
+  expect(await outcome('write', unreachableUrl)).toBe('fail');
+  errorStatuses = [INVALID, INVALID];
   expect(await outcome('write')).toBe('fail');
   await expect(command('write', url)).rejects.toMatchObject({ exitCode: ExitCode.failure, message: INVALID[1] });
 });
 
-test('after it was sent, only a read is retried (R23)', async () => {
-  const [unavailable] = UNCLEAR as [Refusal];
-  refusals = [unavailable];
+test('once a request was sent, only reads are retried (R23)', async () => {
+  const [unavailable] = AMBIGUOUS_ERRORS as [ErrorStatus];
+  errorStatuses = [unavailable];
   expect(await outcome('read')).toBe('ok');
   expect(calls).toBe(2);
-  refusals = [unavailable];
+  errorStatuses = [unavailable];
   expect(await outcome('write')).toBe('info');
   expect(calls).toBe(3);
-  refusals = [INVALID];
+  errorStatuses = [INVALID];
   expect(await outcome('read')).toBe('fail');
   expect(calls).toBe(4);
 });

@@ -16,20 +16,20 @@ const PADDING = '.'.repeat(3_000);
  * Returns a stored value as it appears in the history. Corrupted padding is kept, so the checker sees a value that was
  * never written.
  */
-export function textOf(value: Uint8Array | undefined): string {
+export function decodeValue(value: Uint8Array | undefined): string {
   const text = decoder.decode(value);
   return text.endsWith(`0${PADDING}`) ? text.slice(0, -PADDING.length) : text;
 }
 
 export type OperationOutcome =
-  | { readonly type: 'ok'; readonly value: string | null; readonly written?: Written }
+  | { readonly type: 'ok'; readonly value: string | null; readonly written?: CompletedWrite }
   /** The operation certainly had no effect. `failure` is null if a compare-and-set found another value. */
   | { readonly type: 'fail'; readonly failure: ClientError | null }
   /** The operation may have been applied, or may be applied later. */
   | { readonly type: 'info'; readonly failure: ClientError };
 
 /** The key, value and revision of a successful write. */
-export interface Written {
+export interface CompletedWrite {
   readonly key: string;
   readonly value: string;
   readonly revision: number;
@@ -50,13 +50,13 @@ export class RecordedClient {
     return this.#record('read', key, null, async () => {
       const request = { key: encoder.encode(key) };
       const [found] = (await member.call('read', 'range', request, { timeout: timeoutMs })).kvs;
-      return { type: 'ok', value: found === undefined ? null : textOf(found.value) };
+      return { type: 'ok', value: found === undefined ? null : decodeValue(found.value) };
     });
   }
 
   write(member: EtcdClient, key: string, value: string, timeoutMs: number): Promise<OperationOutcome> {
     return this.#record('write', key, value, async () => {
-      const request = { key: encoder.encode(key), value: this.#bytesOf(value) };
+      const request = { key: encoder.encode(key), value: this.#encodeValue(value) };
       const { header } = await member.call('write', 'put', request, { timeout: timeoutMs });
       return { type: 'ok', value, written: { key, value, revision: Number(header?.revision) } };
     });
@@ -64,14 +64,14 @@ export class RecordedClient {
 
   cas(member: EtcdClient, key: string, old: string, next: string, timeoutMs: number): Promise<OperationOutcome> {
     return this.#record('cas', key, [old, next], async () => {
-      const request = compareAndSet(encoder.encode(key), this.#bytesOf(old), this.#bytesOf(next));
+      const request = compareAndSet(encoder.encode(key), this.#encodeValue(old), this.#encodeValue(next));
       const { header, succeeded } = await member.call('write', 'txn', request, { timeout: timeoutMs });
       if (!succeeded) return { type: 'fail', failure: null };
       return { type: 'ok', value: next, written: { key, value: next, revision: Number(header?.revision) } };
     });
   }
 
-  #bytesOf(text: string): Uint8Array {
+  #encodeValue(text: string): Uint8Array {
     return encoder.encode(this.#padsValues && text.endsWith('0') ? text + PADDING : text);
   }
 
@@ -123,7 +123,7 @@ export type OperationKind = HistoryEvent['f'];
 export class Recorder {
   readonly #events: HistoryEvent[] = [];
   readonly #startedMs = performance.now();
-  #processes = 0;
+  #processCount = 0;
 
   get events(): readonly HistoryEvent[] {
     return this.#events;
@@ -131,7 +131,7 @@ export class Recorder {
 
   /** A process runs one operation at a time. It is not used again after an unknown outcome. */
   newProcess(): number {
-    return this.#processes++;
+    return this.#processCount++;
   }
 
   record(process: number, type: HistoryEvent['type'], f: OperationKind, key: string, value: unknown): void {

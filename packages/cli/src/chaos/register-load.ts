@@ -9,7 +9,7 @@ import { Clients } from './clients.ts';
 import { MemberListener } from './member-listener.ts';
 import { RevisionLog } from './revision-log.ts';
 import { pollUntil } from './script.ts';
-import { isEnough } from './verdict.ts';
+import { hasEnoughSuccesses } from './verdict.ts';
 
 /** How long watches may take to deliver the last events. */
 const WATCH_LIMIT_MS = 30_000;
@@ -23,7 +23,7 @@ export class RegisterLoad implements Load {
   #clients: Clients | null = null;
   #successes = 0;
   /** Number of history events already counted in `#successes`. */
-  #counted = 0;
+  #countedEvents = 0;
 
   constructor(context: LoadContext) {
     this.#context = context;
@@ -32,7 +32,7 @@ export class RegisterLoad implements Load {
 
   get successes(): number {
     const events = this.#clients?.history ?? [];
-    for (; this.#counted < events.length; this.#counted++) if (events[this.#counted]?.type === 'ok') this.#successes++;
+    for (; this.#countedEvents < events.length; this.#countedEvents++) if (events[this.#countedEvents]?.type === 'ok') this.#successes++;
     return this.#successes;
   }
 
@@ -54,7 +54,7 @@ export class RegisterLoad implements Load {
     const clients = this.#clients as Clients;
     clients.start();
     // A run without enough successful operations is inconclusive.
-    await pollUntil(() => isEnough(clients.history), { signal: this.#context.signal });
+    await pollUntil(() => hasEnoughSuccesses(clients.history), { signal: this.#context.signal });
     await clients.pause();
     await this.#readBack(clients);
     await this.#waitForWatches(cluster);
@@ -87,10 +87,10 @@ export class RegisterLoad implements Load {
   async #waitForWatches({ members }: ChaosCluster): Promise<void> {
     const { signal, failures } = this.#context;
     const last = Math.max(...members.map(({ name }) => this.#revisions.newest(name)));
-    const silent = (): ChaosMember[] => members.filter(({ name }) => this.#revisions.next(name) <= last);
-    await pollUntil(() => silent().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
+    const laggingMembers = (): ChaosMember[] => members.filter(({ name }) => this.#revisions.next(name) <= last);
+    await pollUntil(() => laggingMembers().length === 0, { limitMs: WATCH_LIMIT_MS, signal });
     if (signal.aborted) return;
-    for (const { name } of silent()) {
+    for (const { name } of laggingMembers()) {
       const next = this.#revisions.next(name);
       failures.push(`${name} has not delivered revision ${next} to its watch, although the store has reached ${last}.`);
     }

@@ -1,15 +1,17 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import { expect, test } from 'vitest';
 import type { ChaosRecord } from './chaos-run.ts';
-import { checkRun, exitCodeOf, resultJson, resultText } from './result.ts';
+import { checkRun, toExitCode, resultJson, resultText } from './result.ts';
 
-/** Enough writes, reads and compare-and-sets, one after the other. `last` is what the last read returns. */
-function historyOf(last: string): HistoryEvent[] {
+/**
+ * Builds a sequential history with enough writes, reads and compare-and-sets. `last` is the result of the last read.
+ */
+function buildHistory(last: string): HistoryEvent[] {
   const events: HistoryEvent[] = [];
-  const add = (f: 'read' | 'write' | 'cas', asked: unknown, answer: unknown): void => {
+  const add = (f: 'read' | 'write' | 'cas', input: unknown, output: unknown): void => {
     for (const [type, value] of [
-      ['invoke', asked],
-      ['ok', answer],
+      ['invoke', input],
+      ['ok', output],
     ] as const) {
       events.push({ index: events.length, process: 0, type, f, key: 'x', value, time: events.length });
     }
@@ -23,7 +25,7 @@ function historyOf(last: string): HistoryEvent[] {
 }
 
 const record = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): ChaosRecord => ({
-  history: historyOf('w199'),
+  history: buildHistory('w199'),
   faultTimes: [
     { atUs: 1, fault: { type: 'crash', member: 1, power: true } },
     { atUs: 2, fault: { type: 'restart', member: 1 } },
@@ -39,18 +41,18 @@ const record = (changes: Partial<Extract<ChaosRecord, { history: unknown }>>): C
 
 test.each([
   ['a clean run', {}, 0, 'No write was lost'],
-  ['an answer that no order explains', { history: historyOf('v3') }, 1, 'NOT linearizable'],
+  ['an answer that no order explains', { history: buildHistory('v3') }, 1, 'NOT linearizable'],
   ['a member that stopped by itself', { failures: ['m2 exited unexpectedly.'] }, 1, 'm2 exited unexpectedly.'],
   ['an interrupted run', { interrupted: true }, 2, 'Interrupted, with no violation so far'],
-  ['a run in which clients got nearly no answers (D5)', { history: historyOf('w199').slice(0, 60) }, 2, 'Inconclusive'],
-] as const)('%s decides the exit code', (_, changes, code, said) => {
+  ['a run in which clients got nearly no answers (D5)', { history: buildHistory('w199').slice(0, 60) }, 2, 'Inconclusive'],
+] as const)('%s determines the exit code', (_, changes, code, message) => {
   const result = checkRun(record(changes));
-  expect(resultText(result)).toContain(said);
-  expect(exitCodeOf(result)).toBe(code);
+  expect(resultText(result)).toContain(message);
+  expect(toExitCode(result)).toBe(code);
   expect(JSON.parse(resultJson(result, {}))).toMatchObject({ faults: { 'power cut': 1 }, revisions: 400 });
 });
 
-test('says which faults of a trace were left out', () => {
+test('reports which faults of a trace were skipped', () => {
   const text = resultText(checkRun(record({ leftOut: { 'rot (the files of real members have other contents)': 3 } })));
   expect(text).toContain('skipped 3 rot (the files of real members have other contents)');
 });

@@ -3,8 +3,8 @@ import { checkLinearizable, type Verdict } from '@polder/core/checkers';
 import { ExitCode } from '../exit-code.ts';
 import { grouped, plural } from '../simulate/duration.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
-import { repairs } from './fault-script.ts';
-import { countLines, isEnough, resultLine } from './verdict.ts';
+import { isRepairStep } from './fault-script.ts';
+import { formatCounts, hasEnoughSuccesses, formatResult } from './verdict.ts';
 
 export interface ChaosResult extends Pick<ChaosRecord, 'leftOut' | 'failures' | 'interrupted'> {
   /** How many faults of each type were injected. */
@@ -25,7 +25,7 @@ export function checkRun(record: ChaosRecord): ChaosResult {
   const { faultTimes, leftOut, failures, interrupted } = record;
   const faults: Record<string, number> = {};
   for (const { fault } of faultTimes) {
-    if (repairs(fault)) continue;
+    if (isRepairStep(fault)) continue;
     const type = fault.type === 'crash' && fault.power ? 'power cut' : fault.type;
     faults[type] = (faults[type] ?? 0) + 1;
   }
@@ -46,20 +46,20 @@ function checkLoad(load: LoadResult): LoadVerdict {
   const { history, revisions } = load;
   const verdict = checkLinearizable(history);
   const { result, operations, violation = null } = verdict;
-  const enough = isEnough(history);
+  const enough = hasEnoughSuccesses(history);
   return {
     result: result === 'valid' && !enough ? 'unknown' : result,
     successHeadline: 'No write was lost, and no response was wrong,',
     lines: [
-      ...countLines(verdict),
-      resultLine(verdict),
+      ...formatCounts(verdict),
+      formatResult(verdict),
       `watches at each member: received ${plural(revisions, 'revision')}`,
     ],
     json: { revisions, enough, history: result, operations, violation },
   };
 }
 
-export function exitCodeOf({ failures, load, interrupted }: ChaosResult): ExitCode {
+export function toExitCode({ failures, load, interrupted }: ChaosResult): ExitCode {
   if (failures.length > 0 || load.result === 'invalid') return ExitCode.failure;
   return load.result === 'unknown' || interrupted ? ExitCode.unknown : ExitCode.ok;
 }
@@ -77,12 +77,12 @@ export function resultText(result: ChaosResult): string {
 
 export function resultJson(result: ChaosResult, files: Readonly<Record<string, string>>): string {
   const { load, ...rest } = result;
-  const outcome = ['valid', 'invalid', 'unknown'][exitCodeOf(result)];
+  const outcome = ['valid', 'invalid', 'unknown'][toExitCode(result)];
   return JSON.stringify({ outcome, ...rest, ...load.json, files });
 }
 
 function headline(result: ChaosResult): string {
-  switch (exitCodeOf(result)) {
+  switch (toExitCode(result)) {
     case ExitCode.ok:
       return result.load.successHeadline;
     case ExitCode.failure:

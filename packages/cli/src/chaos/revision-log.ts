@@ -11,19 +11,19 @@ export class RevisionLog extends ToldRevisions {
   /** The first violations are appended to `failures`. */
   constructor(path: string, failures: string[]) {
     const found = new Set<string>();
-    super((_, sentence) => {
-      if (found.size > FAILURES_MAX || found.size === found.add(sentence).size) return;
+    super((_, message) => {
+      if (found.size > FAILURES_MAX || found.size === found.add(message).size) return;
       failures.push(
-        found.size > FAILURES_MAX ? `Further violations are omitted. ${path} has all responses.` : `${sentence}.`,
+        found.size > FAILURES_MAX ? `Further violations are omitted. ${path} has all responses.` : `${message}.`,
       );
     });
     // A write error only loses this log; the check continues.
     this.#file = createWriteStream(path).on('error', () => undefined);
   }
 
-  override add(told: Told): void {
-    this.#file.write(`${JSON.stringify(told)}\n`);
-    super.add(told);
+  override add(report: Told): void {
+    this.#file.write(`${JSON.stringify(report)}\n`);
+    super.add(report);
   }
 
   close(): Promise<void> {

@@ -24,12 +24,12 @@ export class RunFiles {
     }
   }
 
-  /** The members' data and logs. */
+  /** The directory of the members' data and logs. */
   get members(): string {
     return join(this.#directory, 'members');
   }
 
-  /** The injected faults, as a script that reproduces them. */
+  /** The path of the script that reproduces the injected faults. */
   get script(): string {
     return join(this.#directory, 'faults.json');
   }
@@ -42,12 +42,12 @@ export class RunFiles {
     return join(this.#directory, 'history.jsonl');
   }
 
-  /** What the processes of a workload recorded. */
+  /** The path of the events that the workload's processes recorded. */
   get events(): string {
     return join(this.#directory, 'events.jsonl');
   }
 
-  /** The result as JSON. */
+  /** The path of the result, as JSON. */
   get result(): string {
     return join(this.#directory, 'result.json');
   }

@@ -32,24 +32,24 @@ export interface ScriptTarget<Fault> {
   readonly apply: (fault: Fault, description: string) => unknown;
   /** Called after each step. Without it, a step that throws ends the script. */
   readonly onStep?: (description: string, outcome: Outcome) => void;
-  /** The script ends after this time, or with this signal. A step that has begun is finished. */
+  /** The script ends after this time, or when the signal aborts. A step in progress is finished. */
   readonly forMs?: number | undefined;
   readonly signal?: AbortSignal;
 }
 
 /** Returns the number of steps that were played. */
-export async function runScript<Fault>(steps: Iterable<Step<Fault>>, stage: ScriptTarget<Fault>): Promise<number> {
-  const { apply, onStep, forMs = Number.POSITIVE_INFINITY, signal } = stage;
+export async function runScript<Fault>(steps: Iterable<Step<Fault>>, target: ScriptTarget<Fault>): Promise<number> {
+  const { apply, onStep, forMs = Number.POSITIVE_INFINITY, signal } = target;
   let dueMs = performance.now();
   const endMs = dueMs + forMs;
   let played = 0;
   for (const step of steps) {
     dueMs += step.afterMs ?? 0;
-    const leftMs = Math.min(dueMs, endMs) - performance.now();
-    if (leftMs > 0) await sleep(leftMs, undefined, { signal }).catch(() => undefined);
+    const remainingMs = Math.min(dueMs, endMs) - performance.now();
+    if (remainingMs > 0) await sleep(remainingMs, undefined, { signal }).catch(() => undefined);
     if (signal?.aborted === true || dueMs >= endMs) break;
     played++;
-    const begunMs = performance.now();
+    const startedMs = performance.now();
     let [isOk, text] = [true, ''];
     try {
       await Promise.all(((await step.do?.()) ?? []).map(async (fault) => apply(fault, step.description)));
@@ -58,7 +58,7 @@ export async function runScript<Fault>(steps: Iterable<Step<Fault>>, stage: Scri
       if (onStep === undefined) throw error;
       [isOk, text] = [false, error instanceof Error ? error.message : String(error)];
     }
-    const tookMs = performance.now() - begunMs;
+    const tookMs = performance.now() - startedMs;
     if (step.expects !== undefined) dueMs += tookMs;
     onStep?.(step.description, { isOk, text, tookMs });
   }
@@ -88,9 +88,9 @@ export async function pollUntil<T>(
   }
 }
 
-/** Like `pollUntil`, but throws on timeout. `missing` describes what did not happen. */
-export async function expectEventually<T>(look: Parameters<typeof pollUntil<T>>[0], missing: () => string): Promise<T> {
-  const found = await pollUntil(look);
-  if (found === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${missing()}`);
+/** Like `pollUntil`, but throws on timeout. `describeFailure` says what did not happen. */
+export async function expectEventually<T>(probe: Parameters<typeof pollUntil<T>>[0], describeFailure: () => string): Promise<T> {
+  const found = await pollUntil(probe);
+  if (found === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${describeFailure()}`);
   return found;
 }

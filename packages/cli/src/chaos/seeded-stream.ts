@@ -18,12 +18,12 @@ export const StreamPurpose = {
 /** A random stream from a seed. The seed determines the choices, but not their timing, because the run is in real time. */
 export class SeededStream {
   readonly #seed: number;
-  readonly #concern: number;
+  readonly #purpose: number;
   #count = 0;
 
-  constructor(seed: number, concern: (typeof StreamPurpose)[keyof typeof StreamPurpose]) {
+  constructor(seed: number, purpose: (typeof StreamPurpose)[keyof typeof StreamPurpose]) {
     this.#seed = seed;
-    this.#concern = concern;
+    this.#purpose = purpose;
   }
 
   /** Returns a random integer in [0, bound). */
@@ -50,6 +50,6 @@ export class SeededStream {
   }
 
   #next(): number {
-    return draw(this.#seed, this.#concern, 0, this.#count++);
+    return draw(this.#seed, this.#purpose, 0, this.#count++);
   }
 }

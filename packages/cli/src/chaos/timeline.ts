@@ -14,7 +14,7 @@ export class Timeline {
   #startedMs: number | null = null;
   readonly #events: LoggedEvent[] = [];
   readonly #lanes = new Map<string, EventRecorder>();
-  #heard = VectorClock.empty;
+  #receivedClock = VectorClock.empty;
 
   /** The time since `begin`, as text. */
   get now(): string {
@@ -27,12 +27,12 @@ export class Timeline {
 
   /** `member` is the target of the fault, if it has exactly one. */
   fault(text: string, member?: string): void {
-    const { clock } = this.#lane(FAULTS).receive(this.#heard, `${this.now}: ${text}`);
+    const { clock } = this.#lane(FAULTS).receive(this.#receivedClock, `${this.now}: ${text}`);
     if (member !== undefined) this.#lane(member).receive(clock, `${this.now}: ${text}`);
   }
 
   member(name: string, text: string): void {
-    this.#hear(this.#lane(name).send(`${this.now}: ${text}`));
+    this.#mergeClock(this.#lane(name).send(`${this.now}: ${text}`));
   }
 
   /**
@@ -40,15 +40,15 @@ export class Timeline {
    * operations so far.
    */
   watchClients(successes: () => number, signal: AbortSignal): void {
-    let [seen, lastMs, isOut] = [successes(), performance.now(), false];
+    let [seen, lastMs, isOutage] = [successes(), performance.now(), false];
     const timer = setInterval(() => {
       const [count, nowMs] = [successes(), performance.now()];
       const gapMs = nowMs - lastMs;
       if (count > seen) {
-        if (isOut) this.#onClients(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
-        [seen, lastMs, isOut] = [count, nowMs, false];
-      } else if (!isOut && gapMs > OUTAGE_MS) {
-        isOut = true;
+        if (isOutage) this.#onClients(`get answers again, after ${(gapMs / 1_000).toFixed(1)} s`);
+        [seen, lastMs, isOutage] = [count, nowMs, false];
+      } else if (!isOutage && gapMs > OUTAGE_MS) {
+        isOutage = true;
         this.#onClients('get no answers');
       }
     }, POLL_MS);
@@ -61,11 +61,11 @@ export class Timeline {
 
   /** The clients run in this process, so their events are causally after the faults injected so far. */
   #onClients(text: string): void {
-    this.#hear(this.#lane(CLIENTS).receive(this.#lane(FAULTS).clock, `${this.now}: ${text}`));
+    this.#mergeClock(this.#lane(CLIENTS).receive(this.#lane(FAULTS).clock, `${this.now}: ${text}`));
   }
 
-  #hear({ clock }: LoggedEvent): void {
-    this.#heard = this.#heard.merge(clock);
+  #mergeClock({ clock }: LoggedEvent): void {
+    this.#receivedClock = this.#receivedClock.merge(clock);
   }
 
   #lane(name: string): EventRecorder {

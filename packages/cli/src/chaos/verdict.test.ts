@@ -5,7 +5,7 @@ import { checkHistory } from './verdict.ts';
 
 /** Some keys from a tour of five real processes: writes, reads and compare-and-sets while leaders were killed. */
 const recorded = parseHistory(readFileSync(new URL('recorded-tour.jsonl', import.meta.url), 'utf8'));
-const FEW = { read: 1, write: 1, cas: 1 };
+const LOW_MINIMUMS = { read: 1, write: 1, cas: 1 };
 
 function sameOperation(a: HistoryEvent, b: HistoryEvent): boolean {
   return (
@@ -21,9 +21,9 @@ function isReadOf(value: unknown): (event: HistoryEvent) => boolean {
   return (event) => event.type === 'ok' && event.f === 'read' && event.value === value;
 }
 
-test('accepts a recorded history, which has an unknown outcome', () => {
+test('accepts a recorded history that contains an unknown outcome', () => {
   expect(recorded.some((event) => event.type === 'info')).toBe(true);
-  const verdict = checkHistory(recorded, FEW);
+  const verdict = checkHistory(recorded, LOW_MINIMUMS);
   expect(verdict.lines.join('\n')).toContain('linearizable: one order');
   expect(verdict.passed).toBe(true);
 });
@@ -33,7 +33,7 @@ test('rejects the history if any read is altered', () => {
   expect(reads.length).toBeGreaterThan(10);
   for (const read of reads) {
     const altered = recorded.map((event) => (event === read ? { ...event, value: 'never written' } : event));
-    const verdict = checkHistory(altered, FEW);
+    const verdict = checkHistory(altered, LOW_MINIMUMS);
     expect(verdict.passed, `read ${read.index} altered`).toBe(false);
     expect(verdict.lines.join('\n')).toContain('NOT linearizable');
   }
@@ -45,7 +45,7 @@ test('rejects the history if any acknowledged write that was read is removed', (
   for (const write of writes) {
     const dropped = recorded.filter((event) => !(event.f === 'write' && sameOperation(event, write)));
     expect(dropped.length, 'its invocation and its acknowledgement').toBe(recorded.length - 2);
-    const verdict = checkHistory(dropped, FEW);
+    const verdict = checkHistory(dropped, LOW_MINIMUMS);
     expect(verdict.passed, `write ${write.index} dropped`).toBe(false);
     expect(verdict.lines.join('\n')).toContain('NOT linearizable');
   }
@@ -55,7 +55,7 @@ test('the final read of a key finds that its last acknowledged write is lost', (
   const write = recorded.findLast((event) => isAcknowledgedWrite(event) && event.key.includes('/once/'));
   if (write === undefined) throw new Error('the recorded history holds such a write');
   const lost = recorded.map((event) => (isReadOf(write.value)(event) ? { ...event, value: null } : event));
-  expect(checkHistory(lost, FEW).passed).toBe(false);
+  expect(checkHistory(lost, LOW_MINIMUMS).passed).toBe(false);
 });
 
 test('a valid history with too few operations fails, and the report says what is missing (D5)', () => {

@@ -3,7 +3,7 @@ import { checkLinearizable, type HistoryEvent, type KvVerdict, type Verdict } fr
 /** The minimum numbers of successful operations. With fewer, a run is inconclusive. */
 export const MINIMUM_OK = { read: 200, write: 200, cas: 20 } as const;
 
-export function isEnough(history: readonly HistoryEvent[]): boolean {
+export function hasEnoughSuccesses(history: readonly HistoryEvent[]): boolean {
   const count = (wanted: string): number => history.filter(({ type, f }) => type === 'ok' && f === wanted).length;
   return Object.entries(MINIMUM_OK).every(([f, minimum]) => count(f) >= minimum);
 }
@@ -19,7 +19,7 @@ export function checkHistory(
   minimum: Readonly<typeof MINIMUM_OK | Record<keyof typeof MINIMUM_OK, number>> = MINIMUM_OK,
 ): TourVerdict {
   const verdict = checkLinearizable(history);
-  const lines = [...countLines(verdict), resultLine(verdict)];
+  const lines = [...formatCounts(verdict), formatResult(verdict)];
   let enough = true;
   for (const f of ['read', 'write', 'cas'] as const) {
     const ok = verdict.operations[f]?.ok ?? 0;
@@ -30,14 +30,14 @@ export function checkHistory(
   return { passed: verdict.result === 'valid' && enough, lines };
 }
 
-export function countLines(verdict: Pick<Verdict, 'operations'> & { readonly keys?: number }): string[] {
+export function formatCounts(verdict: Pick<Verdict, 'operations'> & { readonly keys?: number }): string[] {
   const counts = Object.entries(verdict.operations).map(
     ([f, { ok, fail, info }]) => `${f} ${ok} ok, ${fail} failed, ${info} unknown`,
   );
   return [`operations${verdict.keys === undefined ? '' : ` on ${verdict.keys} keys`}: ${counts.join('; ')}`];
 }
 
-export function resultLine(verdict: Verdict | KvVerdict): string {
+export function formatResult(verdict: Verdict | KvVerdict): string {
   switch (verdict.result) {
     case 'valid':
       return 'linearizable: one order of the operations explains every answer';

@@ -16,7 +16,7 @@ import {
   type Verdict,
   type Violation,
 } from '@polder/core/checkers';
-import { countLines, resultLine } from '../chaos/verdict.ts';
+import { formatCounts, formatResult } from '../chaos/verdict.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-word.ts';
@@ -130,7 +130,7 @@ function leftOutLines(leftOut: RecordedHistory['leftOut']): string[] {
 }
 
 function kvText(verdict: KvVerdict, firstRevision?: number): string {
-  const lines = [`${KV}: up to revision ${verdict.lastRevision}, ${countLines(verdict).join('')}`, resultLine(verdict)];
+  const lines = [`${KV}: up to revision ${verdict.lastRevision}, ${formatCounts(verdict).join('')}`, formatResult(verdict)];
   if (verdict.result !== 'invalid' || verdict.violation === undefined) return lines.join('\n');
   if (firstRevision === undefined)
     lines.push('this assumes that the store was empty at revision 1; see --first-revision');
@@ -138,7 +138,7 @@ function kvText(verdict: KvVerdict, firstRevision?: number): string {
 }
 
 function textOf(verdict: Verdict, events: readonly HistoryEvent[]): string {
-  const lines = [`${verdict.model}: ${countLines(verdict).join('')}`, resultLine(verdict)];
+  const lines = [`${verdict.model}: ${formatCounts(verdict).join('')}`, formatResult(verdict)];
   if (verdict.result === 'invalid' && verdict.violation !== undefined)
     lines.push(...assumedLines(events, verdict), ...violationLines(verdict.violation, verdict));
   return lines.join('\n');

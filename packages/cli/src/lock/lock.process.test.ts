@@ -6,7 +6,7 @@ import { connect, type Store } from '@polder/client';
 import { type Member, startMember } from '@polder/server';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { addressOfNobody } from '../nobody.test-support.ts';
+import { unusedAddress } from '../nobody.test-support.ts';
 import { startPolder, TestProcess } from '../processes.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
@@ -199,7 +199,7 @@ describe.each([
   });
 
   test('exits with 3 when no member answers', async () => {
-    const run = startPolder([command, 'down', ...rest, '--timeout-ms', '200', '--endpoints', await addressOfNobody()]);
+    const run = startPolder([command, 'down', ...rest, '--timeout-ms', '200', '--endpoints', await unusedAddress()]);
     expect(await run.closed).toBe(3);
   });
 

@@ -9,7 +9,7 @@ import { Clients } from '../chaos/clients.ts';
 import { Cluster, type ClusterFault, type ClusterMember } from '../chaos/cluster.ts';
 import { between } from '../chaos/links.ts';
 import { expectEventually, LIMIT_MS, type Outcome, pollUntil, runScript, type Step } from '../chaos/script.ts';
-import { checkHistory, isEnough } from '../chaos/verdict.ts';
+import { checkHistory, hasEnoughSuccesses } from '../chaos/verdict.ts';
 import { clientUrl } from '../cluster/cluster-file.ts';
 import { type LocalCluster, startCommand } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -66,7 +66,7 @@ export class Tour {
     await this.#play(byzantine.cluster, byzantine.steps);
     await byzantine.close();
     // A busy machine needs longer to complete enough operations.
-    await pollUntil(() => isEnough(this.#clients.history));
+    await pollUntil(() => hasEnoughSuccesses(this.#clients.history));
     await this.#clients.pause();
     await this.#play(this.#cluster, [
       { description: 'every acknowledged write is there', expects: () => this.#noWriteIsLost() },

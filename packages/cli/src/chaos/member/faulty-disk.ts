@@ -7,7 +7,7 @@ import type { UnsyncedData } from './unsynced-data.ts';
 
 /** The assumed fsync time of a healthy disk. A slow disk adds `times - 1` of these to each sync. */
 const SYNC_MS = 1;
-/** What a nearly full disk of 1 GiB reports. */
+/** The space that a full disk of 1 GiB reports. */
 const FULL = { freeBytes: 0, totalBytes: 2 ** 30 };
 const PLENTY = { freeBytes: 2 ** 40, totalBytes: 2 ** 40 };
 
@@ -34,7 +34,7 @@ export class FaultyDisk {
     }
   }
 
-  /** The next operation of this kind fails. */
+  /** Makes the next operation of this kind fail. */
   failNext(failure: DiskFailure): void {
     this.#failure = failure;
   }
@@ -56,31 +56,31 @@ export class FaultyDisk {
     return {
       ...realFileSystem,
       open: async (path, mode) => {
-        if (mode === 'directory') return this.#directory(resolve(path), await realFileSystem.open(path, mode));
+        if (mode === 'directory') return this.#wrapDirectory(resolve(path), await realFileSystem.open(path, mode));
         const file = await realFileSystem.open(path, mode);
-        return this.#file(basename(path), this.#unsynced.onOpened(resolve(path)), file);
+        return this.#wrapFile(basename(path), this.#unsynced.onOpened(resolve(path)), file);
       },
       rename: async (from, to) => {
-        this.#mayFail('rename');
+        this.#throwIfFailing('rename');
         this.#unsynced.onRename(resolve(from));
         await realFileSystem.rename(from, to);
       },
       unlink: async (path) => {
-        this.#mayFail('remove');
+        this.#throwIfFailing('remove');
         await realFileSystem.unlink(path);
       },
       readdir: async (path) => {
-        this.#mayFail('list');
+        this.#throwIfFailing('list');
         return realFileSystem.readdir(path);
       },
     };
   }
 
-  #directory(path: string, directory: OpenFile): OpenFile {
+  #wrapDirectory(path: string, directory: OpenFile): OpenFile {
     return {
-      ...methodsOf(directory),
+      ...bindMethods(directory),
       sync: async () => {
-        this.#mayFail('syncDirectory');
+        this.#throwIfFailing('syncDirectory');
         const onSynced = this.#unsynced.onDirectorySync(path);
         await this.#syncSlowly('', () => directory.sync());
         onSynced();
@@ -88,28 +88,28 @@ export class FaultyDisk {
     };
   }
 
-  #file(name: string, inode: number, file: OpenFile): OpenFile {
-    const synced = async (sync: () => Promise<void>): Promise<void> => {
-      this.#mayFail('sync');
+  #wrapFile(name: string, inode: number, file: OpenFile): OpenFile {
+    const syncAndRecord = async (sync: () => Promise<void>): Promise<void> => {
+      this.#throwIfFailing('sync');
       const { size } = await file.stat();
       await this.#syncSlowly(name, sync);
       this.#unsynced.onSynced(inode, size);
     };
     return {
-      ...methodsOf(file),
+      ...bindMethods(file),
       write: async (bytes, offset, length) => {
-        this.#mayFail('append');
+        this.#throwIfFailing('append');
         if (this.#conditions.isFull) throw failure('ENOSPC');
         return file.write(bytes, offset, length);
       },
       read: async (...args) => {
-        this.#mayFail('read');
+        this.#throwIfFailing('read');
         return file.read(...args);
       },
-      datasync: () => synced(() => file.datasync()),
-      sync: () => synced(() => file.sync()),
+      datasync: () => syncAndRecord(() => file.datasync()),
+      sync: () => syncAndRecord(() => file.sync()),
       truncate: async (length) => {
-        this.#mayFail('truncate');
+        this.#throwIfFailing('truncate');
         await file.truncate(length);
         this.#unsynced.onTruncated(inode, length);
       },
@@ -123,7 +123,7 @@ export class FaultyDisk {
     await sync();
   }
 
-  #mayFail(operation: DiskFailure['operation']): void {
+  #throwIfFailing(operation: DiskFailure['operation']): void {
     if (this.#failure?.operation !== operation) return;
     const { code } = this.#failure;
     this.#failure = null;
@@ -131,7 +131,7 @@ export class FaultyDisk {
   }
 }
 
-function methodsOf(file: OpenFile): OpenFile {
+function bindMethods(file: OpenFile): OpenFile {
   return {
     write: (...bytes) => file.write(...bytes),
     read: (...args) => file.read(...args),

@@ -10,9 +10,9 @@ import type { FromMember, ToMember } from './messages.ts';
 import { ShiftedClock } from './shifted-clock.ts';
 import { UnsyncedData } from './unsynced-data.ts';
 
-const [path = '', keep = ''] = process.argv.slice(2);
+const [path = '', syncRecordPath = ''] = process.argv.slice(2);
 const config = resolveServeConfig({ config: path }, {});
-const disk = new FaultyDisk(new UnsyncedData(config.dataDirectory, keep));
+const disk = new FaultyDisk(new UnsyncedData(config.dataDirectory, syncRecordPath));
 const clock = new ShiftedClock();
 clock.install();
 

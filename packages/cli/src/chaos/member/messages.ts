@@ -2,7 +2,7 @@
 
 export interface DiskConditions {
   readonly isFull: boolean;
-  /** The slowdown factor of each sync. */
+  /** The factor by which each sync is slowed down. */
   readonly times: number;
   /** Operations on files whose names have this prefix hang. null if none do. */
   readonly stalledPrefix: string | null;

@@ -22,13 +22,13 @@ test('the wall clock jumps, and the monotonic clocks never go back', () => {
   expect(performance.now()).toBeGreaterThanOrEqual(beforeMs);
 });
 
-test('a clock that runs fast gains on the right one', () => {
+test('a clock with positive drift gains on the real one', () => {
   const clock = new ShiftedClock();
   clock.install();
   clock.conditions = { driftPpm: 100_000, aheadMs: 0 };
-  const [fast, right] = [process.hrtime.bigint(), hrtime.bigint()];
-  // Busy, because a timer would take its time from the clock under test.
-  while (hrtime.bigint() < right + 20_000_000n);
-  const passed = process.hrtime.bigint() - fast;
-  expect(Number(passed)).toBeGreaterThan(20_000_000 * 1.09);
+  const [fast, real] = [process.hrtime.bigint(), hrtime.bigint()];
+  // Busy-waits, because a timer would read the clock under test.
+  while (hrtime.bigint() < real + 20_000_000n);
+  const elapsedNs = process.hrtime.bigint() - fast;
+  expect(Number(elapsedNs)).toBeGreaterThan(20_000_000 * 1.09);
 });

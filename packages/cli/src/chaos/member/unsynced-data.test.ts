@@ -7,23 +7,23 @@ import { UnsyncedData } from './unsynced-data.ts';
 
 let directory: string;
 let data: string;
-let keep: string;
+let syncRecordPath: string;
 let disk: FaultyDisk;
 
 beforeEach(async () => {
   directory = temporaryDirectory();
-  [data, keep] = [join(directory, 'm1'), join(directory, 'm1-synced')];
+  [data, syncRecordPath] = [join(directory, 'm1'), join(directory, 'm1-synced')];
   start();
   await disk.fileSystem.mkdir(data);
 });
 
-/** As a new process does. */
+/** Creates a new disk wrapper, as a restarted process would. */
 function start(): void {
-  disk = new FaultyDisk(new UnsyncedData(data, keep));
+  disk = new FaultyDisk(new UnsyncedData(data, syncRecordPath));
 }
 
 function cutPower(): void {
-  new UnsyncedData(data, keep).losePower();
+  new UnsyncedData(data, syncRecordPath).losePower();
   start();
 }
 
@@ -43,36 +43,36 @@ async function syncDirectory(): Promise<void> {
   await opened.close();
 }
 
-const contentOf = (name: string): string => readFileSync(join(data, name), 'utf8');
+const readContent = (name: string): string => readFileSync(join(data, name), 'utf8');
 
-test('a loss of power takes bytes that were not synced, and a kill takes none', async () => {
+test('a power loss drops unsynced bytes, and a kill drops none', async () => {
   await append('log', 'synced,', true);
   await syncDirectory();
   const lost = 'x'.repeat(10_000);
   await append('log', lost, false);
   start();
-  expect(contentOf('log')).toBe(`synced,${lost}`);
+  expect(readContent('log')).toBe(`synced,${lost}`);
   cutPower();
-  expect(contentOf('log')).toMatch(/^synced,x*$/);
-  // A random part survives. That all of it does has a chance of 1 in 10,000 each time.
-  const left = contentOf('log');
+  expect(readContent('log')).toMatch(/^synced,x*$/);
+  // A random prefix survives. The probability that all of it does is 1 in 10,000 each time.
+  const surviving = readContent('log');
   await append('log', lost, false);
   cutPower();
-  expect(contentOf('log').startsWith(left)).toBe(true);
-  expect(contentOf('log').length).toBeLessThan('synced,'.length + 2 * lost.length);
+  expect(readContent('log').startsWith(surviving)).toBe(true);
+  expect(readContent('log').length).toBeLessThan('synced,'.length + 2 * lost.length);
 });
 
-test('what survived a loss of power survives the next one', async () => {
+test('data that survived a power loss survives the next one', async () => {
   await append('log', 'synced', true);
   await syncDirectory();
   await append('log', 'x'.repeat(1_000), false);
   cutPower();
-  const left = contentOf('log');
+  const surviving = readContent('log');
   cutPower();
-  expect(contentOf('log')).toBe(left);
+  expect(readContent('log')).toBe(surviving);
 });
 
-test('a loss of power undoes names that were created, changed or removed since the directory was synced', async () => {
+test('a power loss undoes creates, renames and unlinks since the last directory sync', async () => {
   for (const name of ['renamed', 'removed', 'replaced']) await append(name, name, true);
   await syncDirectory();
   await append('new', 'new', true);
@@ -82,21 +82,21 @@ test('a loss of power undoes names that were created, changed or removed since t
   expect(readdirSync(data).sort()).toEqual(['other', 'replaced']);
   cutPower();
   expect(readdirSync(data).sort()).toEqual(['removed', 'renamed', 'replaced']);
-  expect(contentOf('replaced')).toBe('replaced');
-  expect(contentOf('removed')).toBe('removed');
+  expect(readContent('replaced')).toBe('replaced');
+  expect(readContent('removed')).toBe('removed');
 });
 
-test('names stay as they are once the directory is synced', async () => {
+test('directory entries are durable once the directory is synced', async () => {
   await append('draft', 'text', true);
   await syncDirectory();
   await disk.fileSystem.rename(join(data, 'draft'), join(data, 'final'));
   await syncDirectory();
   cutPower();
   expect(readdirSync(data)).toEqual(['final']);
-  expect(contentOf('final')).toBe('text');
+  expect(readContent('final')).toBe('text');
 });
 
-test('a full disk takes no bytes, and an announced failure happens once', async () => {
+test('a full disk rejects writes, and failNext fails only one operation', async () => {
   disk.conditions = { isFull: true, times: 1, stalledPrefix: null };
   await expect(append('log', 'text', false)).rejects.toMatchObject({ code: 'ENOSPC' });
   expect(await disk.spaceOf()).toMatchObject({ freeBytes: 0 });
@@ -104,10 +104,10 @@ test('a full disk takes no bytes, and an announced failure happens once', async 
   disk.failNext({ operation: 'sync', code: 'EIO' });
   await expect(append('log', 'text', true)).rejects.toMatchObject({ code: 'EIO' });
   await append('log', ', more', true);
-  expect(contentOf('log')).toBe('text, more');
+  expect(readContent('log')).toBe('text, more');
 });
 
-test('a directory that was moved keeps its files, and a new one under its name gets none of them', async () => {
+test('a renamed directory keeps its files, and a new one with the old name inherits none', async () => {
   await append('log', 'text', true);
   await syncDirectory();
   await disk.fileSystem.rename(data, join(directory, 'aside'));

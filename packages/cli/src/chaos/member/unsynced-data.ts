@@ -3,7 +3,8 @@
  * survives. So this class keeps a record next to the data, which says after a kill what had been synced.
  *
  * A directory entry is durable once the directory is synced, and bytes are durable once their file is synced. Each
- * durable file has a hard link in `keep`, so that a later rename or unlink can be undone. Truncation cannot be undone.
+ * durable file has a hard link in `recordPath`, so that a later rename or unlink can be undone. Truncation cannot be
+ * undone.
  */
 import {
   existsSync,
@@ -22,7 +23,7 @@ import { replaceFile } from '../../files/replace-file.ts';
 /** Files that are not tracked: LMDB syncs its own files before it commits, and a lock dies with its process. */
 const UNTRACKED = /^(store-|lock)/;
 
-interface Synced {
+interface SyncRecord {
   /** For each directory: the inode of each durable entry. */
   readonly names: Record<string, Record<string, number>>;
   /** For each inode: the number of durable bytes. */
@@ -31,15 +32,15 @@ interface Synced {
 
 export class UnsyncedData {
   readonly #data: string;
-  readonly #keep: string;
-  readonly #synced: Synced;
+  readonly #recordPath: string;
+  readonly #synced: SyncRecord;
 
-  /** `data` is the member's directory, and `keep` another one on the same disk. */
-  constructor(data: string, keep: string) {
-    mkdirSync(keep, { recursive: true, mode: 0o700 });
+  /** `data` is the member's directory. `recordPath` is the directory for the record, on the same disk. */
+  constructor(data: string, recordPath: string) {
+    mkdirSync(recordPath, { recursive: true, mode: 0o700 });
     this.#data = data;
-    this.#keep = keep;
-    this.#synced = read(keep);
+    this.#recordPath = recordPath;
+    this.#synced = readRecord(recordPath);
   }
 
   /** Called when a file was opened; returns its inode. A new or emptied file has no durable bytes. */
@@ -78,15 +79,15 @@ export class UnsyncedData {
   onDirectorySync(directory: string): () => void {
     // A member also syncs the parents of its directory, which contain unrelated files.
     if (relative(this.#data, directory).startsWith('..')) return () => undefined;
-    const names = namesIn(directory);
-    const kept = new Set(readdirSync(this.#keep).map(Number));
+    const names = listInodes(directory);
+    const linkedInodes = new Set(readdirSync(this.#recordPath).map(Number));
     for (const [name, inode] of Object.entries(names)) {
-      if (!kept.has(inode)) linkSync(join(directory, name), join(this.#keep, String(inode)));
+      if (!linkedInodes.has(inode)) linkSync(join(directory, name), join(this.#recordPath, String(inode)));
     }
     return () => {
       this.#synced.names[directory] = names;
       this.#write();
-      this.#forgetOthers();
+      this.#removeUnusedLinks();
     };
   }
 
@@ -95,10 +96,10 @@ export class UnsyncedData {
     const { names, bytes } = this.#synced;
     for (const [directory, surviving] of Object.entries(names)) {
       if (!existsSync(directory)) continue;
-      for (const name of Object.keys(namesIn(directory))) rmSync(join(directory, name));
+      for (const name of Object.keys(listInodes(directory))) rmSync(join(directory, name));
       for (const [name, inode] of Object.entries(surviving)) {
         const path = join(directory, name);
-        linkSync(join(this.#keep, String(inode)), path);
+        linkSync(join(this.#recordPath, String(inode)), path);
         const synced = bytes[inode] ?? 0;
         const unsynced = Math.max(0, statSync(path).size - synced);
         bytes[inode] = synced + Math.floor(Math.random() * (unsynced + 1));
@@ -108,33 +109,33 @@ export class UnsyncedData {
     this.#write();
   }
 
-  #forgetOthers(): void {
+  #removeUnusedLinks(): void {
     const surviving = new Set(Object.values(this.#synced.names).flatMap((each) => Object.values(each)));
-    for (const name of readdirSync(this.#keep)) {
+    for (const name of readdirSync(this.#recordPath)) {
       if (!/^\d+$/.test(name) || surviving.has(Number(name))) continue;
-      rmSync(join(this.#keep, name), { force: true });
+      rmSync(join(this.#recordPath, name), { force: true });
     }
   }
 
   /** Writes atomically: a kill in between leaves the previous record, as if the sync had not finished. */
   #write(): void {
-    const path = join(this.#keep, 'synced.json');
+    const path = join(this.#recordPath, 'synced.json');
     writeFileSync(`${path}.new`, JSON.stringify(this.#synced));
     replaceFile(`${path}.new`, path);
   }
 }
 
 /** Returns the inode of each tracked file in a directory. */
-function namesIn(directory: string): Record<string, number> {
+function listInodes(directory: string): Record<string, number> {
   const files = readdirSync(directory, { withFileTypes: true }).filter(
     (each) => each.isFile() && !UNTRACKED.test(each.name),
   );
   return Object.fromEntries(files.map(({ name }) => [name, statSync(join(directory, name)).ino]));
 }
 
-function read(keep: string): Synced {
+function readRecord(recordPath: string): SyncRecord {
   try {
-    return JSON.parse(readFileSync(join(keep, 'synced.json'), 'utf8')) as Synced;
+    return JSON.parse(readFileSync(join(recordPath, 'synced.json'), 'utf8')) as SyncRecord;
   } catch {
     return { names: {}, bytes: {} };
   }

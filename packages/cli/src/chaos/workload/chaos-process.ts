@@ -30,7 +30,7 @@ interface ProcessOptions {
   readonly path: string;
   /** Directory for the log and the events. */
   readonly directory: string;
-  /** Client ports of the members, in the order of their numbers. */
+  /** Client ports of the members, in the order of their IDs. */
   readonly ports: readonly number[];
   readonly originMs: number;
   readonly onAnswer: () => void;
@@ -45,16 +45,16 @@ export class ChaosProcess {
   readonly #proxies: readonly TcpProxy[];
   readonly #options: ProcessOptions;
   #clock = UNSHIFTED_CLOCK;
-  #starts = 0;
+  #startCount = 0;
   #shouldRun = false;
   #isEnding = false;
-  #restart: NodeJS.Timeout | undefined;
+  #restartTimer: NodeJS.Timeout | undefined;
 
-  private constructor(name: string, wires: readonly TcpProxy[], options: ProcessOptions) {
+  private constructor(name: string, proxies: readonly TcpProxy[], options: ProcessOptions) {
     const { path, directory, onAnswer } = options;
     this.name = name;
     this.eventsPath = join(directory, `${name}.jsonl`);
-    this.#proxies = wires;
+    this.#proxies = proxies;
     this.#options = options;
     this.#process = new MemberProcess(name, path, join(directory, `${name}.log`), (_, code) => this.#onExit(code), {
       path: PROGRAM,
@@ -64,8 +64,8 @@ export class ChaosProcess {
   }
 
   static async start(name: string, options: ProcessOptions): Promise<ChaosProcess> {
-    const wires = await Promise.all(options.ports.map((port) => new TcpProxy(port).listen()));
-    const started = new ChaosProcess(name, wires, options);
+    const proxies = await Promise.all(options.ports.map((port) => new TcpProxy(port).listen()));
+    const started = new ChaosProcess(name, proxies, options);
     started.#start();
     return started;
   }
@@ -92,15 +92,15 @@ export class ChaosProcess {
         if (this.#process.paused) this.#process.resume();
         break;
       case 'cutOff':
-        for (const [i, wire] of this.#proxies.entries())
-          if (fault.members?.includes(i + 1) ?? true) wire.set(fault.how);
+        for (const [i, proxy] of this.#proxies.entries())
+          if (fault.members?.includes(i + 1) ?? true) proxy.set(fault.how);
         break;
       case 'reconnect':
-        for (const wire of this.#proxies) wire.set(null);
+        for (const proxy of this.#proxies) proxy.set(null);
         break;
       case 'shiftClock':
         this.#clock = { driftPpm: fault.driftPpm, aheadMs: fault.aheadMs };
-        this.#tell();
+        this.#sendState();
         break;
     }
     return null;
@@ -108,9 +108,9 @@ export class ChaosProcess {
 
   /** Ends all its faults. */
   repair(): void {
-    for (const wire of this.#proxies) wire.set(null);
+    for (const proxy of this.#proxies) proxy.set(null);
     this.#clock = UNSHIFTED_CLOCK;
-    this.#tell();
+    this.#sendState();
     if (this.#process.paused) this.#process.resume();
     this.#start();
   }
@@ -124,26 +124,26 @@ export class ChaosProcess {
   async stop(): Promise<void> {
     this.#cancelRestart();
     if (this.isUp) await this.#process.kill();
-    for (const wire of this.#proxies) wire.close();
+    for (const proxy of this.#proxies) proxy.close();
   }
 
   #start(): void {
-    clearTimeout(this.#restart);
+    clearTimeout(this.#restartTimer);
     this.#shouldRun = true;
     if (this.isUp) return;
-    this.#starts++;
+    this.#startCount++;
     this.#process.start();
-    this.#tell();
+    this.#sendState();
   }
 
   #cancelRestart(): void {
     this.#shouldRun = false;
-    clearTimeout(this.#restart);
+    clearTimeout(this.#restartTimer);
   }
 
-  #tell(): void {
+  #sendState(): void {
     const message: ToProcess = {
-      name: `${this.name}.${this.#starts}`,
+      name: `${this.name}.${this.#startCount}`,
       endpoints: this.#proxies.map(({ endpoint }) => endpoint),
       originMs: this.#options.originMs,
       clock: this.#clock,
@@ -155,7 +155,7 @@ export class ChaosProcess {
   #onExit(code: number | null): void {
     if (!this.#shouldRun || (this.#isEnding && code === 0)) return;
     this.#options.onStopped(this.#process.logTail());
-    if (!this.#isEnding) this.#restart = setTimeout(() => this.#start(), RESTART_AFTER_MS);
+    if (!this.#isEnding) this.#restartTimer = setTimeout(() => this.#start(), RESTART_AFTER_MS);
   }
 }
 
@@ -186,10 +186,10 @@ export class TcpProxy {
     return this;
   }
 
-  /** null ends the cut. */
+  /** Cuts the connections in the given mode, or restores them for null. */
   set(cut: Cut | null): void {
     this.#cut = cut;
-    for (const [near, far] of this.#pairs) this.#updatePipes(near, far);
+    for (const [downstream, upstream] of this.#pairs) this.#updatePipes(downstream, upstream);
   }
 
   close(): void {
@@ -197,23 +197,23 @@ export class TcpProxy {
     this.#server.close();
   }
 
-  #accept(near: Socket): void {
-    const far = connect({ port: this.#port, host: HOST, noDelay: true });
-    this.#pairs.set(near, far);
+  #accept(downstream: Socket): void {
+    const upstream = connect({ port: this.#port, host: HOST, noDelay: true });
+    this.#pairs.set(downstream, upstream);
     const end = (): void => {
-      this.#pairs.delete(near);
-      near.destroy();
-      far.destroy();
+      this.#pairs.delete(downstream);
+      downstream.destroy();
+      upstream.destroy();
     };
-    for (const socket of [near, far]) socket.on('error', end).on('close', end);
-    this.#updatePipes(near, far);
+    for (const socket of [downstream, upstream]) socket.on('error', end).on('close', end);
+    this.#updatePipes(downstream, upstream);
   }
 
-  #updatePipes(near: Socket, far: Socket): void {
-    near.unpipe(far);
-    far.unpipe(near);
-    if (this.#cut === 'reset') near.destroy();
-    if (this.#cut === null || this.#cut === 'answers') near.pipe(far);
-    if (this.#cut === null) far.pipe(near);
+  #updatePipes(downstream: Socket, upstream: Socket): void {
+    downstream.unpipe(upstream);
+    upstream.unpipe(downstream);
+    if (this.#cut === 'reset') downstream.destroy();
+    if (this.#cut === null || this.#cut === 'answers') downstream.pipe(upstream);
+    if (this.#cut === null) upstream.pipe(downstream);
   }
 }

@@ -2,21 +2,21 @@ import { expect, test } from 'vitest';
 import { type Added, checkJobs, KINDS, type Stored } from './jobs-check.ts';
 import type { WorkloadEvent } from './workload.ts';
 
-type Sketch = Omit<WorkloadEvent, 'atMs'>;
+type UntimedEvent = Omit<WorkloadEvent, 'atMs'>;
 
-const add = (type: Sketch['type'], name: string, more: Partial<Added> = {}): Sketch[] =>
+const add = (type: UntimedEvent['type'], name: string, more: Partial<Added> = {}): UntimedEvent[] =>
   [...new Set(['invoke', type] as const)].map((each) => {
     return { process: 'p1.1', type: each, f: 'add', value: { name, kind: 'plain', wallMs: 0, ...more } };
   });
-const keyed = (name: string, wallMs: number, process = 'p1.1'): Sketch[] =>
+const keyed = (name: string, wallMs: number, process = 'p1.1'): UntimedEvent[] =>
   add('ok', name, { kind: 'keyed', key: 'key 1', wallMs }).map((event) => ({ ...event, process }));
-const hold = (process: string, fromMs: number, toMs: number, what = 'the lock'): Sketch => {
+const hold = (process: string, fromMs: number, toMs: number, what = 'the lock'): UntimedEvent => {
   return { process, type: 'info', f: 'hold', value: { what, token: fromMs, fromMs, toMs } };
 };
-const write = (token: number, revision: number, type: Sketch['type'] = 'ok'): Sketch => {
+const write = (token: number, revision: number, type: UntimedEvent['type'] = 'ok'): UntimedEvent => {
   return { process: 'p1.1', type, f: 'write', value: { token, revision } };
 };
-/** The jobs were done in this order, and as often as they are named. */
+/** Returns the state after these jobs completed in this order. A repeated name completed repeatedly. */
 const done = (...names: string[]): Partial<Stored> => ({
   done: new Map(
     names.map((name) => {
@@ -24,26 +24,26 @@ const done = (...names: string[]): Partial<Stored> => ({
     }),
   ),
 });
-/** One successful `addAll` to a group with this limit. */
-const bulk = (limit: number, ...names: string[]): Sketch[] =>
+/** Returns the events of one successful `addAll` to a group with this limit. */
+const bulk = (limit: number, ...names: string[]): UntimedEvent[] =>
   names
     .flatMap((name) => add('ok', name, { kind: 'bulk', batch: 'batch', key: 'key 1', limit }))
     .sort((a, b) => a.type.localeCompare(b.type));
-const holdsOfThree = (...spans: [number, number][]): Sketch[] =>
+const holdsOfThree = (...spans: [number, number][]): UntimedEvent[] =>
   spans.map(([fromMs, toMs]) => {
     return { ...hold('p1.1', fromMs, toMs), value: { what: 'key 1', limit: 3, token: fromMs, fromMs, toMs } };
   });
 const a = new Set(['a']);
 
-function judge(sketches: readonly Sketch[], stored: Partial<Stored>) {
-  const events = sketches.map((sketch, atMs) => ({ ...sketch, atMs }));
+function check(untimedEvents: readonly UntimedEvent[], stored: Partial<Stored>) {
+  const events = untimedEvents.map((event, atMs) => ({ ...event, atMs }));
   return checkJobs(
     { events, calm: [] },
     { done: new Map(), orders: new Set(), left: new Set(), failed: new Set(), ...stored },
   );
 }
 
-test.each<[string, Sketch[], Partial<Stored>]>([
+test.each<[string, UntimedEvent[], Partial<Stored>]>([
   ['job a is lost', add('ok', 'a'), {}],
   ['job a is lost', add('info', 'a', { kind: 'transacted' }), { orders: a }],
   ['job a is lost', [...add('info', 'a'), { process: 'p2.1', type: 'ok', f: 'done', value: { name: 'a' } }], {}],
@@ -62,11 +62,11 @@ test.each<[string, Sketch[], Partial<Stored>]>([
   ['Two held the lock at the same time', [hold('p1.1', 0, 5), hold('p2.1', 10, 20), hold('p1.1', 0, 30)], {}],
   ['Two held key 1 at the same time', [hold('p1.1', 0, 15, 'key 1'), hold('p1.1', 10, 20, 'key 1')], {}],
   ['with token 3 at revision 9, after a holder with token 5', [write(3, 9), write(5, 8)], {}],
-])('finds: %s', (said, events, stored) => {
-  expect(judge(events, stored).findings).toEqual([expect.stringContaining(said)]);
+])('finds: %s', (message, events, stored) => {
+  expect(check(events, stored).findings).toEqual([expect.stringContaining(message)]);
 });
 
-test.each<[string, Sketch[], Partial<Stored>]>([
+test.each<[string, UntimedEvent[], Partial<Stored>]>([
   ['jobs without an answer that were done or not', [...add('info', 'a'), ...add('invoke', 'b')], done('a')],
   ['a job without an answer that came after the last worker', add('info', 'a'), { left: a }],
   ['a refused job that does not exist', add('fail', 'a'), {}],
@@ -87,15 +87,15 @@ test.each<[string, Sketch[], Partial<Stored>]>([
   ['holders of different things', [hold('p1.1', 0, 20), hold('p2.1', 0, 20, 'key 1')], {}],
   ['a late write that the store refused', [write(5, 8), write(3, 9, 'fail')], {}],
 ])('accepts %s', (_, events, stored) => {
-  expect(judge(events, stored).findings).toEqual([]);
+  expect(check(events, stored).findings).toEqual([]);
 });
 
-test('a run shows too little unless jobs of every kind were done and the lock was used', () => {
+test('a run is inconclusive unless jobs of every kind completed and the lock was used', () => {
   const jobs = KINDS.flatMap((kind) => [1, 2, 3].map((n) => ({ name: `${kind} ${n}`, kind })));
   const adds = jobs.flatMap(({ name, kind }) => add('ok', name, { kind }));
   const writes = [1, 2, 3].map((n) => write(n, n));
   const names = jobs.map(({ name }) => name);
-  expect(judge([...adds, ...writes], done(...names)).isEnough).toBe(true);
-  expect(judge(adds, done(...names)).isEnough).toBe(false);
-  expect(judge([...adds, ...writes], done(...names.slice(1))).isEnough).toBe(false);
+  expect(check([...adds, ...writes], done(...names)).isEnough).toBe(true);
+  expect(check(adds, done(...names)).isEnough).toBe(false);
+  expect(check([...adds, ...writes], done(...names.slice(1))).isEnough).toBe(false);
 });

@@ -2,7 +2,7 @@
  * Checks a run of the `jobs` workload. The safety rules here have no time limit, so a slow machine cannot violate them.
  */
 import { grouped, plural } from '../../simulate/duration.ts';
-import { checkLiveness, eventsOf, seconds, type Work } from './jobs-liveness.ts';
+import { checkLiveness, filterEvents, formatSeconds, type Work } from './jobs-liveness.ts';
 import type { EndedRun, WorkloadEvent, WorkloadVerdict } from './workload.ts';
 
 /** Each job writes a key with its name under this prefix, in the transaction that completes it. */
@@ -60,7 +60,7 @@ export interface Stored {
 type Event<Value> = WorkloadEvent & { readonly value: Value };
 
 export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, stored: Stored): WorkloadVerdict {
-  const all = <Value>(f: string): Event<Value>[] => eventsOf(events, f);
+  const all = <Value>(f: string): Event<Value>[] => filterEvents(events, f);
   const adds = all<Added>('add');
   // The last event of each job. If that is its `invoke`, its process was killed, and the outcome is unknown.
   const jobs = [...new Map(adds.map((event) => [event.value.name, event])).values()];
@@ -89,7 +89,7 @@ export function checkJobs({ events, calm }: Pick<EndedRun, 'events' | 'calm'>, s
       `${plural(writes.length, 'write')} under the lock`,
       `holders were told of ${plural(lostLocks, 'lost lock')} and ${plural(lost.length - lostLocks, 'lost job')}`,
       `${plural(stops.length, 'worker')} stopped gracefully, ${grouped(stops.filter(({ value }) => value.running > 0).length)} with jobs in flight`,
-      `liveness was checked for ${grouped(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${seconds(liveness.longestWaitMs)}`,
+      `liveness was checked for ${grouped(Math.round(liveness.judgedMs / 1_000))} s; the longest wait with a free slot was ${formatSeconds(liveness.longestWaitMs)}`,
     ],
     isEnough:
       writes.length >= MIN_COMPLETED && kinds.every(({ kind, done }) => kind === 'bulk' || done >= MIN_COMPLETED),
@@ -106,11 +106,11 @@ function checkJob({ type, value }: Event<Added>, completed: ReadonlySet<string>,
   const times = stored.done.get(name)?.version ?? 0;
   if (times > 1) return `${job} is duplicated: it was done ${times} times.`;
   if (stored.failed.has(name)) return `${job} was dead-lettered.`;
-  const isLeft = stored.left.has(name);
-  if (isLeft && times === 1) return `${job} is done, and still in the queue.`;
+  const isQueued = stored.left.has(name);
+  if (isQueued && times === 1) return `${job} is done, and still in the queue.`;
   // An add with an unknown outcome may be applied after the last worker has ended, so only acknowledged ones count.
-  if (isLeft && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
-  const exists = isLeft || times === 1;
+  if (isQueued && type === 'ok') return `${job} is stuck: it is still in the queue, and no worker did it.`;
+  const exists = isQueued || times === 1;
   if (exists && type === 'fail') return `${job} exists, although adding it failed with "notApplied".`;
   if (exists) return kind === 'transacted' && !stored.orders.has(name) ? `${job} exists without its order.` : null;
   const isKnown = type === 'ok' || completed.has(name) || stored.orders.has(name);
@@ -123,15 +123,15 @@ function findOverlaps(events: readonly Event<Hold>[]): string[] {
   const holds = new Map(
     events.map(({ process, value }) => [`${process} ${value.what} ${value.fromMs}`, { process, ...value }]),
   );
-  const holdersOf = new Map<string, (Hold & { readonly process: string })[]>();
+  const holdersByResource = new Map<string, (Hold & { readonly process: string })[]>();
   const findings: string[] = [];
   for (const hold of [...holds.values()].sort((a, b) => a.fromMs - b.fromMs)) {
     const { what, limit = 1 } = hold;
-    const holders = [...(holdersOf.get(what) ?? []).filter(({ toMs }) => toMs > hold.fromMs), hold];
-    holdersOf.set(what, holders);
+    const holders = [...(holdersByResource.get(what) ?? []).filter(({ toMs }) => toMs > hold.fromMs), hold];
+    holdersByResource.set(what, holders);
     if (holders.length <= limit) continue;
     const who = holders.map(
-      ({ process, token, fromMs, toMs }) => `${process} (token ${token}) from ${seconds(fromMs)} to ${seconds(toMs)}`,
+      ({ process, token, fromMs, toMs }) => `${process} (token ${token}) from ${formatSeconds(fromMs)} to ${formatSeconds(toMs)}`,
     );
     findings.push(
       `${holders.length === 2 ? 'Two' : holders.length} held ${what} at the same time: ${who.join(', and ')}.`,
@@ -153,31 +153,31 @@ function findFencingViolations(writes: readonly Event<Written>[]): string[] {
 }
 
 /**
- * Finds jobs that overtook more earlier jobs of their group than its limit allows. A job is earlier if it was stored before the
- * other one was added, or precedes it in an `addAll` that succeeded. Between processes, their clocks must say so too. A clock that
- * was set back counts with the latest time that it has shown.
+ * Finds jobs that overtook more earlier jobs of their group than its limit allows. A job is earlier if it was stored
+ * before the other one was added, or precedes it in an `addAll` that succeeded. For jobs of different processes, their
+ * clocks must agree on the order. A clock that was set back is taken at its highest reading so far.
  */
 function findOrderViolations(adds: readonly Event<Added>[], { done }: Stored): string[] {
   const groups = new Map<string, (Added & { process: string; revision: number; latestMs: number })[]>();
   const latest = new Map<string, number>();
-  const farBack = new Set<string>();
+  const rewoundProcesses = new Set<string>();
   const findings: string[] = [];
   for (const { process, type, value } of adds) {
     const { name, key, batch, limit = 1, wallMs } = value;
     const latestMs = Math.max(wallMs, latest.get(process) ?? wallMs);
     latest.set(process, latestMs);
-    if (wallMs < latestMs - SET_BACK_MS) farBack.add(process);
+    if (wallMs < latestMs - SET_BACK_MS) rewoundProcesses.add(process);
     const revision = done.get(name)?.createRevision;
     if (key === undefined || revision === undefined) continue;
     const stored = groups.get(key) ?? [];
     groups.set(key, stored);
     const isEarlier = (other: (typeof stored)[number]): boolean =>
       type === 'invoke'
-        ? other.latestMs < wallMs || (other.process === process && !farBack.has(process))
+        ? other.latestMs < wallMs || (other.process === process && !rewoundProcesses.has(process))
         : type === 'ok' && batch !== undefined && other.batch === batch;
-    const passed = stored.filter((other) => other.revision > revision && isEarlier(other)).slice(-limit);
-    if (passed.length === limit) {
-      const names = passed.map((other) => other.name).join(', ');
+    const overtaken = stored.filter((other) => other.revision > revision && isEarlier(other)).slice(-limit);
+    if (overtaken.length === limit) {
+      const names = overtaken.map((other) => other.name).join(', ');
       findings.push(`The job ${name} was done before ${names}, added earlier to ${key}, whose limit is ${limit}.`);
     }
     if (type === 'ok') stored.push({ ...value, process, revision, latestMs });

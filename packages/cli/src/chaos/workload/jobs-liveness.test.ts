@@ -17,7 +17,7 @@ const attempt = (name: string, from: number, to: number, end: 'info' | 'fail' = 
   event(from, 'invoke', 'attempt', { name, worker: 'w1', token: from }),
   event(to, end, 'attempt', { name, worker: 'w1', token: from }),
 ];
-/** A job that is added, and runs once. */
+/** Returns the events of a job that is added and runs once. */
 const job = (name: string, added: number, from: number, to = from + 0.1, more = {}): WorkloadEvent[] => [
   ...add(name, added, more),
   ...attempt(name, from, to),
@@ -32,8 +32,8 @@ function probes(worker: string, lateMs: (at: number) => number = () => 0, aheadM
   return events;
 }
 
-/** Judges the events beside the healthy worker `w1`. */
-function judge(events: readonly WorkloadEvent[], calm: Interval[] = [{ fromMs: 0, toMs: END * 1_000 }]) {
+/** Checks the events, together with those of a healthy worker `w1`. */
+function check(events: readonly WorkloadEvent[], calm: Interval[] = [{ fromMs: 0, toMs: END * 1_000 }]) {
   const all = [event(0, 'invoke', 'work', { worker: 'w1' }), ...probes('w1'), ...events];
   return checkLiveness(
     all.sort((a, b) => a.atMs - b.atMs),
@@ -64,7 +64,7 @@ test.each<[string, WorkloadEvent[]]>([
     [...add('a', 1), event(1, 'invoke', 'attempt', { name: 'a', worker: 'w2' }, 'p2.1'), ...attempt('a', 10, 11)],
   ],
 ])('Q8: finds %s', (_, events) => {
-  expect(judge(events).findings).toEqual([expect.stringContaining('The job a stalled')]);
+  expect(check(events).findings).toEqual([expect.stringContaining('The job a stalled')]);
 });
 
 test.each<[string, WorkloadEvent[]]>([
@@ -85,16 +85,16 @@ test.each<[string, WorkloadEvent[]]>([
   ['a wait after another process stood still', [...job('a', 10, 20), ...probes('w2', (at) => (at < 12 ? 3_000 : 0))]],
   ['a wait after a failed probe', [...job('a', 10, 18), event(11, 'info', 'probe', { worker: 'w1', isOk: false })]],
 ])('Q8: accepts %s', (_, events) => {
-  expect(judge(events).findings).toEqual([]);
+  expect(check(events).findings).toEqual([]);
 });
 
 test('checks only fault-free periods, after leases have had time to expire', () => {
   const calm = [{ fromMs: 20_000, toMs: 40_000 }];
-  expect(judge([...job('a', 10, 27), ...job('b', 39, 50)], calm)).toMatchObject({ findings: [], judgedMs: 13_950 });
-  expect(judge(job('a', 10, 29), calm).findings).toHaveLength(1);
+  expect(check([...job('a', 10, 27), ...job('b', 39, 50)], calm)).toMatchObject({ findings: [], judgedMs: 13_950 });
+  expect(check(job('a', 10, 29), calm).findings).toHaveLength(1);
 });
 
 test('reports one finding for a stall that holds up many jobs', () => {
   const events = [...job('a', 10, 20), ...job('b', 12, 20), ...job('c', 30, 40)];
-  expect(judge(events).findings).toEqual([expect.stringContaining('job a '), expect.stringContaining('job c ')]);
+  expect(check(events).findings).toEqual([expect.stringContaining('job a '), expect.stringContaining('job c ')]);
 });

@@ -19,7 +19,7 @@ const MAX_WAIT_MS = 2_000;
 const TICK_MS = 50;
 /** Ticks are not counted while a probe is later than this. */
 const SLOW_PROBE_MS = 100;
-/** A probe that is later than this may have come with an election, a timeout or a lost lease, so it counts as a fault. */
+/** A probe delayed by more than this may indicate an election, a timeout or a lost lease, so it counts as a fault. */
 const STALLED_PROBE_MS = 1_000;
 /** Time after a fault in which leases expire, and the client's longest backoff of 2 s ends. */
 const SETTLE_MS = TTL_MS + 3_000;
@@ -62,7 +62,7 @@ interface Addition {
   readonly wallMs: number;
 }
 
-/** When a job may start: after `atMs`, and when all clocks show `dueWallMs`. */
+/** The earliest start of a job: after `atMs`, and once all clocks have reached `dueWallMs`. */
 interface Readiness {
   readonly atMs: number;
   readonly dueWallMs: number;
@@ -76,7 +76,7 @@ interface Attempt {
 }
 
 interface JobHistory extends Addition {
-  /** null if the add was not acknowledged, so that it is unknown when the job was stored. */
+  /** When the new job became ready. null if the add was not acknowledged, so that the time is unknown. */
   added: Readiness | null;
   readonly attempts: Attempt[];
 }
@@ -109,7 +109,7 @@ export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly I
   const workers = collectWorkers(events, jobs);
   const groups = Map.groupBy(jobs, ({ key }) => key);
   const waits = jobs.flatMap((job) =>
-    waitsOf(job, job.key === undefined ? [] : (groups.get(job.key) ?? [])).flatMap(({ toMs, ...readiness }) =>
+    findWaits(job, job.key === undefined ? [] : (groups.get(job.key) ?? [])).flatMap(({ toMs, ...readiness }) =>
       workers.flatMap((slots) => longestStall(job.name, readiness, toMs, slots, ticks) ?? []),
     ),
   );
@@ -121,8 +121,8 @@ export function checkLiveness(events: readonly WorkloadEvent[], calm: readonly I
     reportedUntilMs = Math.max(reportedUntilMs, toMs);
     if (isReported) return [];
     return (
-      `The job ${name} stalled: it was ready from ${seconds(fromMs)} to ${seconds(toMs)} while ${worker} had a free slot. ` +
-      `No fault or slow round trip explains ${seconds(countedMs)} of that.`
+      `The job ${name} stalled: it was ready from ${formatSeconds(fromMs)} to ${formatSeconds(toMs)} while ${worker} had a free slot. ` +
+      `No fault or slow round trip explains ${formatSeconds(countedMs)} of that.`
     );
   });
   const longestWaitMs = waits.reduce((max, { countedMs }) => Math.max(max, countedMs), 0);
@@ -136,21 +136,21 @@ class Ticks {
   readonly #clockOffsetsMs: number[];
 
   constructor(events: readonly WorkloadEvent[], calm: readonly Interval[]) {
-    const length = tickOf(events.at(-1)?.atMs ?? 0) + 1;
+    const length = toTick(events.at(-1)?.atMs ?? 0) + 1;
     this.#states = Array.from({ length }, () => 'disturbed');
     this.#clockOffsetsMs = Array.from({ length }, () => Number.POSITIVE_INFINITY);
-    for (const { fromMs, toMs } of calm) this.#states.fill('judged', tickOf(fromMs + SETTLE_MS) + 1, tickOf(toMs));
+    for (const { fromMs, toMs } of calm) this.#states.fill('judged', toTick(fromMs + SETTLE_MS) + 1, toTick(toMs));
     const previousMs = new Map<string, number>();
-    for (const { atMs, value } of eventsOf<Probe>(events, 'probe')) {
+    for (const { atMs, value } of filterEvents<Probe>(events, 'probe')) {
       const fromMs = previousMs.get(value.worker) ?? atMs;
       previousMs.set(value.worker, atMs);
       const lateMs = atMs - fromMs - PROBE_EVERY_MS;
-      for (let tick = tickOf(fromMs); tick <= tickOf(atMs); tick++) {
+      for (let tick = toTick(fromMs); tick <= toTick(atMs); tick++) {
         this.#clockOffsetsMs[tick] = Math.min(this.#clockOffsetsMs[tick] as number, value.wallMs - atMs);
         if (lateMs > SLOW_PROBE_MS && this.#states[tick] === 'judged') this.#states[tick] = 'slow';
       }
       if (!value.isOk || lateMs > STALLED_PROBE_MS) {
-        this.#states.fill('disturbed', tickOf(fromMs), tickOf(atMs + SETTLE_MS) + 1);
+        this.#states.fill('disturbed', toTick(fromMs), toTick(atMs + SETTLE_MS) + 1);
       }
     }
     for (const [tick, offsetMs] of this.#clockOffsetsMs.entries()) {
@@ -175,7 +175,7 @@ function collectJobs(events: readonly WorkloadEvent[]): JobHistory[] {
   const jobs = new Map<string, JobHistory>();
   const attempts = new Map<string, Attempt>();
   const lastEventMs = new Map(events.map(({ process, atMs }) => [process, atMs]));
-  // The queue may count a delay from the latest time that a clock has shown, also after that clock was set back.
+  // The queue may measure a delay from a clock's highest reading, even after that clock was set back.
   const latestWallMs = new Map<string, number>();
   for (const { process, type, f, value, atMs } of events as readonly Event<Addition & Attempted>[]) {
     if (f !== 'add' && f !== 'attempt' && f !== 'probe') continue;
@@ -200,22 +200,22 @@ function collectJobs(events: readonly WorkloadEvent[]): JobHistory[] {
 }
 
 function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHistory[]): WorkerSlots[] {
-  const lastProbeMs = new Map(eventsOf<Probe>(events, 'probe').map(({ value, atMs }) => [value.worker, atMs]));
+  const lastProbeMs = new Map(filterEvents<Probe>(events, 'probe').map(({ value, atMs }) => [value.worker, atMs]));
   const attemptsByWorker = Map.groupBy(
     jobs.flatMap(({ attempts }) => attempts),
     ({ worker }) => worker,
   );
-  return [...Map.groupBy(eventsOf<Work>(events, 'work'), ({ value }) => value.worker)].map(
+  return [...Map.groupBy(filterEvents<Work>(events, 'work'), ({ value }) => value.worker)].map(
     ([worker, [start, stop]]) => {
-      const firstTick = tickOf(start?.atMs ?? 0) + 1;
-      const length = Math.max(0, tickOf(stop?.atMs ?? lastProbeMs.get(worker) ?? 0) - firstTick);
+      const firstTick = toTick(start?.atMs ?? 0) + 1;
+      const length = Math.max(0, toTick(stop?.atMs ?? lastProbeMs.get(worker) ?? 0) - firstTick);
       const states = Array.from({ length }, (): WorkerSlots['states'][number] => 'idle');
       const running = states.map(() => 0);
-      const indexOf = (ms: number): number => Math.max(0, tickOf(ms) - firstTick);
+      const toIndex = (ms: number): number => Math.max(0, toTick(ms) - firstTick);
       const attempts = attemptsByWorker.get(worker) ?? [];
-      for (const { fromMs } of attempts) states.fill('claiming', indexOf(fromMs - CLAIM_MS), indexOf(fromMs) + 1);
+      for (const { fromMs } of attempts) states.fill('claiming', toIndex(fromMs - CLAIM_MS), toIndex(fromMs) + 1);
       for (const { fromMs, end } of attempts) {
-        for (let at = indexOf(fromMs); at <= indexOf(end.atMs) && at < length; at++) {
+        for (let at = toIndex(fromMs); at <= toIndex(end.atMs) && at < length; at++) {
           running[at] = (running[at] as number) + 1;
           if ((running[at] as number) >= CONCURRENCY) states[at] = 'full';
         }
@@ -226,7 +226,7 @@ function collectWorkers(events: readonly WorkloadEvent[], jobs: readonly JobHist
 }
 
 /** Returns the intervals in which the job waited to start. Jobs that never start are left to the safety check. */
-function waitsOf(job: JobHistory, group: readonly JobHistory[]): (Readiness & { readonly toMs: number })[] {
+function findWaits(job: JobHistory, group: readonly JobHistory[]): (Readiness & { readonly toMs: number })[] {
   const [first] = job.attempts;
   const retries = job.attempts
     .slice(1)
@@ -266,8 +266,8 @@ function intervalsWithFreeSlot(group: readonly JobHistory[], limit: number, with
 /** Returns the longest interval before `toMs` in which the job was ready and the worker was never full. */
 function longestStall(name: string, ready: Readiness, toMs: number, slots: WorkerSlots, ticks: Ticks): Stall | null {
   const { worker, firstTick, states } = slots;
-  const endTick = Math.min(tickOf(toMs), firstTick + states.length);
-  let fromTick = Math.max(tickOf(ready.atMs) + 1, firstTick);
+  const endTick = Math.min(toTick(toMs), firstTick + states.length);
+  let fromTick = Math.max(toTick(ready.atMs) + 1, firstTick);
   let countedMs = 0;
   let longest: Stall | null = null;
   for (let tick = fromTick; tick < endTick; tick++) {
@@ -283,14 +283,14 @@ function longestStall(name: string, ready: Readiness, toMs: number, slots: Worke
   return longest;
 }
 
-export function eventsOf<Value>(events: readonly WorkloadEvent[], f: string): Event<Value>[] {
+export function filterEvents<Value>(events: readonly WorkloadEvent[], f: string): Event<Value>[] {
   return events.filter((event) => event.f === f) as Event<Value>[];
 }
 
-function tickOf(ms: number): number {
+function toTick(ms: number): number {
   return Math.floor(ms / TICK_MS);
 }
 
-export function seconds(ms: number): string {
+export function formatSeconds(ms: number): string {
   return `${(ms / 1_000).toFixed(3)} s`;
 }

@@ -10,7 +10,7 @@ const PROBES = 'chaos/probes/';
 const TIMEOUT_MS = 1_000;
 
 /**
- * Writes a key and waits until a watch reports it, again and again until `signal` is aborted. Calls and watches may use
+ * Repeatedly writes a key and waits until a watch reports it, until `signal` aborts. Requests and watches may use
  * different members, and a worker depends on both.
  */
 export async function runProbes(

@@ -5,7 +5,7 @@ import { ClientError } from '@polder/client';
 export const RETRY_PAUSE_MS = 500;
 const TRANSIENT_CODES = ['NoAnswer', 'NoLeader', 'Timeout', 'Unknown', 'TooManyRequests', 'NoSpace'];
 
-/** Returns an error that faults explain. Any other one ends the process, which is a finding. */
+/** Returns the error if faults explain it. Rethrows any other, which ends the process and becomes a finding. */
 export function expectTransient(error: unknown): ClientError {
   if (error instanceof ClientError && TRANSIENT_CODES.includes(error.code)) return error;
   throw error;

@@ -44,11 +44,11 @@ interface Task extends Pick<Added, 'name' | 'key' | 'limit'> {
 
 type NewJob = Omit<Added, 'wallMs'>;
 
-/** `change` lets tests inject bugs between the workload and its store. */
-export function jobsWorkload(change: (store: Store) => Store = (store) => store): Workload {
+/** `wrapStore` lets tests inject bugs between the workload and its store. */
+export function jobsWorkload(wrapStore: (store: Store) => Store = (store) => store): Workload {
   return {
     async run(process) {
-      const open = async (): Promise<Store> => change(await retryUntilAnswered(() => connect(process.endpoints)));
+      const open = async (): Promise<Store> => wrapStore(await retryUntilAnswered(() => connect(process.endpoints)));
       await using store = await open();
       await new Service(store, open, process).run();
     },
@@ -78,7 +78,7 @@ class Service {
       this.#deploy(empty.signal),
       this.#contendForLock(),
       this.#produce()
-        .then(() => this.#untilEmpty())
+        .then(() => this.#waitUntilEmpty())
         .then(() => empty.abort()),
     ]);
   }
@@ -146,14 +146,14 @@ class Service {
     const { record } = this.#process;
     let running = 0;
     const perform = async (job: Job<Task>): Promise<void> => {
-      const attempted = (): Attempted => ({ name: job.value.name, worker, token: job.token, wallMs: Date.now() });
+      const attemptRecord = (): Attempted => ({ name: job.value.name, worker, token: job.token, wallMs: Date.now() });
       running++;
-      record('invoke', 'attempt', attempted());
+      record('invoke', 'attempt', attemptRecord());
       try {
         await this.#perform(store, job);
-        record('info', 'attempt', attempted());
+        record('info', 'attempt', attemptRecord());
       } catch (error) {
-        record('fail', 'attempt', attempted());
+        record('fail', 'attempt', attemptRecord());
         throw error;
       } finally {
         running--;
@@ -222,7 +222,7 @@ class Service {
   }
 
   /** The process that adds the last job sees it here, so one worker stays until all jobs are done. */
-  async #untilEmpty(): Promise<void> {
+  async #waitUntilEmpty(): Promise<void> {
     // A job that moves between the reads of `status` can be missed by one call.
     for (let empty = 0; empty < 3; ) {
       const { waiting, running } = await retryUntilAnswered(() => this.#queue.status());

@@ -1,4 +1,4 @@
-/** The faults of workload processes. Each type is one table row, with fields like those of the members' faults. */
+/** The faults of workload processes. Each type has a definition with fields like those of the members' faults. */
 import { FAULTS, type FaultField } from '@polder/core/simulation';
 
 /**
@@ -15,11 +15,11 @@ export type ProcessFault = { readonly process: number } & (
   | { readonly type: 'shiftClock'; readonly driftPpm: number; readonly aheadMs: number }
 );
 
-interface Row<Own> {
+interface FaultDefinition<OwnFault> {
   readonly fields: Readonly<Record<string, FaultField>>;
-  readonly repairs?: (fault: Own) => boolean;
+  readonly repairs?: (fault: OwnFault) => boolean;
   /** The description that follows "process 2". */
-  readonly sentence: (fault: Own) => string;
+  readonly sentence: (fault: OwnFault) => string;
 }
 
 const { member: process, driftPpm, stepMs: aheadMs } = FAULTS.clock.fields;
@@ -39,7 +39,7 @@ const members: FaultField<readonly number[]> = {
 const CUT_WORDS = { silent: 'is cut off from', answers: 'gets no answers from', reset: 'is refused by' };
 
 export const PROCESS_FAULTS: {
-  readonly [Type in ProcessFault['type']]: Row<ProcessFault & { readonly type: Type }>;
+  readonly [Type in ProcessFault['type']]: FaultDefinition<ProcessFault & { readonly type: Type }>;
 } = {
   killProcess: { fields: { process }, sentence: () => 'is killed' },
   startProcess: { fields: { process }, repairs: () => true, sentence: () => 'starts again' },
@@ -57,6 +57,6 @@ export const PROCESS_FAULTS: {
   },
 };
 
-export function rowOf(fault: ProcessFault): Row<ProcessFault> {
-  return PROCESS_FAULTS[fault.type] as Row<ProcessFault>;
+export function getFaultDefinition(fault: ProcessFault): FaultDefinition<ProcessFault> {
+  return PROCESS_FAULTS[fault.type] as FaultDefinition<ProcessFault>;
 }

@@ -26,13 +26,13 @@ export class WorkloadLoad implements Load {
   readonly #context: LoadContext;
   readonly #processes: ChaosProcess[] = [];
   readonly #originMs = monotonicMs();
-  readonly #calm: Interval[] = [];
+  readonly #calmPeriods: Interval[] = [];
   /** The start of the current fault-free period; null while a fault may be active. */
   #calmSinceMs: number | null = 0;
   #successes = 0;
   #summary: readonly string[] = ['it was not checked'];
   #isEnough = false;
-  /** Whether the processes were stopped before they finished, which their checker would mistake for a bug. */
+  /** Whether the processes were stopped before they finished, which the workload's check would mistake for a bug. */
   #isCutShort = false;
 
   constructor(workload: LoadedWorkload, context: LoadContext) {
@@ -68,7 +68,7 @@ export class WorkloadLoad implements Load {
 
   setCalm(isCalm: boolean): void {
     const nowMs = monotonicMs() - this.#originMs;
-    if (!isCalm && this.#calmSinceMs !== null) this.#calm.push({ fromMs: this.#calmSinceMs, toMs: nowMs });
+    if (!isCalm && this.#calmSinceMs !== null) this.#calmPeriods.push({ fromMs: this.#calmSinceMs, toMs: nowMs });
     this.#calmSinceMs = isCalm ? (this.#calmSinceMs ?? nowMs) : null;
   }
 
@@ -99,18 +99,18 @@ export class WorkloadLoad implements Load {
   async check({ members }: ChaosCluster): Promise<void> {
     if (this.#isCutShort) return;
     const { failures, say } = this.#context;
-    const events = this.#events();
+    const events = this.#readEvents();
     say(`checking ${plural(events.length, 'event')}`);
     const endpoints = members.map(({ entry }) => `${entry.clientHost}:${entry.clientPort}`);
     const signal = AbortSignal.any([this.#context.signal, AbortSignal.timeout(CHECK_LIMIT_MS)]);
     try {
       const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
-      const judgement = await Promise.race([
+      const verdict = await Promise.race([
         aborted,
-        (async () => this.#workload.check({ events, calm: this.#calm, endpoints, signal }))(),
+        (async () => this.#workload.check({ events, calm: this.#calmPeriods, endpoints, signal }))(),
       ]);
-      if (!isVerdict(judgement)) throw new Error('it must return an object such as { findings: [] }');
-      const { findings, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = judgement;
+      if (!isVerdict(verdict)) throw new Error('it must return an object such as { findings: [] }');
+      const { findings, summary = [], isEnough = events.some(({ type }) => type === 'ok') } = verdict;
       failures.push(...findings.slice(0, FINDINGS_MAX));
       if (findings.length > FINDINGS_MAX) failures.push(`There are ${findings.length - FINDINGS_MAX} more findings.`);
       [this.#summary, this.#isEnough] = [summary, isEnough];
@@ -125,10 +125,10 @@ export class WorkloadLoad implements Load {
 
   result(): LoadResult {
     const { name } = this.#workload;
-    return { workload: { name, summary: this.#summary, isEnough: this.#isEnough, events: this.#events() } };
+    return { workload: { name, summary: this.#summary, isEnough: this.#isEnough, events: this.#readEvents() } };
   }
 
-  #events(): WorkloadEvent[] {
+  #readEvents(): WorkloadEvent[] {
     const paths = this.#processes.map(({ eventsPath }) => eventsPath).filter((path) => existsSync(path));
     const lines = paths.flatMap((path) => readFileSync(path, 'utf8').split('\n'));
     return lines.flatMap(parseEvent).sort((a, b) => a.atMs - b.atMs);

@@ -33,11 +33,11 @@ export interface WorkloadEvent {
   readonly type: 'invoke' | 'ok' | 'fail' | 'info';
   readonly f: string;
   readonly value: unknown;
-  /** When the event was recorded, by `nowMs`. */
+  /** When the event was recorded, on the clock of `nowMs`. */
   readonly atMs: number;
 }
 
-/** A period, by `nowMs`. */
+/** A time interval on the clock of `nowMs`. */
 export interface Interval {
   readonly fromMs: number;
   readonly toMs: number;
@@ -79,18 +79,18 @@ const BUILT_IN: ReadonlyMap<string, string> = new Map([['jobs', '../../../dist/c
 export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   const builtIn = BUILT_IN.get(name);
   const path = builtIn === undefined ? resolve(name) : fileURLToPath(new URL(builtIn, import.meta.url));
-  const wrong = (what: string, cause?: unknown): CommandError =>
+  const loadError = (what: string, cause?: unknown): CommandError =>
     new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${what}`, { cause });
-  if (!existsSync(path)) throw wrong(`there is no such file. Name a module, or ${[...BUILT_IN.keys()].join(', ')}.`);
+  if (!existsSync(path)) throw loadError(`there is no such file. Name a module, or ${[...BUILT_IN.keys()].join(', ')}.`);
   const workload = await importWorkload(path).catch((cause: unknown) => {
-    throw wrong(messageOf(cause), cause);
+    throw loadError(messageOf(cause), cause);
   });
   if (typeof workload?.run !== 'function' || typeof workload.check !== 'function') {
-    throw wrong('its default export needs the functions "run" and "check". See packages/cli/src/chaos/README.md.');
+    throw loadError('its default export needs the functions "run" and "check". See packages/cli/src/chaos/README.md.');
   }
   const { processes = PROCESSES_DEFAULT } = workload;
   if (!Number.isInteger(processes) || processes < 1 || processes > PROCESSES_MAX) {
-    throw wrong(`"processes" is ${String(processes)}, and must be an integer from 1 to ${PROCESSES_MAX}.`);
+    throw loadError(`"processes" is ${String(processes)}, and must be an integer from 1 to ${PROCESSES_MAX}.`);
   }
   return { name, path, processes, check: (run) => workload.check(run) };
 }
