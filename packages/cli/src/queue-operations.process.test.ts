@@ -129,7 +129,7 @@ test('a worker started on a full store drains the backlog after compaction and a
   expect(deployment.done.size).toBeGreaterThan(1_000);
 });
 
-test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd is worked off after the steps for etcd', async () => {
+test.skipIf(!(await hasEtcd()))('a backlog that has filled etcd drains after the steps for etcd', async () => {
   const deployment = await Deployment.start(etcdProgram(), '--quota-backend-bytes', 1);
   // etcd checks its file size only at the next commit, so some batches exceed the quota.
   while (await deployment.addJobs()) expect(deployment.added.size).toBeLessThan(20_000);

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { isAmbiguousUser, userOf } from '../cluster/user.ts';
+import { isAmbiguousUser, resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
 import { addMemberFlags } from '../serve/program.ts';
 import { resolveServeConfig, type ServeFlags } from '../serve/serve-config.ts';
@@ -21,8 +21,8 @@ export function addAccess(program: Command, terminal: Terminal): void {
     )
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {
       const named = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
-      const whole = isAmbiguousUser(named, process.env) ? userOf({ ...named, isWholeName: true }, process.env) : null;
+      const whole = isAmbiguousUser(named, process.env) ? resolveUser({ ...named, isWholeName: true }, process.env) : null;
       const config = resolveServeConfig(flags, process.env, (text) => terminal.progress(text));
-      await resetLostPassword(config, userOf(named, process.env), terminal, whole);
+      await resetLostPassword(config, resolveUser(named, process.env), terminal, whole);
     });
 }

@@ -1,6 +1,6 @@
 /** The cluster that `polder chaos` starts itself. New members can join it. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fetchStatus, knowsLeader, readsAllData } from '../cluster/member-http.ts';
+import { fetchStatus, knowsLeader, canReadAllData } from '../cluster/member-http.ts';
 import { CommandError, messageOf } from '../exit-code.ts';
 import { performMembership } from '../member/membership-call.ts';
 import { findFreePorts } from '../up/free-ports.ts';
@@ -88,7 +88,7 @@ export class ChaosCluster extends Cluster<ChaosMember> {
     const isRepaired = async (): Promise<boolean> => {
       const status = await fetchStatus(damaged.url);
       const isVoter = status?.members.some(({ id, isLearner }) => id === status.id && !isLearner) === true;
-      return isVoter && !status.configuration.joint && knowsLeader(status) && readsAllData(damaged.url);
+      return isVoter && !status.configuration.joint && knowsLeader(status) && canReadAllData(damaged.url);
     };
     if ((await pollUntil(isRepaired, { limitMs, signal })) === null) return `${damaged.name} has not repaired itself`;
     this.#damagedMember = null;

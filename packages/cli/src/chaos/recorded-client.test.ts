@@ -78,7 +78,7 @@ function command(type: 'read' | 'write', ...urls: readonly string[]): Promise<un
   return callCluster(located, type, type === 'read' ? 'range' : 'put', key, { timeoutMs: TIMEOUT_MS });
 }
 
-test('a write that timed out, lost its connection or failed in another way is unknown, not failed (R23)', async () => {
+test('a write with a timeout, a lost connection or an unrecognized error is unknown, not failed (R23)', async () => {
   for (const status of AMBIGUOUS_ERRORS) {
     errorStatuses = [status, status, status];
     expect(await outcome('write')).toBe('info');

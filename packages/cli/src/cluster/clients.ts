@@ -13,18 +13,18 @@ export function clientFor(urls: readonly string[], options: EtcdClientOptions = 
   if (new Set(urls.map((url) => new URL(url).protocol)).size > 1) {
     throw new CommandError(ExitCode.unknown, 'Some endpoints have https:// and others do not. Give only one kind.');
   }
-  return new EtcdClient(urls, { ...identity(urls[0] ?? ''), waitForReady: false, ...options });
+  return new EtcdClient(urls, { ...clientCredentials(urls[0] ?? ''), waitForReady: false, ...options });
 }
 
-export function memberAt(url: string): PolderMember {
-  return new PolderMember(url, { ...identity(url), isCertificateUser: true });
+export function memberClientFor(url: string): PolderMember {
+  return new PolderMember(url, { ...clientCredentials(url), isCertificateUser: true });
 }
 
 /** Converts a client error to a `CommandError` with the matching exit code. */
-export function commandErrorOf(error: ClientError): CommandError {
-  const isUsage = error.code === 'Misused';
+export function toCommandError(error: ClientError): CommandError {
+  const isUsageError = error.code === 'Misused';
   const isUnreachable = error.code === 'NoAnswer' || error.code === 'NoLeader';
-  const exitCode = isUsage ? ExitCode.unknown : isUnreachable ? ExitCode.noCluster : ExitCode.failure;
+  const exitCode = isUsageError ? ExitCode.unknown : isUnreachable ? ExitCode.noCluster : ExitCode.failure;
   return new CommandError(exitCode, error.message, { cause: error });
 }
 
@@ -50,6 +50,6 @@ async function isLoginRejected(flags: ClusterFlags): Promise<boolean | null> {
   }
 }
 
-function identity(url: string) {
+function clientCredentials(url: string) {
   return { tls: credentialsFor(url), user: currentUser() ?? undefined };
 }

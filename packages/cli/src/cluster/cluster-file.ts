@@ -9,7 +9,7 @@ import type { CredentialFiles } from './credentials.ts';
 
 export const CLUSTER_FILE_VERSION = 1;
 export const MAX_MEMBERS = 31;
-/** etcd's client port. A new cluster of `polder up` takes it and the following ports if they are free. */
+/** etcd's client port. A new cluster of `polder up` uses it and the following ports if they are free. */
 export const DEFAULT_BASE_PORT = 2379;
 
 export interface MemberEntry {
@@ -20,7 +20,7 @@ export interface MemberEntry {
   readonly peerPort: number;
   readonly clientHost: string;
   readonly clientPort: number;
-  /** null if the process is down. */
+  /** The member's process ID, or null if it is down. */
   readonly pid: number | null;
 }
 
@@ -92,7 +92,7 @@ function damagedFileError(path: string, why: string, cause?: unknown): CommandEr
   return new CommandError(ExitCode.failure, `${path} is damaged: ${why}. ${advice}`, { cause });
 }
 
-/** The file that names the directory of the cluster started last on this machine. */
+/** Returns the path of the pointer file, which names the directory of the cluster started last on this machine. */
 export function pointerPath(): string {
   const state = process.env['XDG_STATE_HOME'];
   return join(state !== undefined && state !== '' ? state : join(homedir(), '.local', 'state'), 'polder', 'last');

@@ -19,7 +19,7 @@ async function send(authorization: string | undefined, method = 'POST'): Promise
   return [response.status, performed.splice(0)];
 }
 
-test('performs an action for the holder of the token', async () => {
+test('performs an action for a request with the right token', async () => {
   expect(await send('Bearer secret')).toEqual([200, ['fail m1']]);
 });
 

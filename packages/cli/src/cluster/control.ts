@@ -4,12 +4,15 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from 'node:net';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { ClusterFile } from './cluster-file.ts';
-import { type LocalCluster, notRunning } from './local-cluster.ts';
+import { type LocalCluster, notRunningMessage } from './local-cluster.ts';
 
 export const MEMBER_ACTIONS = ['fail', 'recover', 'pause', 'resume'] as const;
 export type MemberAction = (typeof MEMBER_ACTIONS)[number];
 
-/** `join` and `forget` serve `polder member`: start a process that waits to be added, and drop one that was removed. */
+/**
+ * `join` and `forget` are used by `polder member`: to start a process that waits to be added, and to drop a removed
+ * one.
+ */
 export type ControlRequest =
   | { readonly type: MemberAction }
   | { readonly type: 'join'; readonly id: number }
@@ -48,31 +51,31 @@ export class ControlServer {
 
   async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
     request.resume();
-    const answer = (code: number, text: string): void => {
+    const respond = (code: number, text: string): void => {
       response.writeHead(code, { 'content-type': 'text/plain; charset=utf-8' }).end(`${text}\n`);
     };
-    if (!this.#authorized(request)) return answer(403, 'The token from cluster.json is missing or wrong.');
+    if (!this.#isAuthorized(request)) return respond(403, 'The token from cluster.json is missing or wrong.');
     const [, members, name, action, id] = (request.url ?? '').split('/');
-    const wanted = parseControl(action, id);
+    const wanted = parseControlRequest(action, id);
     if (request.method !== 'POST' || members !== 'members' || name === undefined || wanted === null) {
-      return answer(404, USAGE);
+      return respond(404, USAGE);
     }
     try {
       await this.#onAction(wanted, decodeURIComponent(name));
-      answer(200, 'done');
+      respond(200, 'done');
     } catch (error) {
-      answer(409, messageOf(error));
+      respond(409, messageOf(error));
     }
   }
 
-  #authorized(request: IncomingMessage): boolean {
+  #isAuthorized(request: IncomingMessage): boolean {
     const given = Buffer.from(request.headers.authorization ?? '');
     const wanted = Buffer.from(`Bearer ${this.#token}`);
     return given.length === wanted.length && timingSafeEqual(given, wanted);
   }
 }
 
-function parseControl(action: string | undefined, id: string | undefined): ControlRequest | null {
+function parseControlRequest(action: string | undefined, id: string | undefined): ControlRequest | null {
   if (action === 'join') return /^[1-9]\d{0,14}$/.test(id ?? '') ? { type: 'join', id: Number(id) } : null;
   if (id !== undefined) return null;
   if (action === 'forget') return { type: 'forget' };
@@ -87,7 +90,7 @@ function isMemberAction(text: string | undefined): text is MemberAction {
 export async function isControlled({ control }: ClusterFile): Promise<boolean> {
   try {
     const response = await fetch(control.url, {
-      headers: authorization(control),
+      headers: authorizationHeader(control),
       signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
     });
     // Another program may have taken the port since.
@@ -97,7 +100,7 @@ export async function isControlled({ control }: ClusterFile): Promise<boolean> {
   }
 }
 
-function authorization({ token }: ClusterFile['control']): Record<string, string> {
+function authorizationHeader({ token }: ClusterFile['control']): Record<string, string> {
   return { authorization: `Bearer ${token}` };
 }
 
@@ -113,11 +116,11 @@ export async function sendControlRequest(
   try {
     response = await fetch(`${control.url}/members/${encodeURIComponent(member)}/${action}`, {
       method: 'POST',
-      headers: authorization(control),
+      headers: authorizationHeader(control),
       signal: AbortSignal.timeout(CONTROL_TIMEOUT_MS),
     });
   } catch (cause) {
-    const text = notRunning(cluster, cluster.file.breakable || isMemberAction(type));
+    const text = notRunningMessage(cluster, cluster.file.breakable || isMemberAction(type));
     throw new CommandError(ExitCode.noCluster, text, { cause });
   }
   const text = (await response.text()).trim();

@@ -1,4 +1,4 @@
-/** Lets members of a real PBFT cluster lie. */
+/** Injects Byzantine faults into a member of a real PBFT cluster. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -41,16 +41,16 @@ async function polder(...words: string[]): Promise<string> {
   return out.join('\n');
 }
 
-it.each(BYZANTINE_FAULTS)('with one Byzantine member of four, the others keep serving and agree: %s', async (lie) => {
+it.each(BYZANTINE_FAULTS)('with one Byzantine member of four, the others keep serving and agree: %s', async (fault) => {
   const file = readClusterFile(directory);
   if (file === null) throw new Error('the cluster runs');
-  const [liar, ...honest] = file.members;
-  const at = (member: (typeof honest)[number]) => ['--endpoints', clientUrl(file, member), '--timeout-ms', '60000'];
-  await polder('corrupt', liar?.name ?? '', '--mode', lie, '--data', directory);
-  for (const member of honest) await polder('put', `${lie} ${member.name}`, 'true', ...at(member));
+  const [byzantine, ...honest] = file.members;
+  const flagsFor = (member: (typeof honest)[number]) => ['--endpoints', clientUrl(file, member), '--timeout-ms', '60000'];
+  await polder('corrupt', byzantine?.name ?? '', '--mode', fault, '--data', directory);
+  for (const member of honest) await polder('put', `${fault} ${member.name}`, 'true', ...flagsFor(member));
   for (const writer of honest) {
     for (const reader of honest) {
-      expect(await polder('get', `${lie} ${writer.name}`, ...at(reader)), `${writer.name} to ${reader.name}`).toContain(
+      expect(await polder('get', `${fault} ${writer.name}`, ...flagsFor(reader)), `${writer.name} to ${reader.name}`).toContain(
         'true',
       );
     }

@@ -17,8 +17,8 @@ export function useCredentials({ cacert, cert, key }: CredentialFiles): void {
     throw new CommandError(ExitCode.unknown, 'A client certificate needs its private key. Set both --cert and --key.');
   }
   current = {
-    ...(cacert === undefined ? {} : { ca: read('--cacert', cacert) }),
-    ...(cert === undefined || key === undefined ? {} : { cert: read('--cert', cert), key: read('--key', key) }),
+    ...(cacert === undefined ? {} : { ca: readPemFile('--cacert', cacert) }),
+    ...(cert === undefined || key === undefined ? {} : { cert: readPemFile('--cert', cert), key: readPemFile('--key', key) }),
   };
 }
 
@@ -27,7 +27,7 @@ export function credentialsFor(url: string): Certificates | undefined {
   return url.startsWith('https:') ? current : undefined;
 }
 
-function read(flag: string, path: string): string {
+function readPemFile(flag: string, path: string): string {
   try {
     return readTextFile(path);
   } catch (cause) {

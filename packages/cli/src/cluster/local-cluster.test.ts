@@ -9,7 +9,7 @@ import { CLUSTER_FILE_VERSION, writeClusterFile } from './cluster-file.ts';
 let directory: string;
 let clientPort: number;
 
-/** Leaves the files of a cluster with one member, whose `polder up` has ended. */
+/** Writes the cluster file of a one-member cluster whose `polder up` has exited. */
 beforeEach(async () => {
   directory = temporaryDirectory();
   vi.stubEnv('XDG_STATE_HOME', directory);
@@ -32,17 +32,17 @@ afterEach(() => {
 });
 
 async function run(...args: string[]): Promise<{ code: number; out: string; progress: string }> {
-  const said = { out: '', progress: '' };
+  const output = { out: '', progress: '' };
   const code = await runProgram(args, {
-    data: (text) => void (said.out += `${text}\n`),
-    bytes: (bytes) => void (said.out += Buffer.from(bytes).toString()),
-    progress: (text) => void (said.progress += `${text}\n`),
+    data: (text) => void (output.out += `${text}\n`),
+    bytes: (bytes) => void (output.out += Buffer.from(bytes).toString()),
+    progress: (text) => void (output.progress += `${text}\n`),
     style: (_, text) => text,
   });
-  return { code, ...said };
+  return { code, ...output };
 }
 
-function startedMember(): Promise<Member> {
+function startSingleMember(): Promise<Member> {
   return startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort }] });
 }
 
@@ -76,7 +76,7 @@ test('"polder up" on a cluster whose port is taken does not suggest another --ba
 });
 
 test('a rejected fault explains how to allow faults, and a missing key is reported on stderr', async () => {
-  const member = await startedMember();
+  const member = await startSingleMember();
   try {
     const slow = ['slow', 'm1', '--delay-ms', '1'];
     expect((await run(...slow, '--data', directory)).progress).toBe(

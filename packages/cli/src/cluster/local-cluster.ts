@@ -7,13 +7,13 @@ export interface LocalCluster {
   readonly file: ClusterFile;
 }
 
-/** The command that starts the cluster again with its data. By default it allows faults if the cluster does now. */
+/** Returns the command that restarts the cluster with its data. By default, `--breakable` stays as it is. */
 export function startCommand({ directory, file }: LocalCluster, breakable = file.breakable): string {
   const flags = [...(file.tls === undefined ? [] : ['--tls']), ...(breakable ? ['--breakable'] : [])];
   return [polderCommand(), 'up --data', shellWord(directory), ...flags].join(' ');
 }
 
-/** Whether the process exists. In a cluster file, the pid 0 means none. */
+/** Whether the process exists. A cluster file uses pid 0 for no process. */
 export function isAlive(pid: number): boolean {
   if (pid === 0) return false;
   try {
@@ -23,11 +23,11 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-export function notRunning(cluster: LocalCluster, breakable?: boolean): string {
+export function notRunningMessage(cluster: LocalCluster, breakable?: boolean): string {
   return `The cluster is not running. To start it again with its data: ${startCommand(cluster, breakable)}`;
 }
 
 /** Explains why a fault was rejected, and how to allow it. */
-export function faultInjectionIsOff(cluster: LocalCluster): string {
+export function faultInjectionOffMessage(cluster: LocalCluster): string {
   return `Fault injection is off. Restart this cluster with: ${startCommand(cluster, true)}`;
 }

@@ -2,7 +2,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import { clientUrl, readClusterFile, readPointer, usesDefaultPorts } from './cluster-file.ts';
 import { type CredentialFiles, useCredentials } from './credentials.ts';
-import { isAlive, type LocalCluster, notRunning } from './local-cluster.ts';
+import { isAlive, type LocalCluster, notRunningMessage } from './local-cluster.ts';
 import { type UserOptions, useUser } from './user.ts';
 
 /** The flags of every command that talks to a cluster. */
@@ -15,7 +15,7 @@ export interface ClusterFlags extends CredentialFiles, UserOptions {
 
 /** A cluster's members, as far as the command knows them. */
 export interface LocatedCluster {
-  /** null if only endpoints are known. */
+  /** The cluster of `polder up`, or null if only endpoints are known. */
   readonly local: LocalCluster | null;
   readonly members: readonly { readonly name: string; readonly url: string; readonly pid: number | null }[];
 }
@@ -26,8 +26,8 @@ export interface LocatedCluster {
  */
 export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = process.env): LocatedCluster {
   useUser(options, environment);
-  const named = options.endpoint ?? options.endpoints;
-  const endpoints = named ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
+  const endpointFlag = options.endpoint ?? options.endpoints;
+  const endpoints = endpointFlag ?? (options.data === undefined ? environment['POLDER_ENDPOINTS'] : undefined);
   const files = credentialFiles(options, environment);
   if (endpoints !== undefined && endpoints !== '') {
     useCredentials(files);
@@ -52,7 +52,7 @@ export function locate(options: ClusterFlags, environment: NodeJS.ProcessEnv = p
   // Whatever answers on the default ports now is most likely another cluster, which must not get this one's writes.
   if (usesDefaultPorts(file) && !isAlive(file.pid)) {
     const advice = 'To reach a cluster that was started in another way, use --endpoints.';
-    throw new CommandError(ExitCode.noCluster, `${notRunning({ directory, file })}\n${advice}`);
+    throw new CommandError(ExitCode.noCluster, `${notRunningMessage({ directory, file })}\n${advice}`);
   }
   useCredentials({ ...file.tls, ...files });
   return {

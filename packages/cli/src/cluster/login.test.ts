@@ -9,9 +9,9 @@ import { makeCertificates } from '../up/certificates.ts';
 
 let directory: string;
 let member: Member;
-/** With a certificate that names no user, and with one whose user has no password. */
-let there: string[];
-let asAdministrator: string[];
+/** Connection flags with a certificate that names no user, and with one whose user has no password. */
+let anonymousFlags: string[];
+let adminFlags: string[];
 
 beforeAll(async () => {
   directory = temporaryDirectory();
@@ -21,9 +21,9 @@ beforeAll(async () => {
   const [peerPort, clientPort] = [await freePort(), await freePort()];
   const members = [{ name: 'm1', id: 1, peerPort, clientPort }];
   member = await startMember({ name: 'm1', members, clientTls, breakable: true });
-  const shown = ['--endpoints', member.clientUrl ?? '', '--cacert', trustedCaFile];
-  there = [...shown, '--cert', certFile, '--key', keyFile];
-  asAdministrator = [...shown, '--cert', client.cert, '--key', client.key];
+  const serverFlags = ['--endpoints', member.clientUrl ?? '', '--cacert', trustedCaFile];
+  anonymousFlags = [...serverFlags, '--cert', certFile, '--key', keyFile];
+  adminFlags = [...serverFlags, '--cert', client.cert, '--key', client.key];
   const signal = AbortSignal.timeout(60_000);
   await resetPassword(member, 'root', 'root', signal);
   await resetPassword(member, 'team', 'ann', signal);
@@ -42,10 +42,10 @@ afterAll(async () => {
   await member.close();
 });
 
-/** Copies all keys of the member to an empty one. */
-async function copied(user: string): Promise<{ code: number; said: string }> {
+/** Runs `polder copy` from the member to an empty one, as `user`. */
+async function copyAs(user: string): Promise<{ code: number; said: string }> {
   const target = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
-  const [, from = '', ...files] = there;
+  const [, from = '', ...files] = anonymousFlags;
   const flags = ['--from', from, '--from-user', user, '--to', target.clientUrl ?? '', '--once', ...files];
   try {
     return await run('copy', ...flags);
@@ -55,14 +55,14 @@ async function copied(user: string): Promise<{ code: number; said: string }> {
 }
 
 async function run(...args: string[]): Promise<{ code: number; said: string }> {
-  let said = '';
+  let stderr = '';
   const terminal: Terminal = {
     data: () => undefined,
     bytes: () => undefined,
-    progress: (text) => void (said += text),
+    progress: (text) => void (stderr += text),
     style: (_, text) => text,
   };
-  return { code: await runProgram(args, terminal), said };
+  return { code: await runProgram(args, terminal), said: stderr };
 }
 
 test('a certificate is enough for every command, if its user has no password', async () => {
@@ -75,13 +75,13 @@ test('a certificate is enough for every command, if its user has no password', a
     ['heal'],
     ['member', 'add', 'm2', '--peer-url', 'http://127.0.0.1:1', '--learner', '--timeout-ms', '60000'],
   ]) {
-    const [allowed, refused] = [await run(...args, ...asAdministrator), await run(...args, ...there)];
-    expect([allowed.code, refused.code], `${args[0]}: ${allowed.said} ${refused.said}`).toEqual([0, 1]);
+    const [allowed, rejected] = [await run(...args, ...adminFlags), await run(...args, ...anonymousFlags)];
+    expect([allowed.code, rejected.code], `${args[0]}: ${allowed.said} ${rejected.said}`).toEqual([0, 1]);
   }
 });
 
-test('--endpoint names a single member, and leaves the other flags in force', async () => {
-  const [, url = '', ...flags] = asAdministrator;
+test('--endpoint names a single member, and the other flags still apply', async () => {
+  const [, url = '', ...flags] = adminFlags;
   expect(await run('write', 'register', 'value', '--endpoint', url, ...flags)).toMatchObject({ code: 0 });
 });
 
@@ -97,9 +97,9 @@ test('--user is a name with its password, or a name with a colon whose password 
       ['put', 'key', 'value'],
       ['write', 'register', 'value'],
     ]) {
-      const { code, said } = await run(...args, '--user', user, ...there);
-      expect(code, `${args[0]} as ${user} with ${password}: ${said}`).toBe(0);
+      const { code, said: stderr } = await run(...args, '--user', user, ...anonymousFlags);
+      expect(code, `${args[0]} as ${user} with ${password}: ${stderr}`).toBe(0);
     }
-    expect(await copied(user), `copy as ${user} with ${password}`).toMatchObject({ code: 0 });
+    expect(await copyAs(user), `copy as ${user} with ${password}`).toMatchObject({ code: 0 });
   }
 });

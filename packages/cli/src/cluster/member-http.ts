@@ -1,8 +1,8 @@
 /** Polder's own HTTP routes on a member's client port: its status, and the faults on its links. */
 import type { ByzantineFault } from '@polder/core';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
-import { memberAt } from './clients.ts';
-import { faultInjectionIsOff, type LocalCluster } from './local-cluster.ts';
+import { memberClientFor } from './clients.ts';
+import { faultInjectionOffMessage, type LocalCluster } from './local-cluster.ts';
 import type { LocatedCluster } from './locate.ts';
 
 export const STATUS_TIMEOUT_MS = 1_000;
@@ -29,14 +29,14 @@ export interface MemberStatus {
   readonly whyNoSpace?: string | null;
   /** Why the alarm CORRUPT affects this member. null if it does not; undefined from older members. */
   readonly whyCorrupt?: string | null;
-  /** undefined from older members. */
+  /** Whether the member's disk is stalled; undefined from older members. */
   readonly isDiskStalled?: boolean;
   /**
    * `alone` means that the member has restarted without a quorum, so its reads may be stale. undefined from older
    * members.
    */
   readonly catchUp?: 'underWay' | 'alone' | 'done';
-  /** The version of the rules that the cluster has agreed on; undefined from older members. */
+  /** The state-machine version that the cluster has agreed on; undefined from older members. */
   readonly rulesVersion?: number;
   readonly members: readonly ConfiguredMember[];
   readonly configuration: {
@@ -66,14 +66,14 @@ export interface LinkFault {
   readonly lie?: ByzantineFault;
 }
 
-/** Returns null if the member did not answer in time. */
+/** Returns null if the member did not respond in time. */
 export async function fetchStatus(
   url: string,
   timeoutMs = STATUS_TIMEOUT_MS,
   asUser = false,
 ): Promise<MemberStatus | null> {
   try {
-    const response = await memberAt(url).fetch('/polder/status', { signal: AbortSignal.timeout(timeoutMs), asUser });
+    const response = await memberClientFor(url).fetch('/polder/status', { signal: AbortSignal.timeout(timeoutMs), asUser });
     if (!response.ok) return null;
     return parseStatus(await response.text());
   } catch {
@@ -82,10 +82,10 @@ export async function fetchStatus(
 }
 
 /** Requests a member's hash, which makes it read all of its data. Returns whether that succeeded. */
-export async function readsAllData(url: string): Promise<boolean> {
+export async function canReadAllData(url: string): Promise<boolean> {
   try {
     const request = { json: '{}', signal: AbortSignal.timeout(HASH_TIMEOUT_MS) };
-    return (await memberAt(url).fetch('/v3/maintenance/hash', request)).ok;
+    return (await memberClientFor(url).fetch('/v3/maintenance/hash', request)).ok;
   } catch {
     return false;
   }
@@ -103,10 +103,10 @@ export async function membersByPreference({ members }: LocatedCluster): Promise<
   return ranked.toSorted((a, b) => a.rank - b.rank).map(({ url }) => url);
 }
 
-/** Repeats a failed status request, and returns the reason for the failure. */
-export async function whyNoStatus(url: string): Promise<string> {
+/** Retries a failed status request, and returns the reason for the failure. */
+export async function explainStatusFailure(url: string): Promise<string> {
   try {
-    const response = await memberAt(url).fetch('/polder/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
+    const response = await memberClientFor(url).fetch('/polder/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
     return response.ok ? 'too slow' : `${response.status} ${(await response.text()).trim()}`;
   } catch (error) {
     return messageOf(error);
@@ -117,12 +117,12 @@ export function parseStatus(body: string): MemberStatus | null {
   if (body.length > MAX_BODY_CHARACTERS) return null;
   try {
     const status = JSON.parse(body) as Partial<MemberStatus> | null;
-    const whole =
+    const isComplete =
       typeof status?.name === 'string' &&
       typeof status.role === 'string' &&
       Array.isArray(status.peersReachable) &&
       Array.isArray(status.members);
-    return whole ? (status as MemberStatus) : null;
+    return isComplete ? (status as MemberStatus) : null;
   } catch {
     return null;
   }
@@ -148,7 +148,7 @@ export async function postLinks(
 ): Promise<void> {
   let response: Response;
   try {
-    response = await memberAt(member.url).fetch('/polder/links', {
+    response = await memberClientFor(member.url).fetch('/polder/links', {
       json: JSON.stringify(faults),
       signal: AbortSignal.timeout(3_000),
     });
@@ -163,7 +163,7 @@ export async function postLinks(
   const text =
     local === null
       ? `${member.name} does not allow fault injection. Start it with --breakable.`
-      : faultInjectionIsOff(local);
+      : faultInjectionOffMessage(local);
   throw new CommandError(ExitCode.failure, text);
 }
 

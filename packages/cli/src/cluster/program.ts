@@ -18,7 +18,7 @@ import { unreachableError } from './unreachable.ts';
 const RECOVER_TIMEOUT_MS = 120_000;
 const POLL_MS = 50;
 
-const STATES = `
+const STATES_HELP = `
 States:
   healthy      reaches a majority
   partitioned  cannot reach a majority, so it cannot accept writes
@@ -32,7 +32,7 @@ export function addStatus(program: Command, terminal: Terminal): void {
   clusterCommand(program, 'status')
     .description('show the state, role, term and log position of every member')
     .option('--json', 'print JSON')
-    .addHelpText('after', STATES)
+    .addHelpText('after', STATES_HELP)
     .action(async (options: ClusterFlags & { json?: boolean }) => {
       const located = locate(options);
       const rows = await collectStatus(located);
@@ -56,7 +56,7 @@ Modes:
 export function addFaults(program: Command, terminal: Terminal): void {
   addMemberFaults(program, terminal);
   addPartitions(program, terminal);
-  addBadLinks(program, terminal);
+  addLinkDegradation(program, terminal);
   addByzantineFaults(program, terminal);
 }
 
@@ -120,7 +120,7 @@ function addPartitions(program: Command, terminal: Terminal): void {
     });
 }
 
-function addBadLinks(program: Command, terminal: Terminal): void {
+function addLinkDegradation(program: Command, terminal: Terminal): void {
   type LinkOptions = ClusterFlags & { delayMs?: number; rate?: number; peer: string; oneWay?: boolean };
   const degrade = async (name: string, options: LinkOptions, fault: Partial<LinkFault> & Pick<LinkFault, 'mode'>) => {
     const located = locate(options);
@@ -144,7 +144,7 @@ function addBadLinks(program: Command, terminal: Terminal): void {
     );
   command('lossy <member>')
     .description("drop a fraction of a member's messages")
-    .requiredOption('--rate <rate>', 'fraction of messages to drop, from 0 to 1', rate)
+    .requiredOption('--rate <rate>', 'fraction of messages to drop, from 0 to 1', parseRate)
     .action((name: string, options: LinkOptions) =>
       degrade(name, options, { mode: 'drop', dropRate: options.rate ?? 0 }),
     );
@@ -165,7 +165,7 @@ function addByzantineFaults(program: Command, terminal: Terminal): void {
     });
 }
 
-function rate(text: string): number {
+function parseRate(text: string): number {
   const value = /^(0|1|0?\.\d+|1\.0+)$/.test(text) ? Number(text) : Number.NaN;
   if (value >= 0 && value <= 1) return value;
   throw new InvalidArgumentError('It must be from 0 to 1, such as 0.1.');

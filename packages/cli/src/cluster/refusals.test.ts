@@ -18,7 +18,7 @@ const QUIET: Terminal = {
 };
 
 let member: Server;
-let answer: { status: number; body: unknown };
+let cannedResponse: { status: number; body: unknown };
 let paths: string[];
 let directory: string;
 let located: LocatedCluster;
@@ -28,7 +28,7 @@ beforeEach(async () => {
   directory = temporaryDirectory();
   member = createServer((request, response) => {
     request.resume();
-    const { status, body } = request.url === '/polder/status' ? { status: 200, body: STATUS } : answer;
+    const { status, body } = request.url === '/polder/status' ? { status: 200, body: STATUS } : cannedResponse;
     paths.push(request.url ?? '');
     response.writeHead(status, { connection: 'close' }).end(JSON.stringify(body));
   });
@@ -40,8 +40,8 @@ afterEach(async () => {
   await new Promise((resolve) => member.close(resolve));
 });
 
-test('a backup is asked of the member with the given name, also if only endpoints are known', async () => {
-  answer = { status: 401, body: { error: { code: 'Unauthenticated', message: 'etcdserver: user name is empty' } } };
+test('requests a backup from the named member, even if only endpoints are known', async () => {
+  cannedResponse = { status: 401, body: { error: { code: 'Unauthenticated', message: 'etcdserver: user name is empty' } } };
   const file = join(directory, 'backup');
   await expect(saveSnapshot(located, file, 'm1', QUIET)).rejects.toThrow(
     /sends backups only to users with the role root. Check --user NAME and --password-file FILE\.$/,
@@ -52,8 +52,8 @@ test('a backup is asked of the member with the given name, also if only endpoint
   );
 });
 
-test('a change of the members without a leader is rejected with what the cluster needs', async () => {
-  answer = { status: 409, body: { error: { code: 'NoLeader', message: 'Ask another member.' } } };
+test('a membership change without a leader is rejected, and the error says what the cluster needs', async () => {
+  cannedResponse = { status: 409, body: { error: { code: 'NoLeader', message: 'Ask another member.' } } };
   await expect(performMembership(located, { type: 'transfer', to: 0 }, 1_000)).rejects.toMatchObject({
     code: 'NoLeader',
     message: expect.stringMatching(

@@ -10,7 +10,7 @@ import { type LocalCertificates, makeCertificates } from '../up/certificates.ts'
 let directory: string;
 let certificates: LocalCertificates;
 let member: Member;
-let shown: string[];
+let tlsFlags: string[];
 
 beforeAll(async () => {
   directory = temporaryDirectory();
@@ -18,7 +18,7 @@ beforeAll(async () => {
   const members = [{ name: 'm1', id: 1, clientPort: 0 }];
   const { certFile = '', keyFile = '', trustedCaFile = '' } = certificates.member;
   member = await startMember({ name: 'm1', members, clientTls: { certFile, keyFile, trustedCaFile } });
-  shown = Object.entries(certificates.client).flatMap(([name, path]) => [`--${name}`, path]);
+  tlsFlags = Object.entries(certificates.client).flatMap(([name, path]) => [`--${name}`, path]);
 });
 
 afterAll(async () => {
@@ -27,46 +27,46 @@ afterAll(async () => {
 
 async function run(...args: string[]): Promise<{ code: number; out: string; said: string }> {
   const written: Uint8Array[] = [];
-  const said: string[] = [];
+  const stderr: string[] = [];
   const terminal: Terminal = {
     data: (text) => void written.push(Buffer.from(`${text}\n`)),
     bytes: (bytes) => void written.push(bytes),
-    progress: (text) => void said.push(text),
+    progress: (text) => void stderr.push(text),
     style: (_, text) => text,
   };
   const code = await runProgram(args, terminal);
-  return { code, out: Buffer.concat(written).toString(), said: said.join('\n') };
+  return { code, out: Buffer.concat(written).toString(), said: stderr.join('\n') };
 }
 
-const secure = (): string => member.clientUrl ?? '';
+const httpsUrl = (): string => member.clientUrl ?? '';
 
 test('commands reach a member over TLS: store, registers, status and backup', async () => {
   // As in etcdctl, certificates imply TLS if the endpoint has no scheme.
-  const there = ['--endpoints', secure().replace('https://', ''), ...shown];
-  expect(await run('put', 'key', 'value', ...there)).toMatchObject({ code: 0, out: 'OK\n' });
-  expect(await run('get', 'key', ...there)).toMatchObject({ code: 0, out: 'key\nvalue\n' });
-  expect(await run('write', 'register', 'value', ...there)).toMatchObject({ code: 0, out: 'OK\n' });
-  expect(await run('status', ...there)).toMatchObject({ code: 0, out: expect.stringContaining('leader') });
-  expect(await run('snapshot', 'save', join(directory, 'backup'), ...there)).toMatchObject({ code: 0 });
+  const connectionFlags = ['--endpoints', httpsUrl().replace('https://', ''), ...tlsFlags];
+  expect(await run('put', 'key', 'value', ...connectionFlags)).toMatchObject({ code: 0, out: 'OK\n' });
+  expect(await run('get', 'key', ...connectionFlags)).toMatchObject({ code: 0, out: 'key\nvalue\n' });
+  expect(await run('write', 'register', 'value', ...connectionFlags)).toMatchObject({ code: 0, out: 'OK\n' });
+  expect(await run('status', ...connectionFlags)).toMatchObject({ code: 0, out: expect.stringContaining('leader') });
+  expect(await run('snapshot', 'save', join(directory, 'backup'), ...connectionFlags)).toMatchObject({ code: 0 });
 });
 
 test('without TLS or a certificate, the error names the missing flag', async () => {
   const { cacert, cert } = certificates.client;
-  const refusals: [string[], string][] = [
-    [['get', 'key', '--endpoints', secure()], 'of a CA that is not trusted here'],
-    [['get', 'key', '--endpoints', secure(), '--cacert', cacert], 'it asks for a certificate'],
-    [['get', 'key', '--endpoints', secure().replace('https', 'http')], 'use https://'],
-    [['write', 'key', 'value', '--endpoints', secure()], 'of a CA that is not trusted here'],
-    [['status', '--endpoints', secure()], 'of a CA that is not trusted here'],
-    [['get', 'key', '--endpoints', secure(), '--cert', cert], 'Set both --cert and --key'],
+  const failures: [string[], string][] = [
+    [['get', 'key', '--endpoints', httpsUrl()], 'of a CA that is not trusted here'],
+    [['get', 'key', '--endpoints', httpsUrl(), '--cacert', cacert], 'it asks for a certificate'],
+    [['get', 'key', '--endpoints', httpsUrl().replace('https', 'http')], 'use https://'],
+    [['write', 'key', 'value', '--endpoints', httpsUrl()], 'of a CA that is not trusted here'],
+    [['status', '--endpoints', httpsUrl()], 'of a CA that is not trusted here'],
+    [['get', 'key', '--endpoints', httpsUrl(), '--cert', cert], 'Set both --cert and --key'],
     [
-      ['get', 'key', '--endpoints', secure(), '--cacert', join(directory, 'nowhere')],
+      ['get', 'key', '--endpoints', httpsUrl(), '--cacert', join(directory, 'nowhere')],
       'Cannot read the file of --cacert',
     ],
   ];
-  for (const [args, text] of refusals) {
-    const { code, said } = await run(...args);
-    expect(said, args.join(' ')).toContain(text);
+  for (const [args, text] of failures) {
+    const { code, said: stderr } = await run(...args);
+    expect(stderr, args.join(' ')).toContain(text);
     expect(code, args.join(' ')).not.toBe(0);
   }
 });
@@ -80,7 +80,7 @@ test('with a revoked certificate, the error says that it may be revoked', async 
   await using strict = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], clientTls });
   const flags = ['--cacert', authority.caFile, '--cert', revoked.certFile, '--key', revoked.keyFile];
   for (const command of [['status'], ['get', 'key'], ['write', 'key', 'value']]) {
-    const { said } = await run(...command, '--endpoints', strict.clientUrl ?? '', ...flags);
-    expect(said, command[0]).toContain('may be revoked');
+    const { said: stderr } = await run(...command, '--endpoints', strict.clientUrl ?? '', ...flags);
+    expect(stderr, command[0]).toContain('may be revoked');
   }
 });

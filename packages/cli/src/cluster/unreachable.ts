@@ -3,7 +3,7 @@ import { polderCommand, shellWord } from '../shell-word.ts';
 import { isControlled } from './control.ts';
 import { type LocalCluster, startCommand } from './local-cluster.ts';
 import type { LocatedCluster } from './locate.ts';
-import { whyNoStatus } from './member-http.ts';
+import { explainStatusFailure } from './member-http.ts';
 
 const MAX_REASON_CHARACTERS = 300;
 
@@ -18,16 +18,16 @@ export function quorumAdvice(): string {
 export async function unreachableError({ local, members }: LocatedCluster, reason?: string): Promise<CommandError> {
   const [first] = members;
   if (first === undefined) return new CommandError(ExitCode.noCluster, 'The cluster has no members.');
-  const why = reason ?? (await whyNoStatus(first.url));
+  const why = reason ?? (await explainStatusFailure(first.url));
   const isRefused = why.includes('ECONNREFUSED');
   const shown = isRefused ? 'connection refused' : why.slice(0, MAX_REASON_CHARACTERS);
   const text = `No member answers at ${members.map(({ url }) => new URL(url).host).join(', ')} (${shown}).`;
   // We can only say how to start the members if they belong to a local `polder up`.
   if (!isRefused || local === null) return new CommandError(ExitCode.noCluster, text);
-  return new CommandError(ExitCode.noCluster, `${text} ${await howToStart(local, first.name)}`);
+  return new CommandError(ExitCode.noCluster, `${text} ${await startAdvice(local, first.name)}`);
 }
 
-async function howToStart(local: LocalCluster, member: string): Promise<string> {
+async function startAdvice(local: LocalCluster, member: string): Promise<string> {
   if (!(await isControlled(local.file))) return `Start the cluster: ${startCommand(local)}`;
   // `polder up` still runs, so the members were killed, or have failed.
   if (local.file.breakable) return `Start a stopped member: ${polderCommand()} recover ${shellWord(member)}`;

@@ -3,7 +3,7 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 
 export interface UserOptions {
-  /** NAME or NAME:PASSWORD. */
+  /** The user, as NAME or NAME:PASSWORD. */
   readonly user?: string;
   readonly passwordFile?: string;
   /** Whether `user` is only a name, with a colon in it. Default: what follows the colon is the password. */
@@ -23,11 +23,11 @@ export function currentUser(): User | null {
 }
 
 export function useUser(options: UserOptions, environment: NodeJS.ProcessEnv): void {
-  current = userOf(options, environment);
+  current = resolveUser(options, environment);
 }
 
 /** Reads the user from the flags, or else from the environment. Never prompts for a password. */
-export function userOf(options: UserOptions, environment: NodeJS.ProcessEnv): User | null {
+export function resolveUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | null {
   const user = readUser(options, environment);
   // Node replaces bytes that are not UTF-8, such as those of a terminal in Latin-1, with this character.
   if (`${user?.name}${user?.password}`.includes('\uFFFD')) {
@@ -50,13 +50,13 @@ function readUser(options: UserOptions, environment: NodeJS.ProcessEnv): User | 
   if (colon >= 0 && options.passwordFile === undefined && options.isWholeName !== true)
     return { name: text.slice(0, colon), password: text.slice(colon + 1) };
   const password =
-    options.passwordFile === undefined ? environment['POLDER_PASSWORD'] : contentOf(options.passwordFile);
+    options.passwordFile === undefined ? environment['POLDER_PASSWORD'] : readPasswordFile(options.passwordFile);
   if (password !== undefined) return { name: text, password };
   const missing = `The password of ${text} is missing. Set --password-file or POLDER_PASSWORD.`;
   throw new CommandError(ExitCode.unknown, missing);
 }
 
-function contentOf(file: string): string {
+function readPasswordFile(file: string): string {
   try {
     return readTextFile(file).replace(/\n$/, '');
   } catch (cause) {

@@ -10,14 +10,14 @@ import {
 import { InvalidArgumentError } from 'commander';
 import { shellWord } from '../shell-word.ts';
 
-/** The values of all `--first-value`. */
+/** The combined values of all `--first-value` flags. */
 export interface GivenValues extends FirstValues {
   /** Whether the initial values of the other keys are inferred from their first responses. */
   readonly seen?: boolean;
 }
 
 const SEEN = 'seen';
-const SHOWN = 8;
+const MAX_SHOWN_KEYS = 8;
 
 /** Parses one `--first-value` and adds it to those before it. */
 export function addFirstValue(text: string, before: GivenValues = {}): GivenValues {
@@ -25,10 +25,10 @@ export function addFirstValue(text: string, before: GivenValues = {}): GivenValu
   const forAll = tryParseJson(text);
   if (forAll !== undefined) return { ...before, firstValue: forAll };
   // Keys and values may themselves contain `=`.
-  for (let sign = text.indexOf('='); sign >= 0; sign = text.indexOf('=', sign + 1)) {
-    const value = tryParseJson(text.slice(sign + 1));
+  for (let equalsIndex = text.indexOf('='); equalsIndex >= 0; equalsIndex = text.indexOf('=', equalsIndex + 1)) {
+    const value = tryParseJson(text.slice(equalsIndex + 1));
     if (value === undefined) continue;
-    return { ...before, firstValues: new Map(before.firstValues).set(text.slice(0, sign), value) };
+    return { ...before, firstValues: new Map(before.firstValues).set(text.slice(0, equalsIndex), value) };
   }
   throw new InvalidArgumentError(`It must be JSON, such as 0 or '"text"', or KEY=JSON for one key, or "${SEEN}".`);
 }
@@ -44,9 +44,9 @@ function tryParseJson(json: string): unknown {
 
 /**
  * Returns the options for the checker, and a line that says which values it used. Throws if a value belongs to a key
- * that the history does not have, which is probably a typing error.
+ * that the history does not have, which is probably a typo.
  */
-export function firstValuesOf(
+export function resolveFirstValues(
   { seen, ...given }: GivenValues,
   events: readonly HistoryEvent[],
 ): { readonly values: FirstValues; readonly lines: readonly string[] } {
@@ -54,27 +54,27 @@ export function firstValuesOf(
   const unknown = [...(given.firstValues?.keys() ?? [])].find((key) => !keys.has(key));
   if (unknown !== undefined) {
     const what = `--first-value names the key ${JSON.stringify(unknown)}, which no operation uses`;
-    const known = [...keys].slice(0, SHOWN).map((key) => JSON.stringify(key));
+    const known = [...keys].slice(0, MAX_SHOWN_KEYS).map((key) => JSON.stringify(key));
     throw new PolderError('InvalidFirstValue', `${what}. Use one of ${known.join(', ')}`);
   }
   if (seen !== true) return { values: given, lines: [] };
-  const shown = [...firstValuesSeen(events)].filter(([key]) => given.firstValues?.has(key) !== true);
-  const held = shown.filter(([, value]) => value !== null);
-  const list = held.slice(0, SHOWN).map(([key, value]) => (key === '' ? text(value) : `${key}=${text(value)}`));
-  if (held.length > SHOWN) list.push(`and ${held.length - SHOWN} more`);
-  const line = `first values, inferred from the first responses: ${held.length === 0 ? 'none' : list.join(', ')}`;
-  return { values: { ...given, firstValues: new Map([...shown, ...(given.firstValues ?? [])]) }, lines: [line] };
+  const inferred = [...firstValuesSeen(events)].filter(([key]) => given.firstValues?.has(key) !== true);
+  const nonNull = inferred.filter(([, value]) => value !== null);
+  const list = nonNull.slice(0, MAX_SHOWN_KEYS).map(([key, value]) => (key === '' ? text(value) : `${key}=${text(value)}`));
+  if (nonNull.length > MAX_SHOWN_KEYS) list.push(`and ${nonNull.length - MAX_SHOWN_KEYS} more`);
+  const line = `first values, inferred from the first responses: ${nonNull.length === 0 ? 'none' : list.join(', ')}`;
+  return { values: { ...given, firstValues: new Map([...inferred, ...(given.firstValues ?? [])]) }, lines: [line] };
 }
 
 /** If another initial value could explain a violation, says which one was assumed and how to change it. */
-export function assumedLines(events: readonly HistoryEvent[], { assumed, violation, model, keys }: Verdict): string[] {
+export function describeAssumption(events: readonly HistoryEvent[], { assumed, violation, model, keys }: Verdict): string[] {
   if (assumed === undefined || violation === undefined) return [];
   const { key, prefixLength } = violation;
   const flag = (value: string): string => `--first-value ${shellWord(key === '' ? value : `${key}=${value}`)}`;
-  const ofKey = events.slice(0, prefixLength).filter((event) => event.key === key);
-  const seen = firstValuesSeen(ofKey).get(key) ?? null;
-  const explains = seen !== null && checkLinearizable(ofKey, { model, firstValue: seen }).result === 'valid';
-  if (!explains) return [`this assumes that ${assumed}; if not, add ${flag('VALUE')}`];
+  const keyEvents = events.slice(0, prefixLength).filter((event) => event.key === key);
+  const seen = firstValuesSeen(keyEvents).get(key) ?? null;
+  const isExplained = seen !== null && checkLinearizable(keyEvents, { model, firstValue: seen }).result === 'valid';
+  if (!isExplained) return [`this assumes that ${assumed}; if not, add ${flag('VALUE')}`];
   const others = keys > 1 ? `, or --first-value ${SEEN} if other keys held values, too` : '';
   return [`this assumes that ${assumed}; if it held ${text(seen)}, add ${flag(text(seen))}${others}`];
 }

@@ -14,7 +14,7 @@ export function checkOperations(events: readonly HistoryEvent[], options: CheckO
   const verdict = checkLinearizable(events, options);
   if (options.model !== undefined || verdict.result === 'unknown') return verdict;
   for (const model of otherModels(events, verdict.model)) {
-    const other = verdictWith(events, { ...options, model });
+    const other = tryCheck(events, { ...options, model });
     if (other === null || other.result === verdict.result) continue;
     const both = `as ${verdict.model} it is ${verdict.result}, as ${model.name} it is ${other.result}`;
     const reason = `the operations fit several models, with different results: ${both}; choose one with --model`;
@@ -25,7 +25,7 @@ export function checkOperations(events: readonly HistoryEvent[], options: CheckO
 }
 
 /** Returns null if the values do not fit the model. */
-function verdictWith(events: readonly HistoryEvent[], options: CheckOptions): Verdict | null {
+function tryCheck(events: readonly HistoryEvent[], options: CheckOptions): Verdict | null {
   try {
     return checkLinearizable(events, options);
   } catch {

@@ -16,21 +16,24 @@ export const TRANSACTION_MODELS = [
 ] as const satisfies readonly TransactionModel[];
 
 const SHOWN_VIOLATIONS = 5;
-const EMPTY_AT_FIRST =
+const EMPTY_KEYS_ADVICE =
   'this assumes that the keys held nothing at first; if they did, let the file begin with a transaction that wrote it';
 
-/** Whether to check transactions: the model is one of theirs, or there is no model and the history has transactions. */
-export function isAboutTransactions(events: readonly HistoryEvent[], model: string | undefined): boolean {
-  return transactionModel(model) !== undefined || (model === undefined && events.some(({ f }) => f === 'txn'));
+/**
+ * Whether to check transactions: the model is an isolation level, or no model is given and the history has
+ * transactions.
+ */
+export function shouldCheckTransactions(events: readonly HistoryEvent[], model: string | undefined): boolean {
+  return findTransactionModel(model) !== undefined || (model === undefined && events.some(({ f }) => f === 'txn'));
 }
 
-export function judgeTransactions(
+export function checkTransactionHistory(
   events: readonly HistoryEvent[],
   model: string | undefined,
   where: (position: number) => string,
 ): TransactionVerdict {
   const verdict = checkTransactions(pairOperations(events, where), {
-    model: transactionModel(model) ?? 'serializable',
+    model: findTransactionModel(model) ?? 'serializable',
   });
   const other = events.findIndex(({ f }) => f !== 'txn');
   if (other < 0) return verdict;
@@ -39,16 +42,16 @@ export function judgeTransactions(
   return { ...verdict, result: 'unknown', reason };
 }
 
-export function transactionsText(verdict: TransactionVerdict): string {
+export function formatTransactionVerdict(verdict: TransactionVerdict): string {
   const { model, transactions, violations, tolerated } = verdict;
   const { ok, fail, info } = transactions;
-  const lines = [`${model}: transactions: ${ok} ok, ${fail} failed, ${info} unknown`, resultLine(verdict)];
+  const lines = [`${model}: transactions: ${ok} ok, ${fail} failed, ${info} unknown`, formatResult(verdict)];
   const kinds = [...new Set(tolerated.map(({ anomaly }) => anomaly))];
   if (verdict.result === 'invalid') {
     lines.push(...violations.slice(0, SHOWN_VIOLATIONS).map(({ anomaly, sentence }) => `  ${anomaly}: ${sentence}`));
     const more = countViolations(verdict) - SHOWN_VIOLATIONS;
     if (more > 0) lines.push(`  … and ${more} more`);
-    if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_AT_FIRST);
+    if (violations.some(({ anomaly }) => anomaly === 'thin-air-read')) lines.push(EMPTY_KEYS_ADVICE);
   }
   if (verdict.caveat !== undefined) lines.push(`this is no proof: ${verdict.caveat}`);
   if (kinds.length > 0) lines.push(`seen too, but ${model} allows it: ${kinds.join(', ')}`);
@@ -60,7 +63,7 @@ function countViolations({ violations, anomalies }: TransactionVerdict): number 
   return [...new Set(violations.map(({ anomaly }) => anomaly))].reduce((sum, kind) => sum + (anomalies[kind] ?? 0), 0);
 }
 
-function resultLine(verdict: TransactionVerdict): string {
+function formatResult(verdict: TransactionVerdict): string {
   const { result, reason, model } = verdict;
   const count = countViolations(verdict);
   switch (result) {
@@ -73,6 +76,6 @@ function resultLine(verdict: TransactionVerdict): string {
   }
 }
 
-function transactionModel(name: string | undefined): TransactionModel | undefined {
+function findTransactionModel(name: string | undefined): TransactionModel | undefined {
   return TRANSACTION_MODELS.find((model) => model === name);
 }

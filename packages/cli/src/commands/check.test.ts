@@ -44,7 +44,7 @@ test('check exits with 0 for valid, 1 for invalid and 2 for undecided histories'
   expect((await check('')).code).toBe(2);
 });
 
-test('a file that is not a history is rejected with the format in which it was read', async () => {
+test('rejects a file that is not a history, and names the detected format', async () => {
   const { code, progress } = await check('# Polder\n\nA replicated store.\n');
   expect(code).toBe(2);
   expect(progress).toMatch(/^error: Cannot check .*\nIs it a recorded history\? By its content it was read as EDN\./);
@@ -84,7 +84,7 @@ test('says how to check a part of a file that is too large', () => {
   );
 });
 
-test('recognizes a history of a store with revisions', async () => {
+test('recognizes a kv history, with revisions', async () => {
   const lines = [
     { process: 0, type: 'invoke', f: 'put', value: { key: 'a', value: 'x' } },
     { process: 0, type: 'ok', f: 'put', value: { revision: 2 } },
@@ -138,7 +138,7 @@ test('checks transactions with their default model, or with --model', async () =
   expect((await check(`${skew}\n${event(0, 'invoke', 'write', 1)}`)).code).toBe(2);
 });
 
-test('transactions can have first values as a transaction of their own', async () => {
+test('initial values for transactions are given as a first transaction', async () => {
   const read = event(0, 'invoke', 'txn', [['r', 'x', null]]);
   const answer = event(0, 'ok', 'txn', [['r', 'x', 100]]);
   expect((await check(`${read}\n${answer}`)).out).toContain('let the file begin with a transaction that wrote it');
@@ -180,7 +180,7 @@ test('escapes control characters from a file, also in JSON', async () => {
   expect(progress).toContain('\\u009b2J');
 });
 
-test('says what was assumed about the first value, and --first-value gives another one', async () => {
+test('states the assumed initial value, which --first-value overrides', async () => {
   const read = (process: number, key: string, value: unknown): string =>
     `{"process":${process},"type":"invoke","f":"read","key":"${key}"}\n` +
     `{"process":${process},"type":"ok","f":"read","key":"${key}","value":${JSON.stringify(value)}}\n`;
@@ -200,18 +200,18 @@ test('says what was assumed about the first value, and --first-value gives anoth
   });
   const signs = read(0, 'a=b', 'c=d');
   expect((await check(signs, '--first-value', 'a=b="c=d"')).code).toBe(0);
-  for (const [given, complaint] of [
+  for (const [given, message] of [
     ['x=7', 'names the key "x", which no operation uses. Use one of "a", "b", "c"'],
     ['old text', 'It must be JSON'],
   ] as const) {
     expect(await check(history, '--first-value', given)).toMatchObject({
       code: 2,
-      progress: expect.stringContaining(complaint),
+      progress: expect.stringContaining(message),
     });
   }
 });
 
-test('a store with revisions may begin at any revision, and may have transactions of its own', async () => {
+test('a kv history may start at any revision, and may contain kv transactions', async () => {
   const put = { f: 'put', key: 'a', value: 'x' };
   const lines = [
     { process: 0, type: 'invoke', f: 'txn', value: { compare: [], success: [put], failure: [] } },
@@ -226,24 +226,24 @@ test('a store with revisions may begin at any revision, and may have transaction
   expect((await check(LOG, '--first-revision', '57')).progress).toContain('only for the model kv');
 });
 
-/** Operations that begin together, and then end in their order. */
+/** Returns operations that are all invoked first, and then complete in order. */
 function overlapping(key: string, f: string, values: readonly unknown[], process?: string): string[] {
   return ['invoke', 'ok'].flatMap((type) =>
     values.map((value, at) => {
-      const said = type === 'invoke' && f === 'dequeue' ? null : value;
-      return JSON.stringify({ process: process ?? at, type, f, key, value: said });
+      const eventValue = type === 'invoke' && f === 'dequeue' ? null : value;
+      return JSON.stringify({ process: process ?? at, type, f, key, value: eventValue });
     }),
   );
 }
 
-test('check calls clients by their names, in text and in JSON', async () => {
+test('check refers to clients by name, in text and in JSON', async () => {
   const history = [...overlapping('a', 'enqueue', [1], 'ann'), ...overlapping('a', 'dequeue', [2], 'bob')].join('\n');
   expect((await check(history)).out).toMatch(/Process bob dequeued 2.*process ann enqueue 1/s);
   const { violation } = JSON.parse((await check(history, '--json')).out);
   expect(violation).toMatchObject({ operation: { process: 'bob' }, order: [{ process: 'ann' }] });
 });
 
-test('check claims that a prefix can be explained only if all searches got that far', async () => {
+test('check reports a prefix as valid only if all searches got that far', async () => {
   const hard = [
     ...overlapping('a', 'enqueue', [0, 1, 2, 3, 4, 5]),
     ...[0, 1, 2, 3, 4, 5, 0].flatMap((value) => overlapping('a', 'dequeue', [value])),
@@ -258,7 +258,7 @@ test('check claims that a prefix can be explained only if all searches got that 
   expect((await check([...ghost, ...hard].join('\n'), '--max-states', '20')).out).toContain('the first 1 can');
 });
 
-test('check counts also the anomalies that it does not describe', async () => {
+test('check also counts the anomalies that it does not describe', async () => {
   const reads = Array.from({ length: 20 }, (_, value) => [['r', 'x', value]]);
   expect((await check(overlapping('', 'txn', reads).join('\n'))).out).toMatch(/20 anomalies.*and 15 more/s);
 });

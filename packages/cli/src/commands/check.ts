@@ -20,9 +20,9 @@ import { formatCounts, formatResult } from '../chaos/verdict.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-word.ts';
-import { assumedLines, firstValuesOf, type GivenValues } from './check-first-value.ts';
+import { describeAssumption, resolveFirstValues, type GivenValues } from './check-first-value.ts';
 import { checkOperations } from './check-models.ts';
-import { isAboutTransactions, judgeTransactions, TRANSACTION_MODELS, transactionsText } from './check-transactions.ts';
+import { shouldCheckTransactions, checkTransactionHistory, TRANSACTION_MODELS, formatTransactionVerdict } from './check-transactions.ts';
 
 /** The model of a store with revisions, which `checkKv` checks. */
 const KV = 'kv';
@@ -41,12 +41,12 @@ export interface CheckFileOptions {
 
 export interface CheckOutput {
   readonly exitCode: ExitCode;
-  /** Includes a list of the lines that were ignored. */
+  /** The verdict, with a list of the ignored lines. */
   readonly verdict: (Verdict | KvVerdict | TransactionVerdict) & Pick<RecordedHistory, 'leftOut'>;
   readonly text: string;
 }
 
-/** How much of a valid order to print. The JSON has all of it. */
+/** Maximum number of operations of a valid order to print. The JSON has all of them. */
 const SHOWN_OPERATIONS = 12;
 /** What to do with a file that is too large. */
 const SPLIT_ADVICE = `Check a part of it:
@@ -65,14 +65,14 @@ export function checkFile(path: string, { format, model, ...limits }: CheckFileO
     const { verdict, text } = checkHistory({ ...history, doubt }, model, limits);
     const { leftOut } = history;
     const exitCode = EXIT_CODES[verdict.result];
-    return { exitCode, verdict: { ...verdict, leftOut }, text: [text, ...leftOutLines(leftOut)].join('\n') };
+    return { exitCode, verdict: { ...verdict, leftOut }, text: [text, ...formatIgnoredLines(leftOut)].join('\n') };
   } catch (cause) {
     const advice = format === undefined ? formatAdvice(content, cause) : '';
     throw new CommandError(ExitCode.unknown, `Cannot check ${path}: ${systemReason(cause)}${advice}`, { cause });
   }
 }
 
-/** Returns the verdict as JSON, in which each `process` is what the file calls the client. */
+/** Returns the verdict as JSON, with each `process` set to the client's name in the file. */
 export function verdictJson(verdict: CheckOutput['verdict']): string {
   return JSON.stringify(verdict, function named(this: Partial<Operation>, name, value: unknown) {
     // Users' values may have fields of these names, too.
@@ -97,60 +97,60 @@ function checkHistory(
 ): Pick<CheckOutput, 'text'> & { verdict: Verdict | KvVerdict | TransactionVerdict } {
   const options = { ...limits, where };
   if (model === KV || (model === undefined && isKvHistory(events))) {
-    if (firstValue !== undefined) throw misplaced('A store with revisions begins empty; see --first-revision');
+    if (firstValue !== undefined) throw invalidFirstValueError('A store with revisions begins empty; see --first-revision');
     const verdict = markUndecided(checkKv(events, { ...options, firstRevision: firstRevision ?? 1 }), doubt);
-    return { verdict, text: kvText(verdict, firstRevision) };
+    return { verdict, text: formatKvVerdict(verdict, firstRevision) };
   }
-  if (firstRevision !== undefined) throw misplaced('--first-revision is only for the model kv');
-  if (isAboutTransactions(events, model)) {
-    if (firstValue !== undefined) throw misplaced('Let the file begin with a transaction that wrote the first values');
-    const verdict = markUndecided(judgeTransactions(events, model, where), doubt);
-    return { verdict, text: transactionsText(verdict) };
+  if (firstRevision !== undefined) throw invalidFirstValueError('--first-revision is only for the model kv');
+  if (shouldCheckTransactions(events, model)) {
+    if (firstValue !== undefined) throw invalidFirstValueError('Let the file begin with a transaction that wrote the first values');
+    const verdict = markUndecided(checkTransactionHistory(events, model, where), doubt);
+    return { verdict, text: formatTransactionVerdict(verdict) };
   }
-  const { values, lines } = firstValuesOf(firstValue ?? {}, events);
+  const { values, lines } = resolveFirstValues(firstValue ?? {}, events);
   const all = { ...options, ...values, ...(model === undefined ? {} : { model }) };
   const verdict = markUndecided(checkOperations(events, all), doubt);
-  return { verdict, text: [textOf(verdict, events), ...lines].join('\n') };
+  return { verdict, text: [formatVerdict(verdict, events), ...lines].join('\n') };
 }
 
-function misplaced(what: string): PolderError {
+function invalidFirstValueError(what: string): PolderError {
   return new PolderError('InvalidFirstValue', what);
 }
 
 /** Makes a verdict undecided if part of the file is unreadable: that part could explain a violation, or contain one. */
-function markUndecided<Judged extends Verdict | KvVerdict | TransactionVerdict>(
-  verdict: Judged,
+function markUndecided<AnyVerdict extends Verdict | KvVerdict | TransactionVerdict>(
+  verdict: AnyVerdict,
   doubt: string | null,
-): Judged {
+): AnyVerdict {
   return doubt === null ? verdict : { ...verdict, result: 'unknown', reason: doubt };
 }
 
-function leftOutLines(leftOut: RecordedHistory['leftOut']): string[] {
+function formatIgnoredLines(leftOut: RecordedHistory['leftOut']): string[] {
   return leftOut.map(({ what, count, firstLine }) => `left out: ${what} (${count}, the first in line ${firstLine})`);
 }
 
-function kvText(verdict: KvVerdict, firstRevision?: number): string {
+function formatKvVerdict(verdict: KvVerdict, firstRevision?: number): string {
   const lines = [`${KV}: up to revision ${verdict.lastRevision}, ${formatCounts(verdict).join('')}`, formatResult(verdict)];
   if (verdict.result !== 'invalid' || verdict.violation === undefined) return lines.join('\n');
   if (firstRevision === undefined)
     lines.push('this assumes that the store was empty at revision 1; see --first-revision');
-  return [...lines, prefixLine(verdict.violation.prefixLength, verdict.reason)].join('\n');
+  return [...lines, formatInvalidPrefix(verdict.violation.prefixLength, verdict.reason)].join('\n');
 }
 
-function textOf(verdict: Verdict, events: readonly HistoryEvent[]): string {
+function formatVerdict(verdict: Verdict, events: readonly HistoryEvent[]): string {
   const lines = [`${verdict.model}: ${formatCounts(verdict).join('')}`, formatResult(verdict)];
   if (verdict.result === 'invalid' && verdict.violation !== undefined)
-    lines.push(...assumedLines(events, verdict), ...violationLines(verdict.violation, verdict));
+    lines.push(...describeAssumption(events, verdict), ...formatViolation(verdict.violation, verdict));
   return lines.join('\n');
 }
 
-function violationLines({ key, prefixLength, order }: Violation, { reason, keys }: Verdict): string[] {
-  const lines = [prefixLine(prefixLength, reason)];
+function formatViolation({ key, prefixLength, order }: Violation, { reason, keys }: Verdict): string[] {
+  const lines = [formatInvalidPrefix(prefixLength, reason)];
   if (order.length === 0) return lines;
   const scope = keys > 1 ? ` at key ${JSON.stringify(key)}` : '';
-  const left = order.length - SHOWN_OPERATIONS;
+  const omitted = order.length - SHOWN_OPERATIONS;
   lines.push(
-    `an order that explains everything${scope} before that${left > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
+    `an order that explains everything${scope} before that${omitted > 0 ? ` (the last ${SHOWN_OPERATIONS} of it)` : ''}:`,
   );
   for (const operation of order.slice(-SHOWN_OPERATIONS)) {
     const { f, value, outcome } = operation;
@@ -161,7 +161,7 @@ function violationLines({ key, prefixLength, order }: Violation, { reason, keys 
 }
 
 /** `reason` says why a shorter prefix may also be invalid, or is null. */
-function prefixLine(length: number, reason: string | null): string {
+function formatInvalidPrefix(length: number, reason: string | null): string {
   const shorter = reason === null ? `, the first ${length - 1} can` : `; ${reason}`;
   return `the first ${length} events cannot be explained${shorter}`;
 }

@@ -13,7 +13,7 @@ afterAll(async () => {
   await Promise.all(members.map((member) => member.close()));
 });
 
-/** Presses Ctrl-C as soon as the copy has all changes. */
+/** Runs the command, and sends SIGINT as soon as the target has caught up. */
 async function copy(...flags: string[]): Promise<{ exitCode: number; data: string; progress: string }> {
   const [data, progress]: [string[], string[]] = [[], []];
   const terminal = {
@@ -49,7 +49,7 @@ test('copies all keys, and replaces other data only with --replace', async () =>
   });
 });
 
-test('says how many keys it has written before it says that the target has all changes', async () => {
+test('reports the number of written keys before it reports that the target has caught up', async () => {
   const [source, target] = members as [Member, Member];
   for (const key of ['a', 'b', 'c']) await source.put(key, 'new');
   const flags = ['--from', source.clientUrl ?? '', '--to', target.clientUrl ?? '', '--replace'];
@@ -58,7 +58,7 @@ test('says how many keys it has written before it says that the target has all c
   expect(exitCode).toBe(0);
 });
 
-test('says what is wrong with its flags', async () => {
+test('explains invalid flags', async () => {
   expect(await copy('--from', 'nonsense', '--to', 'a:1')).toMatchObject({
     exitCode: 2,
     progress: expect.stringContaining('HOST:PORT'),

@@ -2,9 +2,9 @@
 import { ClientError, type ConnectOptions, connect } from '@polder/client';
 import { type CopyProgress, copy } from '@polder/client/migration';
 import type { Command } from 'commander';
-import { commandErrorOf, isWholeName } from '../cluster/clients.ts';
+import { toCommandError, isWholeName } from '../cluster/clients.ts';
 import { type CredentialFiles, credentialsFor, useCredentials } from '../cluster/credentials.ts';
-import { userOf } from '../cluster/user.ts';
+import { resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { interruptible } from '../simulate/interruption.ts';
@@ -24,7 +24,7 @@ interface CopyFlags extends CredentialFiles {
 }
 
 /** The interval between two progress lines. */
-const REPORT_MS = 2_000;
+const REPORT_INTERVAL_MS = 2_000;
 
 export function addCopy(program: Command, terminal: Terminal): void {
   const command = program
@@ -59,7 +59,7 @@ async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSigna
   const open = async (list: string, user?: string, passwordFile?: string) => {
     const store = await connect(
       list.split(',').map((each) => each.trim()),
-      { ...(await optionsOf(flags, list, user, passwordFile)), signal: interrupted },
+      { ...(await connectOptions(flags, list, user, passwordFile)), signal: interrupted },
     );
     opened.push(store);
     return store;
@@ -67,7 +67,7 @@ async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSigna
   try {
     const source = await open(flags.from, flags.fromUser, flags.fromPasswordFile);
     const target = await open(flags.to, flags.toUser, flags.toPasswordFile);
-    const phases = new Phases(terminal, interrupted);
+    const phases = new PhaseTracker(terminal, interrupted);
     const copied = await copy(source, target, {
       signal: phases.stop,
       until: flags.once ? undefined : phases.end,
@@ -86,13 +86,13 @@ async function run(flags: CopyFlags, terminal: Terminal, interrupted: AbortSigna
     const revisions = `The target is at revision ${targetRevision}, the source at ${sourceRevision}.`;
     terminal.data(flags.json ? JSON.stringify(copied) : `${text}${rest} ${revisions}`);
   } catch (error) {
-    throw commandError(error, interrupted);
+    throw toUserError(error, interrupted);
   } finally {
     await Promise.all(opened.map((store) => store.close()));
   }
 }
 
-async function optionsOf(
+async function connectOptions(
   files: CredentialFiles,
   list: string,
   user: string | undefined,
@@ -100,19 +100,19 @@ async function optionsOf(
 ): Promise<ConnectOptions> {
   const given = { ...(user === undefined ? {} : { user }), ...(passwordFile === undefined ? {} : { passwordFile }) };
   const isWhole = await isWholeName({ ...files, ...given, endpoints: list });
-  const login = userOf({ ...given, isWholeName: isWhole }, process.env);
+  const login = resolveUser({ ...given, isWholeName: isWhole }, process.env);
   useCredentials(files);
   return { tls: list.includes('https://') ? credentialsFor('https:') : undefined, user: login ?? undefined };
 }
 
 /** Tracks the copy's phase: Ctrl-C finishes the copy while it follows new writes, and interrupts it before that. */
-class Phases {
+class PhaseTracker {
   readonly #terminal: Terminal;
   readonly #stop = new AbortController();
   readonly #end = new AbortController();
   #isFollowing = false;
   /** The number of source keys in the last comparison. */
-  #compared = 0;
+  #comparedKeys = 0;
   #reportedMs = performance.now();
 
   constructor(terminal: Terminal, interrupted: AbortSignal) {
@@ -131,8 +131,8 @@ class Phases {
   }
 
   report({ phase, keys, written, revision }: CopyProgress): void {
-    if (phase === 'copying') this.#compared = keys;
-    const compared = `Compared ${this.#compared} keys, and wrote ${written}.`;
+    if (phase === 'copying') this.#comparedKeys = keys;
+    const compared = `Compared ${this.#comparedKeys} keys, and wrote ${written}.`;
     if (phase === 'following' && !this.#isFollowing) {
       this.#isFollowing = true;
       this.#reportedMs = performance.now();
@@ -140,7 +140,7 @@ class Phases {
       const text = `The target has all changes up to revision ${revision}, and follows new ones. ${next}`;
       return this.#terminal.progress(`${compared} ${text}`);
     }
-    if (performance.now() - this.#reportedMs < REPORT_MS) return;
+    if (performance.now() - this.#reportedMs < REPORT_INTERVAL_MS) return;
     this.#reportedMs = performance.now();
     const texts = {
       copying: compared,
@@ -151,11 +151,11 @@ class Phases {
   }
 }
 
-function commandError(error: unknown, interrupted: AbortSignal): unknown {
+function toUserError(error: unknown, interrupted: AbortSignal): unknown {
   if (interrupted.aborted) {
     return new CommandError(ExitCode.failure, 'The copy was interrupted. The same command continues it.', {
       cause: error,
     });
   }
-  return error instanceof ClientError ? commandErrorOf(error) : error;
+  return error instanceof ClientError ? toCommandError(error) : error;
 }

@@ -3,18 +3,18 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
 import type { Terminal } from '../terminal.ts';
 
-const NO_TEXT = Uint8Array.of(0xff, 0x00, 0xfe);
+const BINARY = Uint8Array.of(0xff, 0x00, 0xfe);
 
 let member: Member;
 
 beforeAll(async () => {
   member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort: 0 }] });
-  await member.put('bytes', NO_TEXT);
+  await member.put('bytes', BINARY);
 });
 
 afterAll(() => member.close());
 
-async function outputOf(...args: string[]): Promise<Buffer> {
+async function runForOutput(...args: string[]): Promise<Buffer> {
   const written: Uint8Array[] = [];
   const terminal: Terminal = {
     data: (text) => void written.push(Buffer.from(`${text}\n`)),
@@ -27,14 +27,14 @@ async function outputOf(...args: string[]): Promise<Buffer> {
 }
 
 test('prints binary values unchanged, also from transactions', async () => {
-  const whole = Buffer.concat([Buffer.from('bytes\n'), NO_TEXT, Buffer.from('\n')]);
-  expect(await outputOf('get', 'bytes')).toEqual(whole);
-  expect(await outputOf('txn', '--then', 'get bytes')).toEqual(Buffer.concat([Buffer.from('SUCCESS\n'), whole]));
+  const expected = Buffer.concat([Buffer.from('bytes\n'), BINARY, Buffer.from('\n')]);
+  expect(await runForOutput('get', 'bytes')).toEqual(expected);
+  expect(await runForOutput('txn', '--then', 'get bytes')).toEqual(Buffer.concat([Buffer.from('SUCCESS\n'), expected]));
 });
 
 test('JSON has binary values as base64', async () => {
-  const got = await outputOf('get', 'bytes', '--json');
+  const got = await runForOutput('get', 'bytes', '--json');
   expect(JSON.parse(got.toString())).toMatchObject({ kvs: [{ key: 'bytes', valueBase64: '/wD+' }] });
-  const read = await outputOf('txn', '--then', 'get bytes', '--json');
+  const read = await runForOutput('txn', '--then', 'get bytes', '--json');
   expect(JSON.parse(read.toString())).toMatchObject({ responses: [{ kvs: [{ valueBase64: '/wD+' }] }] });
 });

@@ -15,8 +15,8 @@ const encoder = new TextEncoder();
 /** Throws for bytes that are not UTF-8, instead of replacing them. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 /** As `range_end`, this means all keys from `key` on. */
-const TO_THE_END = Uint8Array.of(0);
-const NONE = new Uint8Array(0);
+const ALL_FOLLOWING_KEYS = Uint8Array.of(0);
+const EMPTY = new Uint8Array(0);
 
 /** The timeout for a response that a quorum confirms. It is longer than an election. */
 const LEADER_TIMEOUT_MS = 3_000;
@@ -50,28 +50,28 @@ export async function get(
     keysOnly,
     countOnly,
   };
-  const answer = await callCluster(located, 'read', 'range', range, { timeoutMs, needsLeader: !serializable });
+  const result = await callCluster(located, 'read', 'range', range, { timeoutMs, needsLeader: !serializable });
   if (options.json) {
     const body = {
-      ...header(answer.header),
-      count: Number(answer.count),
-      more: answer.more,
-      kvs: answer.kvs.map(keyValue),
+      ...headerJson(result.header),
+      count: Number(result.count),
+      more: result.more,
+      kvs: result.kvs.map(keyValueJson),
     };
     terminal.data(JSON.stringify(body));
     return;
   }
-  if (options.countOnly) terminal.data(String(answer.count));
-  for (const kv of answer.kvs) {
+  if (options.countOnly) terminal.data(String(result.count));
+  for (const kv of result.kvs) {
     if (!options.printValueOnly) writeLine(terminal, kv.key);
     if (!options.keysOnly) writeLine(terminal, kv.value);
   }
   const isOneKey = end === undefined && options.prefix !== true && !options.countOnly;
-  if (isOneKey && answer.kvs.length === 0) terminal.progress(await notFound(located, key, rev));
+  if (isOneKey && result.kvs.length === 0) terminal.progress(await notFoundMessage(located, key, rev));
 }
 
 /** Returns the message for a missing key, with a hint if a register has that name. */
-async function notFound(located: LocatedCluster, key: string, revision: number): Promise<string> {
+async function notFoundMessage(located: LocatedCluster, key: string, revision: number): Promise<string> {
   if (revision > 0) return `Key "${key}" not found at revision ${revision}.`;
   if (!(await isRegister(await membersByPreference(located), key))) return `Key "${key}" not found.`;
   return `Key "${key}" is not in the key-value store. A register has that name: polder read ${shellWord(key)}`;
@@ -85,8 +85,8 @@ export async function put(
   terminal: Terminal,
 ) {
   const request = { key: encoder.encode(key), value: encoder.encode(value), lease: options.lease ?? 0n };
-  const answer = await callCluster(located, 'write', 'put', request, options);
-  terminal.data(options.json ? JSON.stringify(header(answer.header)) : 'OK');
+  const result = await callCluster(located, 'write', 'put', request, options);
+  terminal.data(options.json ? JSON.stringify(headerJson(result.header)) : 'OK');
 }
 
 export async function del(
@@ -97,9 +97,9 @@ export async function del(
   terminal: Terminal,
 ) {
   const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
-  const answer = await callCluster(located, 'write', 'deleteRange', range, options);
-  const deleted = Number(answer.deleted);
-  terminal.data(options.json ? JSON.stringify({ ...header(answer.header), deleted }) : String(deleted));
+  const result = await callCluster(located, 'write', 'deleteRange', range, options);
+  const deleted = Number(result.deleted);
+  terminal.data(options.json ? JSON.stringify({ ...headerJson(result.header), deleted }) : String(deleted));
 }
 
 export interface TxnOptions extends KvOptions {
@@ -120,16 +120,16 @@ export async function txn(located: LocatedCluster, options: TxnOptions, terminal
       "The transaction is empty. Add an operation, for example: --then 'put a 2'",
     );
   }
-  const onlyReads = [...request.success, ...request.failure].every((each) => each.request?.$case === 'requestRange');
-  const kind = onlyReads ? 'read' : 'write';
-  const answer = await callCluster(located, kind, 'txn', request, options);
+  const isReadOnly = [...request.success, ...request.failure].every((each) => each.request?.$case === 'requestRange');
+  const kind = isReadOnly ? 'read' : 'write';
+  const result = await callCluster(located, kind, 'txn', request, options);
   if (options.json) {
-    const responses = answer.responses.map(operationJson);
-    terminal.data(JSON.stringify({ ...header(answer.header), succeeded: answer.succeeded, responses }));
+    const responses = result.responses.map(operationJson);
+    terminal.data(JSON.stringify({ ...headerJson(result.header), succeeded: result.succeeded, responses }));
     return;
   }
-  terminal.data(answer.succeeded ? 'SUCCESS' : 'FAILURE');
-  for (const response of answer.responses) writeOperation(terminal, response);
+  terminal.data(result.succeeded ? 'SUCCESS' : 'FAILURE');
+  for (const response of result.responses) writeOperation(terminal, response);
 }
 
 export async function compact(
@@ -139,13 +139,13 @@ export async function compact(
   terminal: Terminal,
 ) {
   const request = { revision: BigInt(revision), physical: options.physical ?? false };
-  const answer = await callCluster(located, 'write', 'compact', request, options);
-  terminal.data(options.json ? JSON.stringify(header(answer.header)) : `compacted revision ${revision}`);
+  const result = await callCluster(located, 'write', 'compact', request, options);
+  terminal.data(options.json ? JSON.stringify(headerJson(result.header)) : `compacted revision ${revision}`);
 }
 
 export async function memberList(located: LocatedCluster, options: KvOptions, terminal: Terminal) {
-  const answer = await listMembers(located, options.timeoutMs);
-  const members = answer.members.map((member) => ({
+  const result = await listMembers(located, options.timeoutMs);
+  const members = result.members.map((member) => ({
     id: member.ID.toString(16),
     name: member.name,
     peerUrls: member.peerURLs,
@@ -178,25 +178,25 @@ async function listMembers(located: LocatedCluster, timeoutMs: number): Promise<
   }
 }
 
-/** As `range_end`, for all keys with this prefix. */
+/** Returns the `range_end` that covers all keys with this prefix. */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   const end = afterPrefix(prefix);
-  return end.length === 0 ? TO_THE_END : end;
+  return end.length === 0 ? ALL_FOLLOWING_KEYS : end;
 }
 
 /** With --prefix, an empty key means all keys. The first possible key is one zero byte. */
 export function firstKey(key: string): Uint8Array {
-  return key === '' ? TO_THE_END : encoder.encode(key);
+  return key === '' ? ALL_FOLLOWING_KEYS : encoder.encode(key);
 }
 
 export function rangeEnd(key: string, end: string | undefined, options: Pick<KvOptions, 'prefix'>): Uint8Array {
   if (options.prefix && end !== undefined) {
     throw new CommandError(ExitCode.unknown, 'Use either --prefix or the end of the range, not both.');
   }
-  if (options.prefix) return key === '' ? TO_THE_END : prefixEnd(encoder.encode(key));
+  if (options.prefix) return key === '' ? ALL_FOLLOWING_KEYS : prefixEnd(encoder.encode(key));
   if (key === '') throw new CommandError(ExitCode.unknown, 'The key is empty. For all keys, use: --prefix ""');
   if (end === '') throw new CommandError(ExitCode.unknown, 'The end of the range is empty. For a single key, omit it.');
-  return end === undefined ? NONE : encoder.encode(end);
+  return end === undefined ? EMPTY : encoder.encode(end);
 }
 
 /** Writes the bytes unchanged, because a value need not be text. */
@@ -205,7 +205,7 @@ export function writeLine(terminal: Terminal, bytes: Uint8Array): void {
   terminal.bytes(encoder.encode('\n'));
 }
 
-function header(from: rpc.ResponseHeader | undefined): { revision: number; raftTerm: number } {
+function headerJson(from: rpc.ResponseHeader | undefined): { revision: number; raftTerm: number } {
   return { revision: Number(from?.revision ?? 0), raftTerm: Number(from?.raftTerm ?? 0) };
 }
 
@@ -215,7 +215,7 @@ interface StoredKey extends Pick<rpc.RangeResponse['kvs'][number], 'key' | 'valu
   readonly version: bigint | number;
 }
 
-export function keyValue(kv: StoredKey) {
+export function keyValueJson(kv: StoredKey) {
   return {
     ...textOrBase64('key', kv.key),
     ...textOrBase64('value', kv.value),
@@ -226,7 +226,9 @@ export function keyValue(kv: StoredKey) {
   };
 }
 
-/** Returns `value`, or `valueBase64` if the bytes are not UTF-8. Registers do the same. */
+/**
+ * Returns the field `value`, or `valueBase64` if the bytes are not UTF-8. The register commands use the same format.
+ */
 export function textOrBase64(name: string, bytes: Uint8Array): Record<string, string> {
   try {
     return { [name]: decoder.decode(bytes) };
@@ -238,7 +240,7 @@ export function textOrBase64(name: string, bytes: Uint8Array): Record<string, st
 function operationJson({ response }: rpc.ResponseOp): object {
   switch (response?.$case) {
     case 'responseRange':
-      return { type: 'range', kvs: response.value.kvs.map(keyValue), count: Number(response.value.count) };
+      return { type: 'range', kvs: response.value.kvs.map(keyValueJson), count: Number(response.value.count) };
     case 'responsePut':
       return { type: 'put' };
     case 'responseDeleteRange':

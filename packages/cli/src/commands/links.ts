@@ -23,13 +23,13 @@ export function planPartition(groups: readonly (readonly string[])[], oneWay: bo
   const all = groups.flat();
   if (new Set(all).size !== all.length) throw usageError('A member is in two groups.');
   const plan = new Map<string, LinkFault[]>();
-  groups.forEach((group, here) => {
+  groups.forEach((group, ownIndex) => {
     for (const name of group) {
-      const faults = groups.flatMap((others, there) =>
-        here === there
+      const faults = groups.flatMap((others, otherIndex) =>
+        ownIndex === otherIndex
           ? []
           : others.map((peer): LinkFault => {
-              const direction = oneWay ? (here < there ? 'out' : 'in') : 'both';
+              const direction = oneWay ? (ownIndex < otherIndex ? 'out' : 'in') : 'both';
               return { peer, direction, mode: 'block' };
             }),
       );
@@ -43,9 +43,9 @@ export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promis
   const chosen = located.members.filter((member) => plan.has(member.name));
   // Checks reachability first, because a member that is down would leave the plan half applied.
   const statuses = await Promise.all(chosen.map(({ url }) => fetchStatus(url)));
-  const silent = chosen.filter((_, at) => statuses[at] === null).map(({ name }) => name);
-  if (silent.length > 0) {
-    const text = `${silent.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
+  const unreachable = chosen.filter((_, at) => statuses[at] === null).map(({ name }) => name);
+  if (unreachable.length > 0) {
+    const text = `${unreachable.join(', ')} does not answer, so no link was changed. Start or resume it, or leave it out.`;
     throw new CommandError(ExitCode.failure, text);
   }
   await Promise.all(chosen.map((member) => postLinks(member, plan.get(member.name) ?? [], located.local)));
@@ -53,16 +53,16 @@ export async function applyPlan(located: LocatedCluster, plan: LinkPlan): Promis
 
 /** Clears all faults on the members that answer, and returns their names. A restarted member has no faults. */
 export async function heal(located: LocatedCluster): Promise<string[]> {
-  const answering: string[] = [];
+  const healed: string[] = [];
   await Promise.all(
     located.members.map(async (member) => {
       if ((await fetchStatus(member.url)) === null) return;
       await postLinks(member, [{ peer: '*', direction: 'both', mode: 'clear' }], located.local);
-      answering.push(member.name);
+      healed.push(member.name);
     }),
   );
-  if (answering.length === 0) throw await unreachableError(located);
-  return answering.toSorted();
+  if (healed.length === 0) throw await unreachableError(located);
+  return healed.toSorted();
 }
 
 function usageError(message: string): CommandError {

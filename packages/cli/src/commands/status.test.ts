@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import { type MemberStatus, parseStatus } from '../cluster/member-http.ts';
 import { explainMissingLeader, statusJson, statusRow, statusTable } from './status.ts';
 
-const named = (count: number): string[] => Array.from({ length: count }, (_, index) => `m${index + 1}`);
-const voters = (count: number): ReadonlySet<string> => new Set(named(count));
+const memberNames = (count: number): string[] => Array.from({ length: count }, (_, index) => `m${index + 1}`);
+const voters = (count: number): ReadonlySet<string> => new Set(memberNames(count));
 
 const leader: MemberStatus = {
   name: 'm1',
@@ -20,7 +20,7 @@ const leader: MemberStatus = {
   faults: [],
   pid: 100,
   rulesVersion: 1,
-  members: named(5).map((name, index) => ({ id: index + 1, name, isLearner: false, peerUrl: '', clientUrl: '' })),
+  members: memberNames(5).map((name, index) => ({ id: index + 1, name, isLearner: false, peerUrl: '', clientUrl: '' })),
   configuration: { index: 0, joint: false, nextMember: 6 },
 };
 const cutOff: MemberStatus = {
@@ -32,15 +32,15 @@ const cutOff: MemberStatus = {
   peersReachable: ['m4'],
   pid: 105,
 };
-const at = (name: string, pid: number | null) => ({
+const memberEntry = (name: string, pid: number | null) => ({
   name,
   url: `http://127.0.0.1:${2000 + Number(name.slice(1))}`,
   pid,
 });
 const rows = [
-  statusRow(at('m1', 100), leader, voters(5)),
-  statusRow(at('m2', null), null, voters(5)),
-  statusRow(at('m5', 105), cutOff, voters(5)),
+  statusRow(memberEntry('m1', 100), leader, voters(5)),
+  statusRow(memberEntry('m2', null), null, voters(5)),
+  statusRow(memberEntry('m5', 105), cutOff, voters(5)),
 ];
 
 test('status --json has exactly the documented fields, also for stopped members', () => {
@@ -87,26 +87,26 @@ test('status --json has exactly the documented fields, also for stopped members'
 
 test('a member without a majority is partitioned: two of three are a majority, two of four are not', () => {
   const reachesOne = { ...leader, peersReachable: ['m2'] };
-  expect(statusRow(at('m1', 1), reachesOne, voters(4)).state).toBe('partitioned');
-  expect(statusRow(at('m1', 1), reachesOne, voters(3)).state).toBe('healthy');
-  expect(statusRow(at('m1', 1), { ...leader, peersReachable: [] }, voters(1)).state).toBe('healthy');
+  expect(statusRow(memberEntry('m1', 1), reachesOne, voters(4)).state).toBe('partitioned');
+  expect(statusRow(memberEntry('m1', 1), reachesOne, voters(3)).state).toBe('healthy');
+  expect(statusRow(memberEntry('m1', 1), { ...leader, peersReachable: [] }, voters(1)).state).toBe('healthy');
 });
 
 test('learners do not count for a majority, and a member that waits to be added is joining', () => {
   const learner = { ...leader, name: 'm5', id: 5, role: 'follower', peersReachable: ['m1', 'm2'] };
-  expect(statusRow(at('m5', 1), learner, voters(4))).toMatchObject({ role: 'learner', state: 'partitioned' });
-  expect(statusRow(at('m5', 1), learner, voters(3))).toMatchObject({ role: 'learner', state: 'healthy' });
+  expect(statusRow(memberEntry('m5', 1), learner, voters(4))).toMatchObject({ role: 'learner', state: 'partitioned' });
+  expect(statusRow(memberEntry('m5', 1), learner, voters(3))).toMatchObject({ role: 'learner', state: 'healthy' });
   const reachesLearner = { ...leader, peersReachable: ['m5'] };
-  expect(statusRow(at('m1', 1), reachesLearner, voters(3)).state).toBe('partitioned');
+  expect(statusRow(memberEntry('m1', 1), reachesLearner, voters(3)).state).toBe('partitioned');
   const joining = { ...learner, name: 'm6', id: 6, peersReachable: [] };
-  expect(statusRow(at('m6', 1), joining, voters(5))).toMatchObject({ role: 'joining', state: 'joining' });
+  expect(statusRow(memberEntry('m6', 1), joining, voters(5))).toMatchObject({ role: 'joining', state: 'joining' });
 });
 
-test('explains why a new cluster has no leader, but only for a new cluster', () => {
-  const fresh = statusRow(at('m5', 105), { ...cutOff, commit: 0 }, voters(5));
-  expect(explainMissingLeader([fresh, statusRow(at('m2', null), null, voters(5))])).toMatch(/The first start needs/);
+test('explains a missing leader only for a new cluster', () => {
+  const fresh = statusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
+  expect(explainMissingLeader([fresh, statusRow(memberEntry('m2', null), null, voters(5))])).toMatch(/The first start needs/);
   expect(explainMissingLeader(rows)).toBeNull();
-  expect(explainMissingLeader([statusRow(at('m2', null), null, voters(5))])).toBeNull();
+  expect(explainMissingLeader([statusRow(memberEntry('m2', null), null, voters(5))])).toBeNull();
 });
 
 test('the table has a row for each member, aligned columns, and dashes for missing values', () => {
@@ -119,24 +119,24 @@ test('the table has a row for each member, aligned columns, and dashes for missi
 });
 
 test('a member that rejects writes is shown with the reason, not as healthy', () => {
-  const full = statusRow(at('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
+  const full = statusRow(memberEntry('m1', 100), { ...leader, whyNoSpace: 'the quota is reached' }, voters(5));
   const text = statusTable([full]);
   expect(text).toMatch(/^m1 +no space/m);
   expect(text).toContain('m1 refuses writes: the quota is reached');
-  // The state in the JSON is public and stays.
+  // The state in the JSON is a public API and must not change.
   expect(full.state).toBe('healthy');
 });
 
 test('a member with the alarm CORRUPT or a stalled disk is not shown as healthy', () => {
-  const corrupt = statusRow(at('m1', 100), { ...leader, whyCorrupt: 'the hashes differ' }, voters(5));
-  const stalled = statusRow(at('m2', 100), { ...leader, name: 'm2', isDiskStalled: true }, voters(5));
+  const corrupt = statusRow(memberEntry('m1', 100), { ...leader, whyCorrupt: 'the hashes differ' }, voters(5));
+  const stalled = statusRow(memberEntry('m2', 100), { ...leader, name: 'm2', isDiskStalled: true }, voters(5));
   const text = statusTable([corrupt, stalled]);
   expect(text).toMatch(/^m1 +corrupt .*\nm2 +stalled /m);
   expect(text).toContain('m1 has the alarm CORRUPT: the hashes differ');
   expect(JSON.parse(statusJson([corrupt])).members).toMatchObject([{ whyCorrupt: 'the hashes differ' }]);
 });
 
-test('treats an invalid status like no answer', () => {
+test('treats an invalid status as no response', () => {
   expect(parseStatus('<html>')).toBeNull();
   expect(parseStatus('null')).toBeNull();
   expect(parseStatus('{"name":"m1"}')).toBeNull();

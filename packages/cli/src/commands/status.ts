@@ -28,18 +28,21 @@ export interface StatusRow {
   /** Why the alarm CORRUPT affects the member. null if it does not, or if the member does not answer. */
   readonly whyCorrupt: string | null;
   readonly isDiskStalled: boolean;
-  /** The version of the rules that the cluster has agreed on; null: the member does not answer, or is of the first release. */
+  /**
+   * The state-machine version that the cluster has agreed on; null if the member is unreachable or runs the first
+   * release.
+   */
   readonly rulesVersion: number | null;
 }
 
 export async function collectStatus(located: LocatedCluster): Promise<StatusRow[]> {
   const statuses = await Promise.all(located.members.map(({ url }) => fetchStatus(url)));
-  const voters = votersOf(statuses);
+  const voters = findVoters(statuses);
   return located.members.map((member, index) => statusRow(member, statuses[index] ?? null, voters));
 }
 
 /** Returns the voters' names, from the newest configuration that any member knows. */
-function votersOf(statuses: readonly (MemberStatus | null)[]): ReadonlySet<string> {
+function findVoters(statuses: readonly (MemberStatus | null)[]): ReadonlySet<string> {
   const known = statuses.filter((status) => status !== null);
   const newest = known.toSorted((a, b) => b.configuration.index - a.configuration.index).find(isMember);
   return new Set((newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name));
@@ -51,11 +54,11 @@ export function statusRow(
   voters: ReadonlySet<string>,
 ): StatusRow {
   if (status === null) {
-    const nothing = { role: null, term: null, commit: null, applied: null, lastIndex: null, keys: null };
+    const unknownFields = { role: null, term: null, commit: null, applied: null, lastIndex: null, keys: null };
     return {
       name: member.name,
       state: 'failed',
-      ...nothing,
+      ...unknownFields,
       peersReachable: [],
       clientUrl: member.url,
       pid: member.pid,
@@ -65,13 +68,13 @@ export function statusRow(
       rulesVersion: null,
     };
   }
-  const reached = [status.name, ...status.peersReachable].filter((name) => voters.has(name)).length;
-  const joins = !isMember(status);
-  const follows = status.role === 'follower' && !voters.has(status.name);
+  const reachableVoters = [status.name, ...status.peersReachable].filter((name) => voters.has(name)).length;
+  const isJoining = !isMember(status);
+  const isNonVoter = status.role === 'follower' && !voters.has(status.name);
   return {
     name: status.name,
-    state: joins ? 'joining' : reached * 2 > voters.size ? 'healthy' : 'partitioned',
-    role: follows ? (joins ? 'joining' : 'learner') : status.role,
+    state: isJoining ? 'joining' : reachableVoters * 2 > voters.size ? 'healthy' : 'partitioned',
+    role: isNonVoter ? (isJoining ? 'joining' : 'learner') : status.role,
     term: status.term,
     commit: status.commit,
     applied: status.applied,
@@ -127,7 +130,7 @@ export function statusTable(rows: readonly StatusRow[]): string {
   return [table, ...alarms.map((line) => visibleLine(line))].join('\n');
 }
 
-/** The state in the table. The names in the JSON are public and stay. */
+/** Returns the state to show in the table. The names in the JSON are a public API and must not change. */
 function shownState({ state, whyNoSpace, whyCorrupt, isDiskStalled }: StatusRow): string {
   if (state === 'failed') return 'unreachable';
   if (state !== 'healthy') return state;

@@ -8,7 +8,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { asCommandError, callCluster } from '../kv/call-cluster.ts';
 import { polderCommand } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { firstKey, keyValue, rangeEnd, textOrBase64, writeLine } from './kv.ts';
+import { firstKey, keyValueJson, rangeEnd, textOrBase64, writeLine } from './kv.ts';
 
 /** The timeout for the first response. It is longer than an election. */
 const START_TIMEOUT_MS = 5_000;
@@ -34,7 +34,7 @@ export async function watch(
   signal: AbortSignal,
 ): Promise<void> {
   const range = { key: firstKey(key), rangeEnd: rangeEnd(key, end, options) };
-  const next = 1 + (await revisionOf(located, range));
+  const next = 1 + (await readRevision(located, range));
   const first = options.rev ?? next;
   if (first > next) terminal.progress(`Waiting for revision ${first}. The store is at ${next - 1}.`);
   let isLost = false;
@@ -62,12 +62,12 @@ export async function watch(
   }
 }
 
-/** Fails if there is no leader now. Later, the watch waits for one. */
-async function revisionOf(located: LocatedCluster, { key }: Range): Promise<number> {
+/** Returns the store's current revision. Fails if there is no leader now, although a running watch waits for one. */
+async function readRevision(located: LocatedCluster, { key }: Range): Promise<number> {
   try {
     const request = { key, countOnly: true };
-    const answer = await callCluster(located, 'read', 'range', request, { timeoutMs: START_TIMEOUT_MS });
-    return Number(answer.header?.revision ?? 0);
+    const response = await callCluster(located, 'read', 'range', request, { timeoutMs: START_TIMEOUT_MS });
+    return Number(response.header?.revision ?? 0);
   } catch (error) {
     const { code } = ((error as CommandError).cause ?? {}) as Partial<ClientError>;
     if (code !== 'NoLeader' && code !== 'Timeout') throw error;
@@ -80,8 +80,8 @@ function print(change: Change, { json = false }: WatchOptions, terminal: Termina
   const { type, keyBytes, revision, previous } = change;
   if (json) {
     const named = { ...textOrBase64('key', keyBytes), revision };
-    const now = type === 'put' ? { kv: keyValue(storedKey(change.entry)) } : {};
-    const before = previous === undefined ? {} : { prevKv: keyValue(storedKey(previous)) };
+    const now = type === 'put' ? { kv: keyValueJson(toStoredKey(change.entry)) } : {};
+    const before = previous === undefined ? {} : { prevKv: keyValueJson(toStoredKey(previous)) };
     return terminal.data(JSON.stringify({ type, ...named, ...now, ...before }));
   }
   terminal.data(type === 'put' ? 'PUT' : 'DELETE');
@@ -92,8 +92,8 @@ function print(change: Change, { json = false }: WatchOptions, terminal: Termina
   }
 }
 
-/** Converts an entry of the client to the form that `keyValue` takes. */
-export function storedKey({
+/** Converts an entry of the client to the form that `keyValueJson` takes. */
+export function toStoredKey({
   keyBytes: key,
   bytes: value,
   revision: modRevision,

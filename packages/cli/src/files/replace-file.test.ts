@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { replaceFile } from './replace-file.ts';
 
-test('a file is replaced once its reader has closed it, as Windows demands; other errors are thrown immediately', () => {
+test('retries the rename while Windows reports the file as open, and throws other errors immediately', () => {
   const errors = ['EPERM', 'EBUSY'];
   const calls: string[] = [];
   const rename = (from: string, to: string): void => {

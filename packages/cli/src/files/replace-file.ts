@@ -1,12 +1,12 @@
 import { renameSync } from 'node:fs';
 
-/** Retries for one second in total, while another process has the file open. */
+/** The rename is retried for one second in total, while another process has the file open. */
 const ATTEMPTS = 50;
 const RETRY_MS = 20;
 
 /**
- * Renames a file, and replaces the one that has the new name. On Windows this fails while another program has that file
- * open, such as a command that reads it.
+ * Renames a file, replacing the target. On Windows this fails while another program has the target open, such as a
+ * command that reads it.
  */
 export function replaceFile(from: string, to: string, rename: (from: string, to: string) => void = renameSync): void {
   for (let attempt = 1; ; attempt++) {

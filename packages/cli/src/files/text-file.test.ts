@@ -24,7 +24,7 @@ test('decodes a complete file, also if it is longer than a chunk', () => {
   expect(readTextFile(file(long))).toBe(long);
 });
 
-test('unpacks a file that gzip has compressed, up to the limit', () => {
+test('decompresses a gzip file, up to the size limit', () => {
   const packed = gzipSync('café\n'.repeat(100_000));
   expect(readTextFile(file(packed))).toBe('café\n'.repeat(100_000));
   expect(() => readTextFile(file(packed), 'Read a part.', 1 << 17)).toThrow(
@@ -45,7 +45,7 @@ test('reads the end of a log, even if it is damaged', () => {
   expect(readLogEnd(file('short'), 100)).toBe('short');
 });
 
-test('no other module of the command decodes files', () => {
+test('no other module of the CLI decodes files', () => {
   const source = new URL('../', import.meta.url);
   const files = readdirSync(source, { recursive: true, encoding: 'utf8' });
   const others = files

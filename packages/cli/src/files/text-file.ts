@@ -7,8 +7,8 @@ import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 
 /** The path that means standard input. */
 export const STANDARD_INPUT = '-';
-/** The first bytes of a file that gzip has written. */
-const GZIP = [0x1f, 0x8b];
+/** The magic number of gzip files. */
+const GZIP_MAGIC = [0x1f, 0x8b];
 const CHUNK_BYTES = 1 << 20;
 const MIB = 1 << 20;
 const PIPE_POLL_MS = 5;
@@ -23,11 +23,11 @@ const YOUNG_BYTES = 192 * MIB;
  * Reads a file in any encoding that `decodeText` supports, gzipped or not. Throws if the text would not fit in memory;
  * `advice` is the remedy in that error's message.
  */
-export function readTextFile(path: string, advice = 'Split the file.', maxBytes: number = largestFile()): string {
+export function readTextFile(path: string, advice = 'Split the file.', maxBytes: number = maxFileBytes()): string {
   const file = path === STANDARD_INPUT ? 0 : openSync(path, 'r');
   try {
     const { size } = fstatSync(file);
-    if (size > maxBytes) throw tooLarge(size, maxBytes, advice);
+    if (size > maxBytes) throw tooLargeError(size, maxBytes, advice);
     return decodeText(decompress(readBytes(file, maxBytes, advice), maxBytes, advice));
   } finally {
     if (file !== 0) closeSync(file);
@@ -56,16 +56,16 @@ function readBytes(file: number, maxBytes: number, advice: string): Uint8Array {
     if (read === 0) return chunks.length === 1 ? (chunks[0] as Buffer) : Buffer.concat(chunks, length);
     chunks.push(chunk.subarray(0, read));
     length += read;
-    if (length > maxBytes) throw tooLarge(null, maxBytes, advice);
+    if (length > maxBytes) throw tooLargeError(null, maxBytes, advice);
   }
 }
 
 function decompress(bytes: Uint8Array, maxBytes: number, advice: string): Uint8Array {
-  if (bytes[0] !== GZIP[0] || bytes[1] !== GZIP[1]) return bytes;
+  if (bytes[0] !== GZIP_MAGIC[0] || bytes[1] !== GZIP_MAGIC[1]) return bytes;
   try {
     return gunzipSync(bytes, { maxOutputLength: maxBytes });
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') throw tooLarge(null, maxBytes, advice);
+    if ((cause as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') throw tooLargeError(null, maxBytes, advice);
     throw new CommandError(ExitCode.unknown, `The gzip file is damaged or cut short: ${systemReason(cause)}`, {
       cause,
     });
@@ -87,13 +87,13 @@ function readChunk(file: number, chunk: Buffer): number {
   }
 }
 
-function largestFile(): number {
+function maxFileBytes(): number {
   const usable = Math.max(0, getHeapStatistics().heap_size_limit - YOUNG_BYTES);
   return Math.min(MAX_STRING_BYTES, Math.floor(usable / MEMORY_PER_BYTE));
 }
 
-/** `size`: null if the end of a pipe was not reached. */
-function tooLarge(size: number | null, maxBytes: number, advice: string): CommandError {
+/** `size` is null if the total size is unknown, as for a pipe. */
+function tooLargeError(size: number | null, maxBytes: number, advice: string): CommandError {
   const has = size === null ? 'has more' : `has ${Math.ceil(size / MIB)} MiB`;
   const limit = `At most ${Math.floor(maxBytes / MIB)} MiB can be read, and the file ${has}`;
   const mayFit = maxBytes < MAX_STRING_BYTES && (size ?? 0) <= MAX_STRING_BYTES;

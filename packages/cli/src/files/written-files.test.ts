@@ -55,7 +55,7 @@ test.each<[string, (directory: string) => unknown]>([
   expect([modeOf(directory), exposedFiles(directory)]).toEqual([0o700, []]);
 });
 
-test('the file with the control token is private, and a failed write leaves no draft', () => {
+test('the file with the control token is private, and a failed write leaves no temporary file', () => {
   const directory = temporaryDirectory();
   writeAtomically(join(directory, 'cluster.json'), 'token');
   mkdirSync(join(directory, 'taken'));

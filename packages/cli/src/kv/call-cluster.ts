@@ -48,7 +48,7 @@ export async function callCluster<Name extends EtcdMethod>(
     return await client.call(type, method, request, { timeout: timeoutMs });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    throw isUnreached(error) ? await unreachableError(located, serverText(error)) : asCommandError(type, error);
+    throw wasNeverSent(error) ? await unreachableError(located, serverMessage(error)) : asCommandError(type, error);
   } finally {
     client.close();
   }
@@ -56,7 +56,7 @@ export async function callCluster<Name extends EtcdMethod>(
 
 export function asCommandError(type: 'read' | 'write', error: ClientError): CommandError {
   const { code, outcome } = error;
-  const text = serverText(error);
+  const text = serverMessage(error);
   const what = code === 'NoLeader' ? 'No leader' : code === 'Timeout' ? 'The request timed out' : text;
   if (outcome === 'unknown') {
     const advice = 'The write may have been applied, or may be applied later. Read the key before retrying.';
@@ -70,11 +70,11 @@ export function asCommandError(type: 'read' | 'write', error: ClientError): Comm
 }
 
 /** Whether no member has received a request. */
-function isUnreached({ cause }: ClientError): boolean {
+function wasNeverSent({ cause }: ClientError): boolean {
   return (cause as { readonly neverSent?: boolean } | undefined)?.neverSent === true;
 }
 
-/** The server's own text, which `ADVICE` knows. */
-function serverText({ cause, message }: ClientError): string {
+/** Returns the server's original error message, which is the key in `ADVICE`. */
+function serverMessage({ cause, message }: ClientError): string {
   return cause instanceof Error ? cause.message : message;
 }

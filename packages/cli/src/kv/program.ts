@@ -5,7 +5,7 @@ import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { compact, del, get, type KvOptions, put, type TxnOptions, txn } from '../commands/kv.ts';
 import { type WatchOptions, watch } from '../commands/watch.ts';
 import { integer } from '../integer-flag.ts';
-import { leaseId } from '../lease/lease-id.ts';
+import { parseLeaseId } from '../lease/lease-id.ts';
 import { interruptible } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 
@@ -28,7 +28,7 @@ export function addKv(program: Command, terminal: Terminal): void {
     );
   withExitCodes(kvCommand(program, 'put <key> <value>'), WRITE_EXIT_CODES)
     .description('write a key')
-    .option('--lease <id>', 'delete the key when this lease ends', leaseId)
+    .option('--lease <id>', 'delete the key when this lease ends', parseLeaseId)
     .action((key: string, value: string, options: ClusterFlags & KvOptions & { lease?: bigint }) =>
       put(locate(options), key, value, options, terminal),
     );

@@ -4,7 +4,7 @@ import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
 const encoder = new TextEncoder();
-const NONE = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
 /** Parses `value("k") = "v"`, `version("k") > "0"`, and the same with `create` and `mod`. */
 export function parseCompare(text: string): rpc.Compare {
@@ -17,7 +17,7 @@ export function parseCompare(text: string): rpc.Compare {
   const [, target = '', key = '', operator = '', operand = ''] = match;
   const { EQUAL, GREATER, LESS, NOT_EQUAL } = rpc.Compare_CompareResult;
   const result = operator === '=' ? EQUAL : operator === '>' ? GREATER : operator === '<' ? LESS : NOT_EQUAL;
-  const base = { result, key: encoder.encode(unquote(key)), rangeEnd: NONE };
+  const base = { result, key: encoder.encode(unquote(key)), rangeEnd: EMPTY };
   const targets = rpc.Compare_CompareTarget;
   if (target.startsWith('val')) {
     return { ...base, target: targets.VALUE, targetUnion: { $case: 'value', value: encoder.encode(unquote(operand)) } };
@@ -33,7 +33,7 @@ export function parseCompare(text: string): rpc.Compare {
 /** Parses `put key value`, `get key` or `del key`. */
 export function parseOperation(text: string): rpc.RequestOp {
   const [verb = '', key, value, ...rest] = splitWords(text);
-  if (key === undefined || rest.length > 0) throw notAnOperation(text);
+  if (key === undefined || rest.length > 0) throw invalidOperationError(text);
   const bytes = encoder.encode(key);
   if (verb === 'put' && value !== undefined) {
     const put = messageOf(rpc.PutRequest, { key: bytes, value: encoder.encode(value) });
@@ -43,12 +43,12 @@ export function parseOperation(text: string): rpc.RequestOp {
     return { request: { $case: 'requestRange', value: messageOf(rpc.RangeRequest, { key: bytes }) } };
   }
   if (verb === 'del' && value === undefined) {
-    return { request: { $case: 'requestDeleteRange', value: { key: bytes, rangeEnd: NONE, prevKv: false } } };
+    return { request: { $case: 'requestDeleteRange', value: { key: bytes, rangeEnd: EMPTY, prevKv: false } } };
   }
-  throw notAnOperation(text);
+  throw invalidOperationError(text);
 }
 
-function notAnOperation(text: string): CommandError {
+function invalidOperationError(text: string): CommandError {
   return usageError(`"${text}" is not an operation. Use: put key value, get key or del key.`);
 }
 
@@ -65,8 +65,8 @@ function unquote(text: string): string {
   }
 }
 
-function parseInteger(text: string, whole: string): bigint {
-  if (!/^\d{1,18}$/.test(text)) throw usageError(`"${whole}" compares with "${text}", which is not a number.`);
+function parseInteger(text: string, comparison: string): bigint {
+  if (!/^\d{1,18}$/.test(text)) throw usageError(`"${comparison}" compares with "${text}", which is not a number.`);
   return BigInt(text);
 }
 

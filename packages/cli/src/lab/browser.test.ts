@@ -8,8 +8,8 @@ test.each<[string, Partial<ProcessInfo>]>([
   ['on Wayland', { env: { WAYLAND_DISPLAY: 'wayland-0' } }],
   ['on macOS', { env: {}, platform: 'darwin' }],
   ['on Windows', { env: {}, platform: 'win32' }],
-])('a browser opens from a terminal %s', (_, surroundings) => {
-  expect(hasScreen({ ...DESKTOP, ...surroundings })).toBe(true);
+])('a browser opens from a terminal %s', (_, overrides) => {
+  expect(hasScreen({ ...DESKTOP, ...overrides })).toBe(true);
 });
 
 test.each<[string, Partial<ProcessInfo>]>([
@@ -18,6 +18,6 @@ test.each<[string, Partial<ProcessInfo>]>([
   ['in CI', { env: { DISPLAY: ':0', CI: 'true' } }],
   ['through ssh', { env: { SSH_CONNECTION: '::1 50000 ::1 22' }, platform: 'darwin' }],
   ['in this test, even with a terminal', { env: { ...process.env, DISPLAY: ':0' } }],
-])('no browser opens %s', (_, surroundings) => {
-  expect(hasScreen({ ...DESKTOP, ...surroundings })).toBe(false);
+])('no browser opens %s', (_, overrides) => {
+  expect(hasScreen({ ...DESKTOP, ...overrides })).toBe(false);
 });

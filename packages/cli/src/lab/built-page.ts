@@ -1,4 +1,4 @@
-/** Where the built page of the lab is. */
+/** Returns the directory of the lab's built page. */
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 

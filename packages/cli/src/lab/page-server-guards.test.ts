@@ -18,7 +18,7 @@ async function request(path: string, headers: Record<string, string> = {}): Prom
 }
 
 test.each(['localhost.example.com', 'notlocalhost', '127.0.0.1.example.com', '127a0b0c1'])(
-  'rejects the host name %s, which only resembles its own',
+  'rejects the host name %s, which only resembles a loopback name',
   async (host) => {
     expect((await request('', { host })).statusCode).toBe(403);
   },
@@ -35,7 +35,7 @@ test.each(['', 'missing', 'open/unknown'])('the response for /%s has the securit
   expect(String(headers['content-security-policy']).split('; ')).toEqual(expect.arrayContaining(required));
 });
 
-test('a request target in absolute form is served, and its host counts instead of the header', async () => {
+test('serves a request target in absolute form, whose host overrides the Host header', async () => {
   const statusOf = async (path: string): Promise<number | undefined> => {
     const [response] = (await once(get(page.url, { path }), 'response')) as [IncomingMessage];
     return response.resume().statusCode;

@@ -26,7 +26,7 @@ test.each(['package.json', '..%2fpackage.json', '.tsbuildinfo', 'src/main.tsx'])
   expect((await fetch(page.url + path)).status).toBe(404);
 });
 
-test('accepts no other methods than GET and HEAD', async () => {
+test('accepts only GET and HEAD', async () => {
   expect((await fetch(page.url, { method: 'POST' })).status).toBe(405);
   expect((await fetch(page.url, { method: 'HEAD' })).status).toBe(200);
 });
@@ -36,24 +36,24 @@ test('says which port is taken', async () => {
   await expect(servePage(taken)).rejects.toThrow(`Port ${taken} cannot be used`);
 });
 
-test('has the same address after a restart, and another one beside a running lab', async () => {
+test('reuses its address after a restart, and picks another while a lab is running', async () => {
   const first = await servePage();
-  const beside = await servePage();
+  const second = await servePage();
   first.close();
-  beside.close();
-  expect(beside.url).not.toBe(first.url);
+  second.close();
+  expect(second.url).not.toBe(first.url);
   // Labs of other tests may come and go in between.
-  const isKept = async (): Promise<boolean> => {
+  const isAddressReused = async (): Promise<boolean> => {
     const before = await servePage();
     before.close();
     const after = await servePage();
     after.close();
     return after.url === before.url;
   };
-  await expect.poll(isKept).toBe(true);
+  await expect.poll(isAddressReused).toBe(true);
 });
 
-test('the address for the browser has no secret, and leads to the secrets only once', async () => {
+test('the invitation URL contains no secret, and redirects to the secret URL only once', async () => {
   const live = new LiveView(() => ({ local: null, members: [] }));
   const server = await servePage(0, { live });
   try {
@@ -67,7 +67,7 @@ test('the address for the browser has no secret, and leads to the secrets only o
   }
 });
 
-test('lets no other page run the code of a scenario', async () => {
+test('other origins cannot load the code of a scenario', async () => {
   const { fragment, files } = prepareFiles(null, { name: 'a&b', members: 3, code: Buffer.from('export {};') });
   const fields = new URLSearchParams(fragment.split('?')[1]);
   expect(Object.fromEntries(fields)).toMatchObject({ own: '3', scenario: 'a&b' });
@@ -83,7 +83,7 @@ test('lets no other page run the code of a scenario', async () => {
   }
 });
 
-test('serves a file only to those who know its address', async () => {
+test('serves a file only at its unguessable URL', async () => {
   const { fragment, files } = prepareFiles(import.meta.filename, null);
   const server = await servePage(0, { opened: files });
   try {

@@ -9,14 +9,14 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { labDistDirectory } from './built-page.ts';
 import type { LiveView } from './live/live-view.ts';
 
-const TYPES: Readonly<Record<string, string>> = {
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
   '.svg': 'image/svg+xml',
 };
 
-/** The page may load its own files only. Its `index.html` says the same, for other servers. */
+/** The page may load only its own files. Its `index.html` has the same policy, for other servers. */
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -33,7 +33,7 @@ const HEADERS = {
   'content-security-policy': CONTENT_SECURITY_POLICY,
   'x-content-type-options': 'nosniff',
   'referrer-policy': 'no-referrer',
-  // No other page can run the code of a scenario, even if it knows where that is.
+  // No other origin can load the code of a scenario, even if it knows the URL.
   'cross-origin-resource-policy': 'same-origin',
 };
 
@@ -50,14 +50,14 @@ export interface PageServer {
 }
 
 /** Loopback host names, which DNS rebinding cannot produce. */
-const OWN_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
+const LOOPBACK_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/;
 const CONNECTIONS_MAX = 256;
-/** The page takes the first of these that is free, so that links and bookmarks still open after a restart. */
+/** The server uses the first free port of these, so that links and bookmarks still work after a restart. */
 const DEFAULT_PORTS = Array.from({ length: 10 }, (_, i) => 7653 + i);
 
 /** Whether the request is cross-origin, or uses a foreign host name that resolves to this machine (DNS rebinding). */
 function isForeign({ headers: { host = '', origin } }: IncomingMessage): boolean {
-  return !OWN_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`);
+  return !LOOPBACK_HOST.test(host) || (origin !== undefined && origin !== `http://${host}`);
 }
 
 /** Accepts a target such as `http://host/path`, whose host replaces the header (RFC 9112 §3.2.2). */
@@ -68,10 +68,10 @@ function toOriginForm(request: IncomingMessage): void {
   request.headers.host = target.host;
 }
 
-export interface Served {
-  /** Without it, the page shows no real cluster. */
+export interface ServeOptions {
+  /** The Live view's API. Without it, the page shows no real cluster. */
   readonly live?: LiveView | null;
-  /** Further files by their paths. */
+  /** Additional files to serve, by URL path. */
   readonly opened?: ReadonlyMap<string, Buffer>;
 }
 
@@ -79,11 +79,11 @@ export interface Served {
  * Starts the server. Port 0 means any free port; no port means the default ones. Throws a `CommandError` if the page is
  * not built or the given port is taken.
  */
-export async function servePage(port?: number, { live = null, opened = new Map() }: Served = {}): Promise<PageServer> {
+export async function servePage(port?: number, { live = null, opened = new Map() }: ServeOptions = {}): Promise<PageServer> {
   const invitations = new Map<string, string>();
-  const files = new Map(pageFiles());
+  const files = new Map(readPageFiles());
   for (const [path, content] of opened)
-    files.set(path, { type: TYPES[extname(path)] ?? 'application/octet-stream', content });
+    files.set(path, { type: CONTENT_TYPES[extname(path)] ?? 'application/octet-stream', content });
   const server = createServer((request, response) => {
     toOriginForm(request);
     if (isForeign(request)) {
@@ -109,8 +109,8 @@ export async function servePage(port?: number, { live = null, opened = new Map()
     }
     // Names of assets contain the hash of their content.
     const cache = path.startsWith('/assets/') ? 'public, max-age=31536000, immutable' : 'no-cache';
-    const about = { 'content-type': file.type, 'content-length': file.content.length, 'cache-control': cache };
-    response.writeHead(200, { ...HEADERS, ...about }).end(request.method === 'HEAD' ? undefined : file.content);
+    const metadata = { 'content-type': file.type, 'content-length': file.content.length, 'cache-control': cache };
+    response.writeHead(200, { ...HEADERS, ...metadata }).end(request.method === 'HEAD' ? undefined : file.content);
   });
   server.maxConnections = CONNECTIONS_MAX;
   await (port === undefined ? listenOnDefaultPort(server) : listen(server, port));
@@ -159,12 +159,12 @@ interface PageFile {
   readonly content: Buffer;
 }
 
-/** Reads all files of the page, by their paths in its address. */
-function pageFiles(): ReadonlyMap<string, PageFile> {
+/** Reads all files of the page, keyed by URL path. */
+function readPageFiles(): ReadonlyMap<string, PageFile> {
   const folder = labDistDirectory();
   const files = new Map<string, PageFile>();
   for (const name of listFiles(folder)) {
-    const type = TYPES[extname(name)];
+    const type = CONTENT_TYPES[extname(name)];
     if (type !== undefined)
       files.set(`/${name.replaceAll(sep, '/')}`, { type, content: readFileSync(join(folder, name)) });
   }

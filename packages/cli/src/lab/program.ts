@@ -33,14 +33,14 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
     .option('--key <file>', 'private key of the client certificate')
     .optionsGroup('Options:')
     .action(async (file: string | undefined, { port, open, ...flags }: LabFlags) => {
-      const own = await ownScenario(flags);
-      const { fragment, files } = prepareFiles(file ?? null, own);
-      const find = await clusterOf(flags, terminal);
+      const userScenario = await loadUserScenario(flags);
+      const { fragment, files } = prepareFiles(file ?? null, userScenario);
+      const find = await findCluster(flags, terminal);
       const server = await servePage(port, { live: find && new LiveView(find), opened: files });
       terminal.data(server.address + fragment);
-      const opens = open && hasScreen(process);
-      if (opens) void openBrowser(server.invite(fragment));
-      const advice = opens ? 'If no browser opens, open this address yourself.' : 'Open this address in a browser.';
+      const shouldOpen = open && hasScreen(process);
+      if (shouldOpen) void openBrowser(server.invite(fragment));
+      const advice = shouldOpen ? 'If no browser opens, open this address yourself.' : 'Open this address in a browser.';
       terminal.progress(`${advice} Ctrl-C stops the page.`);
       await new Promise<void>((resolve) => {
         for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, resolve);
@@ -57,7 +57,7 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
 }
 
 /** Loads the simulator only if it is needed. */
-async function ownScenario(flags: ScenarioFlags): Promise<ServedScenario | null> {
+async function loadUserScenario(flags: ScenarioFlags): Promise<ServedScenario | null> {
   if (flags.scenario === undefined && flags.export === undefined) return null;
   const [{ sourceOf }, { scenarioCode }, { interruptible }] = await Promise.all([
     import('../simulate/scenarios.ts'),
@@ -72,7 +72,7 @@ async function ownScenario(flags: ScenarioFlags): Promise<ServedScenario | null>
  * Returns a function that finds the cluster's current members, or null if no cluster was named and the last one started
  * is not running. Only the Live view needs a cluster.
  */
-async function clusterOf(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
+async function findCluster(flags: ClusterFlags, terminal: Terminal): Promise<(() => LocatedCluster) | null> {
   const isNamed = flags.endpoints !== undefined || flags.data !== undefined;
   try {
     const located = locate(flags);

@@ -59,7 +59,7 @@ async function bundle({ path, exported }: ScenarioFile): Promise<Buffer> {
     const { output } = await built.generate({ format: 'esm', codeSplitting: false, sourcemap: 'inline' });
     await built.close();
     const { code, imports } = output[0];
-    if (imports.length > 0) throw new Error(missing(imports));
+    if (imports.length > 0) throw new Error(describeMissingImports(imports));
     return Buffer.from(code);
   } catch (cause) {
     throw new CommandError(ExitCode.unknown, `${basename(path)} cannot run in a browser: ${messageOf(cause)}`, {
@@ -68,7 +68,7 @@ async function bundle({ path, exported }: ScenarioFile): Promise<Buffer> {
   }
 }
 
-function missing(imports: readonly string[]): string {
+function describeMissingImports(imports: readonly string[]): string {
   const builtin = imports.filter(isBuiltin);
   return builtin.length > 0
     ? `it imports ${builtin.join(', ')}, which only Node has. Move the scenario to a file without that import.`

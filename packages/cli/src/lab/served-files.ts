@@ -23,14 +23,14 @@ export function prepareFiles(file: string | null, scenario: ServedScenario | nul
   }
   if (file !== null) {
     const path = `file-${randomUUID()}`;
-    files.set(`/${path}`, contentOf(file));
+    files.set(`/${path}`, readUserFile(file));
     fields.push(`view=${encodeURIComponent(`${path}/${basename(file)}`)}`);
   }
   const view = file === null ? 'cluster' : 'runs';
   return { fragment: fields.length === 0 ? '' : `#${view}?${fields.join('&')}`, files };
 }
 
-function contentOf(path: string): Buffer {
+function readUserFile(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {

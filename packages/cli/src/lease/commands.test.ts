@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
 import type { Terminal } from '../terminal.ts';
 
-test('keep-alive continues after a time without an answering member', async () => {
+test('keep-alive continues after an outage', async () => {
   const dataDirectory = temporaryDirectory();
   const start = (clientPort: number): Promise<Member> =>
     startMember({ name: 'm1', members: [{ name: 'm1', id: 1, clientPort }], dataDirectory });
@@ -12,24 +12,24 @@ test('keep-alive continues after a time without an answering member', async () =
   const clientUrl = member.clientUrl ?? '';
   await member.propose({ type: 'leaseGrant', id: 7n, ttlSeconds: 4 }, {});
   const renewals: (() => void)[] = [];
-  const renewal = (): Promise<void> => new Promise((resolve) => renewals.push(resolve));
-  let missed = (): void => undefined;
-  const isMissed = new Promise<void>((resolve) => {
-    missed = resolve;
+  const nextRenewal = (): Promise<void> => new Promise((resolve) => renewals.push(resolve));
+  let onRetry = (): void => undefined;
+  const retried = new Promise<void>((resolve) => {
+    onRetry = resolve;
   });
   const terminal: Terminal = {
     data: () => renewals.shift()?.(),
     bytes: () => undefined,
-    progress: () => missed(),
+    progress: () => onRetry(),
     style: (_style, text) => text,
   };
-  const first = renewal();
+  const first = nextRenewal();
   const ended = runProgram(['lease', 'keep-alive', '7', '--endpoints', clientUrl], terminal);
   await first;
   await member.close();
-  await isMissed;
+  await retried;
   member = await start(Number(new URL(clientUrl).port));
-  await renewal();
+  await nextRenewal();
   await member.propose({ type: 'leaseRevoke', id: 7n }, {});
   expect(await ended).toBe(1);
   await member.close();

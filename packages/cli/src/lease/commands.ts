@@ -12,13 +12,13 @@ export interface LeaseOptions {
 
 const decoder = new TextDecoder();
 /** How many times a lease is renewed during its lifetime. */
-const RENEWALS = 3;
+const RENEWALS_PER_TTL = 3;
 const SLEEP_MS_MAX = 2 ** 31 - 1;
-const TRY_AGAIN_MS = 500;
+const RETRY_DELAY_MS = 500;
 
 export async function grant(located: LocatedCluster, ttlSeconds: number, options: LeaseOptions, terminal: Terminal) {
-  const answer = await callCluster(located, 'write', 'leaseGrant', { TTL: BigInt(ttlSeconds) }, options);
-  const [id, seconds] = [formatLeaseId(answer.ID), Number(answer.TTL)];
+  const response = await callCluster(located, 'write', 'leaseGrant', { TTL: BigInt(ttlSeconds) }, options);
+  const [id, seconds] = [formatLeaseId(response.ID), Number(response.TTL)];
   terminal.data(options.json ? JSON.stringify({ id, ttlSeconds: seconds }) : id);
   if (seconds !== ttlSeconds)
     terminal.progress(
@@ -40,11 +40,11 @@ export async function keepAlive(
 ) {
   let ttlSeconds = await renew(located, id, options);
   for (;;) {
-    if (ttlSeconds === 0) throw absent(id);
+    if (ttlSeconds === 0) throw leaseNotFoundError(id);
     const text = `lives for ${ttlSeconds} s`;
     terminal.data(options.json ? JSON.stringify({ id: formatLeaseId(id), ttlSeconds }) : text);
     if (options.once === true) return;
-    await sleep(Math.min((ttlSeconds * 1_000) / RENEWALS, SLEEP_MS_MAX));
+    await sleep(Math.min((ttlSeconds * 1_000) / RENEWALS_PER_TTL, SLEEP_MS_MAX));
     ttlSeconds = await renewWithRetries(located, id, options, terminal);
   }
 }
@@ -60,29 +60,29 @@ async function renewWithRetries(
   options: LeaseOptions,
   terminal: Terminal,
 ): Promise<number> {
-  for (let said = false; ; said = true) {
+  for (let isReported = false; ; isReported = true) {
     try {
       return await renew(located, id, options);
     } catch (error) {
       if (!(error instanceof CommandError)) throw error;
-      if (!said) terminal.progress(`Retrying. ${error.message}`);
+      if (!isReported) terminal.progress(`Retrying. ${error.message}`);
     }
-    await sleep(TRY_AGAIN_MS);
+    await sleep(RETRY_DELAY_MS);
   }
 }
 
 export async function list(located: LocatedCluster, options: LeaseOptions, terminal: Terminal) {
-  const answer = await callCluster(located, 'read', 'leaseLeases', {}, options);
-  const ids = answer.leases.map(({ ID }) => formatLeaseId(ID));
+  const response = await callCluster(located, 'read', 'leaseLeases', {}, options);
+  const ids = response.leases.map(({ ID }) => formatLeaseId(ID));
   if (options.json) terminal.data(JSON.stringify({ leases: ids }));
   else for (const id of ids) terminal.data(id);
 }
 
 export async function show(located: LocatedCluster, id: bigint, options: LeaseOptions, terminal: Terminal) {
-  const answer = await callCluster(located, 'read', 'leaseTimeToLive', { ID: id, keys: true }, options);
-  if (answer.TTL < 0n) throw absent(id);
-  const [ttlSeconds, leftSeconds] = [Number(answer.grantedTTL), Number(answer.TTL)];
-  const keys = answer.keys.map((key) => decoder.decode(key));
+  const response = await callCluster(located, 'read', 'leaseTimeToLive', { ID: id, keys: true }, options);
+  if (response.TTL < 0n) throw leaseNotFoundError(id);
+  const [ttlSeconds, leftSeconds] = [Number(response.grantedTTL), Number(response.TTL)];
+  const keys = response.keys.map((key) => decoder.decode(key));
   if (options.json) {
     terminal.data(JSON.stringify({ id: formatLeaseId(id), ttlSeconds, leftSeconds, keys }));
     return;
@@ -91,7 +91,7 @@ export async function show(located: LocatedCluster, id: bigint, options: LeaseOp
   for (const key of keys) terminal.bytes(Buffer.from(`${key}\n`));
 }
 
-function absent(id: bigint): CommandError {
+function leaseNotFoundError(id: bigint): CommandError {
   return new CommandError(
     ExitCode.failure,
     `Lease ${formatLeaseId(id)} does not exist. It was revoked or has expired.`,

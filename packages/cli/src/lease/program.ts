@@ -5,7 +5,7 @@ import { WRITE_EXIT_CODES, withExitCodes } from '../command-help.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
 import { grant, keepAlive, type LeaseOptions, list, revoke, show } from './commands.ts';
-import { leaseId } from './lease-id.ts';
+import { parseLeaseId } from './lease-id.ts';
 
 const TIMEOUT_MS_MAX = 600_000;
 const TTL_SECONDS_MAX = 9_000_000_000;
@@ -18,10 +18,10 @@ export function addLeases(program: Command, terminal: Terminal): void {
     .action((seconds: number, options: ClusterFlags & LeaseOptions) =>
       grant(locate(options), seconds, options, terminal),
     );
-  withExitCodes(onLease(lease, 'revoke'), WRITE_EXIT_CODES)
+  withExitCodes(leaseIdCommand(lease, 'revoke'), WRITE_EXIT_CODES)
     .description('end a lease, and delete its keys')
     .action((id: bigint, options: ClusterFlags & LeaseOptions) => revoke(locate(options), id, options, terminal));
-  onLease(lease, 'keep-alive')
+  leaseIdCommand(lease, 'keep-alive')
     .description('renew a lease until Ctrl-C')
     .option('--once', 'renew it once')
     .action((id: bigint, options: ClusterFlags & LeaseOptions & { once?: boolean }) =>
@@ -30,13 +30,13 @@ export function addLeases(program: Command, terminal: Terminal): void {
   leaseCommand(lease, 'list')
     .description('list the IDs of all leases')
     .action((options: ClusterFlags & LeaseOptions) => list(locate(options), options, terminal));
-  onLease(lease, 'show')
+  leaseIdCommand(lease, 'show')
     .description('show the remaining time of a lease, and its keys')
     .action((id: bigint, options: ClusterFlags & LeaseOptions) => show(locate(options), id, options, terminal));
 }
 
-function onLease(parent: Command, name: string): Command {
-  return leaseCommand(parent, name).argument('<id>', 'ID of the lease, as "polder lease grant" prints it', leaseId);
+function leaseIdCommand(parent: Command, name: string): Command {
+  return leaseCommand(parent, name).argument('<id>', 'ID of the lease, as "polder lease grant" prints it', parseLeaseId);
 }
 
 function leaseCommand(parent: Command, name: string): Command {

@@ -1,9 +1,12 @@
-/** `polder lock` and `polder elect`. The client's recipes use etcdctl's keys, so all three exclude each other. */
+/**
+ * `polder lock` and `polder elect`. They use the same keys as the client's recipes and etcdctl, so all three exclude
+ * each other.
+ */
 import { once } from 'node:events';
 import { ClientError, type Entry, type Held, type Store } from '@polder/client';
 import type { LocatedCluster } from '../cluster/locate.ts';
-import { keyValue, writeLine } from '../commands/kv.ts';
-import { storedKey } from '../commands/watch.ts';
+import { keyValueJson, writeLine } from '../commands/kv.ts';
+import { toStoredKey } from '../commands/watch.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import type { Terminal } from '../terminal.ts';
 import { runGuarded } from './guarded-process.ts';
@@ -13,7 +16,7 @@ import { type Session, WaitInterrupted, withSession } from './session.ts';
  * The client reports a lease as lost when a tenth of its TTL is left. A command gets half of that to exit, so that it is
  * dead before the next holder can start.
  */
-const LOSS_GRACE_SHARE = 1 / 20;
+const LOSS_GRACE_FRACTION = 1 / 20;
 /** The timeout of one read, within which the client fails over to other members. */
 const READ_TIMEOUT_MS = 10_000;
 
@@ -44,22 +47,22 @@ export function lock(
 ): Promise<number> {
   const subject = `the lock "${name}"`;
   const ttlMs = options.ttl * 1_000;
-  const triesOnce = options.timeoutMs === 0;
-  const timeoutMs = triesOnce ? undefined : options.timeoutMs;
+  const isSingleAttempt = options.timeoutMs === 0;
+  const timeoutMs = isSingleAttempt ? undefined : options.timeoutMs;
   return withSession(located, { awaited: subject, timeoutMs, terminal }, async (session) => {
     const held = await session.store.lock(name, {
       ttl: ttlMs,
       signal: session.wait,
-      timeout: triesOnce ? 0 : undefined,
+      timeout: isSingleAttempt ? 0 : undefined,
     });
     const [file, ...args] = words;
     return hold(session, held, { name, subject, terminal }, async (holder) => {
       if (file === undefined) return printAndWait(holder, held, session.stop, options, terminal);
-      // The revision lies within this tenure, as etcdctl's does. `held.token` is older, and may be lower than the
-      // ETCD_LOCK_REV of an etcdctl that held the lock before.
+      // As in etcdctl, the revision is one at which this process held the lock. `held.token` is older, and may be lower
+      // than the ETCD_LOCK_REV of an etcdctl that held the lock before.
       const env = { ...process.env, ETCD_LOCK_KEY: holder.entry.key, ETCD_LOCK_REV: String(holder.revision) };
       const { graceMs } = options;
-      const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_SHARE);
+      const lossGraceMs = Math.min(graceMs, ttlMs * LOSS_GRACE_FRACTION);
       return runGuarded(file, args, { env, stop: session.stop, graceMs, lost: held.signal, lossGraceMs, terminal });
     });
   });
@@ -174,7 +177,7 @@ async function printAndWait(
 
 /** Prints a line for the key and one for the value, as etcdctl does. */
 function print({ entry, revision }: Holder, { json = false }: HoldOptions, terminal: Terminal): void {
-  if (json) return terminal.data(JSON.stringify({ revision, kvs: [keyValue(storedKey(entry))] }));
+  if (json) return terminal.data(JSON.stringify({ revision, kvs: [keyValueJson(toStoredKey(entry))] }));
   writeLine(terminal, entry.keyBytes);
   writeLine(terminal, entry.bytes);
 }

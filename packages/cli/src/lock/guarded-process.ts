@@ -22,7 +22,7 @@ const WATCHDOG = "process.stdin.resume().on('close', () => process.kill(-process
 
 export interface GuardOptions {
   readonly env: NodeJS.ProcessEnv;
-  /** Its reason is the signal to forward. SIGKILL follows after `graceMs`. */
+  /** Aborted to stop the command. Its reason is the signal to forward; SIGKILL follows after `graceMs`. */
   readonly stop: AbortSignal;
   readonly graceMs: number;
   /** Aborted when the lock is lost. The command gets SIGTERM, and SIGKILL after `lossGraceMs`. */
@@ -113,15 +113,18 @@ async function supervise(child: ChildProcess, options: GuardOptions): Promise<nu
   }
 }
 
-/** Zombies can be signalled too, and the init process of a container may never reap them. On Linux, they do not count. */
+/**
+ * Whether the group has a live process. On Linux, zombies do not count: they accept signals, and a container's init
+ * process may never reap them.
+ */
 function isGroupAlive(child: ChildProcess): boolean {
   if (!signalGroup(child, 0)) return false;
   if (process.platform !== 'linux' || !existsSync('/proc/self/stat')) return true;
-  return readdirSync('/proc').some((pid) => /^\d+$/.test(pid) && liveGroupOf(pid) === child.pid);
+  return readdirSync('/proc').some((pid) => /^\d+$/.test(pid) && readProcessGroup(pid) === child.pid);
 }
 
 /** Returns the process group of a process, or null if it has exited. See proc_pid_stat(5). */
-function liveGroupOf(pid: string): number | null {
+function readProcessGroup(pid: string): number | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const [state, , group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

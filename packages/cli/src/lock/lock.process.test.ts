@@ -10,11 +10,11 @@ import { unusedAddress } from '../nobody.test-support.ts';
 import { startPolder, TestProcess } from '../processes.test-support.ts';
 
 const hasEtcdctl = spawnSync('etcdctl', ['version'], { env: { ...process.env, ETCDCTL_API: '3' } }).status === 0;
-/** A key that is gone while the test runs was released, and did not expire. */
+/** With this TTL, a key that disappears during a test was released rather than expired. */
 const LONG_TTL = ['--ttl', '3600'];
 /** The shell waits for a child that keeps stdout open, so `closed` shows whether the child has ended. */
 const WITH_CHILD = ['--', 'sh', '-c', '(echo started; exec sleep 600); true'];
-const STUBBORN = ['--', 'sh', '-c', 'trap "" TERM INT; (echo started; exec sleep 600); true'];
+const IGNORES_SIGNALS = ['--', 'sh', '-c', 'trap "" TERM INT; (echo started; exec sleep 600); true'];
 
 let member: Member;
 let store: Store;
@@ -38,7 +38,7 @@ afterAll(async () => {
 const polder = (command: string, ...args: string[]) => startPolder([command, '--endpoints', endpoint, ...args]);
 const etcdctl = (...args: string[]) => new TestProcess('etcdctl', ['--endpoints', endpoint, ...args]);
 const countKeys = async (name: string) => (await store.range({ prefix: `${name}/` })).count;
-const queued = (name: string, count: number) => expect.poll(() => countKeys(name)).toBe(count);
+const waitForKeys = (name: string, count: number) => expect.poll(() => countKeys(name)).toBe(count);
 
 describe('lock with a command', () => {
   test('passes arguments, stdin, the key and the exit code through, and releases the lock', async () => {
@@ -78,7 +78,7 @@ describe('lock with a command', () => {
     const args = ['contend', '--', 'sh', '-c', script, log];
     const gate = await store.lock('contend');
     const runs = [0, 1, 2, 3, 4, 5].map((i) => (i % 2 === 0 && hasEtcdctl ? etcdctl : polder)('lock', ...args));
-    await queued('contend', 7);
+    await waitForKeys('contend', 7);
     await gate.release();
     expect(await Promise.all(runs.map(({ closed }) => closed))).toEqual([0, 0, 0, 0, 0, 0]);
     const revisions = readFileSync(log, 'utf8').trim().split('\n').map(Number);
@@ -90,7 +90,7 @@ describe('lock with a command', () => {
     ['SIGTERM', 143, WITH_CHILD],
     ['SIGINT', 130, WITH_CHILD],
     ['SIGHUP', 129, WITH_CHILD],
-    ['SIGTERM', 137, ['--grace-ms', '50', ...STUBBORN]],
+    ['SIGTERM', 137, ['--grace-ms', '50', ...IGNORES_SIGNALS]],
   ] as const)('%s ends the command and its children with %i, and releases the lock', async (signal, code, words) => {
     const run = polder('lock', 'signal', ...LONG_TTL, ...words);
     await run.printed('started');
@@ -111,11 +111,11 @@ describe('lock with a command', () => {
   });
 
   test('the command does not survive SIGKILL of polder', async () => {
-    const run = polder('lock', 'killed', ...STUBBORN);
+    const run = polder('lock', 'killed', ...IGNORES_SIGNALS);
     await run.printed('started');
     // The command may print before polder has started its watchdog. polder reads its signals only after that.
     run.child.kill('SIGTSTP');
-    await expect.poll(() => stateOf(run.child.pid)).toBe('T');
+    await expect.poll(() => readProcessState(run.child.pid)).toBe('T');
     expect(await run.stop('SIGKILL')).toBeNull();
   });
 
@@ -123,15 +123,15 @@ describe('lock with a command', () => {
     const run = polder('lock', 'suspend', '--ttl', '2', '--', 'sh', '-c', 'echo $$; read line; echo resumed');
     await run.printed('\n');
     run.child.kill('SIGTSTP');
-    await expect.poll(() => stateOf(Number(run.out))).toBe('T');
+    await expect.poll(() => readProcessState(Number(run.out))).toBe('T');
     run.child.stdin.end('\n');
-    await queued('suspend', 0);
+    await waitForKeys('suspend', 0);
     expect(await run.stop('SIGCONT')).toBe(1);
     expect(run.out).not.toContain('resumed');
   });
 
   test('stops the command and fails when the key is deleted', async () => {
-    const run = polder('lock', 'lost', ...STUBBORN);
+    const run = polder('lock', 'lost', ...IGNORES_SIGNALS);
     await run.printed('started');
     await store.delete({ prefix: 'lost/' });
     expect(await run.closed).toBe(1);
@@ -146,7 +146,7 @@ describe('lock with a command', () => {
   });
 });
 
-function stateOf(pid: number | undefined): string {
+function readProcessState(pid: number | undefined): string {
   return spawnSync('ps', ['-o', 'state=', '-p', String(pid)], { encoding: 'utf8' }).stdout.charAt(0);
 }
 
@@ -156,25 +156,25 @@ describe.each([
 ])('%s', (command, rest) => {
   const value = rest.join('');
 
-  test('waits for the client, prints its key, and releases on a signal', async () => {
+  test('waits until the client releases, prints its key, and releases on a signal', async () => {
     const name = `${command}-hold`;
     const held = await store.lock(name);
     const run = polder(command, name, ...rest, ...LONG_TTL, '--json');
-    await queued(name, 2);
+    await waitForKeys(name, 2);
     expect(run.out).toBe('');
     await held.release();
     await run.printed('\n');
     expect(JSON.parse(run.out).kvs).toMatchObject([{ key: expect.stringContaining(`${name}/`), value }]);
     await expect(store.lock(name, { timeout: 0 })).rejects.toMatchObject({ code: 'Timeout' });
     expect(await run.stop('SIGINT')).toBe(0);
-    await queued(name, 0);
+    await waitForKeys(name, 0);
   });
 
   test('fails and leaves the queue when the wait is interrupted or times out', async () => {
     const name = `${command}-wait`;
     await using _held = await store.lock(name);
     const interrupted = polder(command, name, ...rest, ...LONG_TTL);
-    await queued(name, 2);
+    await waitForKeys(name, 2);
     expect(await interrupted.stop('SIGTERM')).toBe(1);
     expect(interrupted.err).toContain('Interrupted while waiting');
     const late = polder(command, name, ...rest, ...LONG_TTL, '--timeout-ms', '2000');
@@ -203,15 +203,15 @@ describe.each([
     expect(await run.closed).toBe(3);
   });
 
-  test.skipIf(!hasEtcdctl)('takes turns with etcdctl, and prints the same', async () => {
+  test.skipIf(!hasEtcdctl)('hands over to and from etcdctl, and prints the same output', async () => {
     const name = `${command}-etcdctl`;
     const output = new RegExp(`^${name}/[0-9a-f]+\\n${value}\\n$`);
     const first = etcdctl(command, name, ...rest);
     await first.printed(output);
     const second = polder(command, name, ...rest);
-    await queued(name, 2);
+    await waitForKeys(name, 2);
     const third = etcdctl(command, name, ...rest);
-    await queued(name, 3);
+    await waitForKeys(name, 3);
     expect(second.out).toBe('');
     await first.stop('SIGINT');
     await second.printed(output);
@@ -257,18 +257,18 @@ test('stops the command when the cluster stays down', async () => {
 
 test('holder and waiter keep their order when the leader of the cluster is killed', async () => {
   const directory = temporaryDirectory();
-  const on = ['--data', join(directory, 'data')];
-  const up = ['up', '--members', '3', '--breakable', '--base-port=0', ...on];
+  const dataFlags = ['--data', join(directory, 'data')];
+  const up = ['up', '--members', '3', '--breakable', '--base-port=0', ...dataFlags];
   const cluster = startPolder(up, { XDG_STATE_HOME: directory });
   await expect.poll(() => cluster.err).toContain('The cluster stays up');
   const output = async (...args: string[]): Promise<string> => {
-    const run = startPolder([...args, ...on]);
+    const run = startPolder([...args, ...dataFlags]);
     await run.closed;
     return run.out;
   };
-  const holder = startPolder(['lock', 'failover', ...on, '--', 'sh', '-c', 'echo started; read line']);
+  const holder = startPolder(['lock', 'failover', ...dataFlags, '--', 'sh', '-c', 'echo started; read line']);
   await holder.printed('started');
-  const waiter = startPolder(['lock', 'failover', ...on, 'echo', 'next']);
+  const waiter = startPolder(['lock', 'failover', ...dataFlags, 'echo', 'next']);
   const count = () => output('get', 'failover/', '--prefix', '--count-only');
   await expect.poll(count).toBe('2\n');
   const { members } = JSON.parse(await output('status', '--json')) as { members: { name: string; role: string }[] };

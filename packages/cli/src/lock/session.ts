@@ -1,6 +1,6 @@
 /** The connection and the signal handling of a command that runs until it is stopped. */
 import { ClientError, type ConnectionEvent, type Store } from '@polder/client';
-import { commandErrorOf } from '../cluster/clients.ts';
+import { toCommandError } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { connectStore } from '../cluster/store.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
@@ -26,7 +26,7 @@ export interface SessionOptions {
   readonly terminal: Terminal;
 }
 
-/** The process was asked to stop before it had what it waited for. */
+/** The process was asked to stop while it was still waiting. */
 export class WaitInterrupted extends CommandError {
   constructor(awaited: string) {
     super(ExitCode.failure, `Interrupted while waiting for ${awaited}.`);
@@ -58,7 +58,7 @@ export async function withSession<T>(
     if (!(error instanceof ClientError)) throw error;
     if (stop.signal.aborted) throw new WaitInterrupted(awaited);
     if (store === undefined && error.code === 'NoAnswer') throw await unreachableError(located);
-    if (error.code !== 'Aborted' || !wait.aborted) throw commandErrorOf(error);
+    if (error.code !== 'Aborted' || !wait.aborted) throw toCommandError(error);
     if (store === undefined) {
       throw new CommandError(ExitCode.noCluster, `No member with a leader answered within ${timeoutMs} ms.`);
     }

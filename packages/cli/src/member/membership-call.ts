@@ -1,5 +1,5 @@
 import { ClientError, type MembershipRequest, type Reply } from '@polder/client/polder';
-import { memberAt } from '../cluster/clients.ts';
+import { memberClientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { membersByPreference } from '../cluster/member-http.ts';
 import { quorumAdvice, unreachableError } from '../cluster/unreachable.ts';
@@ -29,7 +29,7 @@ export async function performMembership(
   for (const url of await membersByPreference(located)) {
     let reply: Reply<number>;
     try {
-      reply = await memberAt(url).changeMembership(request, timeoutMs);
+      reply = await memberClientFor(url).changeMembership(request, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       last = error.message;

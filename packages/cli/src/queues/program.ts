@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { ClientError, type Store } from '@polder/client';
 import { queueMetrics, queuePage } from '@polder/client/queue-page';
 import type { Command } from 'commander';
-import { commandErrorOf } from '../cluster/clients.ts';
+import { toCommandError } from '../cluster/clients.ts';
 import { clusterCommand } from '../cluster/command.ts';
 import { type ClusterFlags, locate } from '../cluster/locate.ts';
 import { connectStore } from '../cluster/store.ts';
@@ -51,7 +51,7 @@ async function run(
     if (flags.metrics) terminal.data((await queueMetrics(store, { queues })({ signal })).trimEnd());
     else await serve(store, queues, flags, terminal, signal);
   } catch (error) {
-    throw error instanceof ClientError ? commandErrorOf(error) : error;
+    throw error instanceof ClientError ? toCommandError(error) : error;
   } finally {
     await store?.close();
   }

@@ -1,6 +1,6 @@
 /** Sends register requests to members, and turns failures into messages for the user. */
 import { ClientError, type RegisterAnswer, type RegisterOperation, type Reply } from '@polder/client/polder';
-import { memberAt } from '../cluster/clients.ts';
+import { memberClientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
@@ -19,7 +19,7 @@ export async function askRegisters(
   for (const { name, url } of located.members) {
     let reply: Reply<RegisterAnswer>;
     try {
-      reply = await memberAt(url).askRegisters(operation, request, timeoutMs);
+      reply = await memberClientFor(url).askRegisters(operation, request, timeoutMs);
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
       last = cause.message;
@@ -43,7 +43,7 @@ export async function askRegisters(
 export async function isRegister([url]: readonly string[], key: string): Promise<boolean> {
   if (url === undefined || key === '') return false;
   try {
-    const reply = await memberAt(url).askRegisters('read', { key }, HINT_TIMEOUT_MS);
+    const reply = await memberClientFor(url).askRegisters('read', { key }, HINT_TIMEOUT_MS);
     if (reply.type === 'refused') return false;
     const { value, valueBase64 } = reply.answer;
     return typeof value === 'string' || valueBase64 !== undefined;

@@ -1,5 +1,5 @@
 import type { RegistersStatus } from '@polder/server';
-import { memberAt } from '../cluster/clients.ts';
+import { memberClientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { STATUS_TIMEOUT_MS } from '../cluster/member-http.ts';
 import { formatTable } from '../terminal.ts';
@@ -58,7 +58,7 @@ export function registersTable(rows: readonly RegistersRow[]): string {
 async function fetchRegisters(url: string): Promise<RegistersStatus | null> {
   try {
     const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
-    const response = await memberAt(url).fetch('/polder/registers/status', { signal });
+    const response = await memberClientFor(url).fetch('/polder/registers/status', { signal });
     return response.ok ? ((await response.json()) as RegistersStatus) : null;
   } catch {
     return null;

@@ -1,7 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { memberAt } from '../cluster/clients.ts';
+import { memberClientFor } from '../cluster/clients.ts';
 import type { LocatedCluster } from '../cluster/locate.ts';
 import { fetchStatus, isLeader } from '../cluster/member-http.ts';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
@@ -72,7 +72,7 @@ function errorCodeOf(body: string): unknown {
 }
 
 async function receive(url: string, part: string, signal: AbortSignal, onBytes: () => void): Promise<string> {
-  const response = await memberAt(url).fetch('/polder/snapshot', { asUser: true, signal });
+  const response = await memberClientFor(url).fetch('/polder/snapshot', { asUser: true, signal });
   if (!response.ok || response.body === null) {
     const text = (await response.text()).trim();
     const needsRoot = response.status === 401 || errorCodeOf(text) === 'PermissionDenied';

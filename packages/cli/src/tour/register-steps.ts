@@ -4,7 +4,7 @@
  */
 import type { RegisterAnswer, Reply } from '@polder/client/polder';
 import { expectEventually } from '../chaos/script.ts';
-import { memberAt } from '../cluster/clients.ts';
+import { memberClientFor } from '../cluster/clients.ts';
 import { formatTable } from '../terminal.ts';
 
 export interface Side {
@@ -123,7 +123,7 @@ export class RegisterSteps {
     timeoutMs = TIMEOUT_MS,
   ): Promise<Reply<RegisterAnswer>> {
     const token = this.#sessions.get(url) ?? '';
-    const reply = await memberAt(url).askRegisters(operation, { key: this.#key, token, ...request }, timeoutMs);
+    const reply = await memberClientFor(url).askRegisters(operation, { key: this.#key, token, ...request }, timeoutMs);
     if (reply.type === 'answered') this.#remember(url, reply.answer);
     return reply;
   }

@@ -17,7 +17,7 @@ import {
 } from '../cluster/cluster-file.ts';
 import { type ControlRequest, ControlServer, isControlled, type MemberAction } from '../cluster/control.ts';
 import { useCredentials } from '../cluster/credentials.ts';
-import { faultInjectionIsOff, isAlive } from '../cluster/local-cluster.ts';
+import { faultInjectionOffMessage, isAlive } from '../cluster/local-cluster.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
@@ -195,7 +195,7 @@ export class Supervisor {
 
   async #act(action: MemberAction, name: string): Promise<void> {
     if (!this.#options.breakable) {
-      throw new CommandError(ExitCode.failure, faultInjectionIsOff(this));
+      throw new CommandError(ExitCode.failure, faultInjectionOffMessage(this));
     }
     const member = this.#members.find(({ entry }) => entry.name === name)?.process;
     if (member === undefined) {

@@ -9,20 +9,20 @@ import { LiveError, type Visitor } from './visitor.ts';
 const TIMEOUT_MS = 10_000;
 
 /** Throws a `LiveError` if the members do not allow it. */
-export async function act(located: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
+export async function performAction(located: LocatedCluster, visitor: Visitor, action: LiveAction): Promise<void> {
   const names = await Promise.all(located.members.map(async (each) => (await fetchStatus(each.url))?.name ?? null));
-  if (action.type === 'cut') return cut(located, names, visitor, action.links);
+  if (action.type === 'cut') return cutLinks(located, names, visitor, action.links);
   const { local, members } = located;
   if (local === null) throw new LiveError(409, 'Only "polder up" can stop and start its members.');
   if (!members.some(({ name }) => name === action.member)) throw new LiveError(404, 'There is no such member.');
   // The supervisor knows no users, so a member is asked to authorize the visitor, with an empty list of faults.
-  const answering = names.findIndex((name) => name !== null);
-  if (answering >= 0) await sendFaults(visitor, members[answering]?.url ?? '', []);
+  const reachableIndex = names.findIndex((name) => name !== null);
+  if (reachableIndex >= 0) await sendFaults(visitor, members[reachableIndex]?.url ?? '', []);
   await sendControlRequest(local, action.type === 'stop' ? 'fail' : 'recover', action.member);
 }
 
-/** Each link is blocked at both of its ends, so that it stays cut when one of them starts again. */
-async function cut(
+/** Blocks each link at both ends, so that it stays cut when one of them restarts. */
+async function cutLinks(
   { members }: LocatedCluster,
   names: readonly (string | null)[],
   visitor: Visitor,
@@ -47,10 +47,10 @@ async function sendFaults(visitor: Visitor, url: string, faults: readonly LinkFa
   const response = await visitor.memberAt(url).fetch('/polder/links', { json: JSON.stringify(faults), signal });
   const text = await response.text();
   if (response.ok) return;
-  throw new LiveError(response.status === 401 ? 401 : 403, `A member rejected the request: ${reasonOf(text)}`);
+  throw new LiveError(response.status === 401 ? 401 : 403, `A member rejected the request: ${parseErrorMessage(text)}`);
 }
 
-function reasonOf(text: string): string {
+function parseErrorMessage(text: string): string {
   try {
     const { error, message } = JSON.parse(text) as {
       readonly error?: string | { readonly message?: string };

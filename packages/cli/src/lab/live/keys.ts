@@ -3,13 +3,13 @@ import { ClientError } from '@polder/client';
 import { afterPrefix, type EtcdClient, type EtcdResponse } from '@polder/client/etcd';
 import type { LiveHistory, LiveKey, LiveKeys, LiveLeases, LiveValue } from '@polder/lab/live-api.d.ts';
 
-const ROWS = 40;
+const ROWS_PER_PAGE = 40;
 /** Each prefix needs a read of its own. */
 const READS_MAX = 12;
-const VALUES = 8;
+const VALUES_PER_PAGE = 8;
 const SHOWN_BYTES = 8_192;
-const LEASES = 20;
-const LEASE_KEYS = 5;
+const LEASES_MAX = 20;
+const LEASE_KEYS_MAX = 5;
 const SLASH = 0x2f;
 const ZERO = Buffer.of(0);
 const TIMEOUT_MS = 8_000;
@@ -25,38 +25,38 @@ export async function listKeys(
   from: Buffer | null,
   signal: AbortSignal,
 ): Promise<LiveKeys> {
-  const rangeEnd = endOf(prefix);
+  const rangeEnd = prefixEnd(prefix);
   const rows: LiveKey[] = [];
   let key = from ?? (prefix.length === 0 ? ZERO : prefix);
   for (let reads = 0; ; reads++) {
-    if (reads === READS_MAX || rows.length >= ROWS) return { rows, next: key.toString('base64url') };
-    const request = { key, rangeEnd, keysOnly: true, limit: BigInt(ROWS - rows.length) };
-    const answer = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS });
+    if (reads === READS_MAX || rows.length >= ROWS_PER_PAGE) return { rows, next: key.toString('base64url') };
+    const request = { key, rangeEnd, keysOnly: true, limit: BigInt(ROWS_PER_PAGE - rows.length) };
+    const response = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS });
     let folder: Buffer | null = null;
-    for (const each of answer.kvs) {
+    for (const each of response.kvs) {
       const name = Buffer.from(each.key);
       if (folder !== null && name.subarray(0, folder.length).equals(folder)) continue;
       const slash = name.indexOf(SLASH, prefix.length);
       folder = slash < 0 ? null : name.subarray(0, slash + 1);
-      rows.push(rowOf(folder ?? name, folder !== null, each));
-      key = folder === null ? Buffer.concat([name, ZERO]) : endOf(folder);
+      rows.push(toRow(folder ?? name, folder !== null, each));
+      key = folder === null ? Buffer.concat([name, ZERO]) : prefixEnd(folder);
     }
-    if (!answer.more) return { rows, next: null };
+    if (!response.more) return { rows, next: null };
   }
 }
 
-/** Returns the end of a range with all keys that begin with `prefix`. In etcd's API, a zero stands for the end of all keys. */
-function endOf(prefix: Buffer): Buffer {
+/** Returns the range end for all keys with this prefix. In etcd's API, a zero byte means no upper bound. */
+function prefixEnd(prefix: Buffer): Buffer {
   // A copy, because slices of a Buffer share its memory.
   const end = afterPrefix(Uint8Array.from(prefix));
   return end.length === 0 ? ZERO : Buffer.from(end);
 }
 
-function rowOf(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey {
-  return { id: name.toString('base64url'), text: textOf(name).text, isPrefix, version: Number(version) };
+function toRow(name: Buffer, isPrefix: boolean, { version }: KeyValue): LiveKey {
+  return { id: name.toString('base64url'), text: decodeText(name).text, isPrefix, version: Number(version) };
 }
 
-/** Returns the values that a key had, before this revision if it is given. */
+/** Returns a key's past values, newest first, starting below revision `before` if it is given. */
 export async function readHistory(
   client: EtcdClient,
   key: Buffer,
@@ -65,15 +65,15 @@ export async function readHistory(
 ): Promise<LiveHistory> {
   const values: LiveValue[] = [];
   let revision = before === null ? 0 : before - 1;
-  const history = { key: textOf(key).text, values };
-  // Revision 0 stands for the present.
-  while (values.length < VALUES && (revision > 0 || (values.length === 0 && before === null))) {
+  const history = { key: decodeText(key).text, values };
+  // Revision 0 means the current revision.
+  while (values.length < VALUES_PER_PAGE && (revision > 0 || (values.length === 0 && before === null))) {
     const request = { key, revision: BigInt(revision) };
-    const answer = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS }).catch(ignoreCompacted);
-    if (answer === null) return { ...history, before: null, isCompacted: true };
-    const [found] = answer.kvs;
+    const response = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS }).catch(ignoreCompacted);
+    if (response === null) return { ...history, before: null, isCompacted: true };
+    const [found] = response.kvs;
     if (found === undefined) return { ...history, before: null, isCompacted: false };
-    values.push(valueOf(found));
+    values.push(toLiveValue(found));
     revision = found.version === 1n ? 0 : Number(found.modRevision) - 1;
   }
   return { ...history, before: revision === 0 ? null : revision + 1, isCompacted: false };
@@ -84,20 +84,20 @@ function ignoreCompacted(error: unknown): null {
   throw error;
 }
 
-function valueOf({ value, modRevision, version, lease }: KeyValue): LiveValue {
+function toLiveValue({ value, modRevision, version, lease }: KeyValue): LiveValue {
   return {
-    ...textOf(value.subarray(0, SHOWN_BYTES), value.length > SHOWN_BYTES),
+    ...decodeText(value.subarray(0, SHOWN_BYTES), value.length > SHOWN_BYTES),
     revision: Number(modRevision),
     version: Number(version),
     sizeBytes: value.length,
-    lease: lease === 0n ? null : idOf(lease),
+    lease: lease === 0n ? null : formatLeaseId(lease),
   };
 }
 
-/** `isCut` says that the bytes were truncated, so the last character may be incomplete. */
-function textOf(bytes: Uint8Array, isCut = false): { readonly text: string; readonly isText: boolean } {
+/** Decodes UTF-8, or else returns hex. If `isTruncated`, the last character may be incomplete. */
+function decodeText(bytes: Uint8Array, isTruncated = false): { readonly text: string; readonly isText: boolean } {
   try {
-    return { text: new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isCut }), isText: true };
+    return { text: new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated }), isText: true };
   } catch {
     return { text: Buffer.from(bytes).toString('hex'), isText: false };
   }
@@ -106,22 +106,22 @@ function textOf(bytes: Uint8Array, isCut = false): { readonly text: string; read
 export async function listLeases(client: EtcdClient, signal: AbortSignal): Promise<LiveLeases> {
   const limits = { signal, timeout: TIMEOUT_MS };
   const { leases } = await client.call('read', 'leaseLeases', {}, limits);
-  const shown = leases.slice(0, LEASES).map(async ({ ID }) => {
+  const shown = leases.slice(0, LEASES_MAX).map(async ({ ID }) => {
     const { TTL, grantedTTL, keys } = await client.call('read', 'leaseTimeToLive', { ID, keys: true }, limits);
     return {
-      id: idOf(ID),
+      id: formatLeaseId(ID),
       remainingSeconds: Number(TTL),
       grantedSeconds: Number(grantedTTL),
-      keys: keys.slice(0, LEASE_KEYS).map((key) => textOf(key).text),
-      moreKeys: Math.max(0, keys.length - LEASE_KEYS),
+      keys: keys.slice(0, LEASE_KEYS_MAX).map((key) => decodeText(key).text),
+      moreKeys: Math.max(0, keys.length - LEASE_KEYS_MAX),
     };
   });
   const all = await Promise.all(shown);
   // A lease may have expired since it was listed.
-  return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - LEASES) };
+  return { leases: all.filter((lease) => lease.remainingSeconds >= 0), more: Math.max(0, leases.length - LEASES_MAX) };
 }
 
 /** Formats a lease ID as etcdctl does. */
-function idOf(lease: bigint): string {
+function formatLeaseId(lease: bigint): string {
   return lease.toString(16).padStart(16, '0');
 }

@@ -1,4 +1,4 @@
-/** Remembers who led during the last hour. */
+/** Records the leaders of the last hour. */
 import type { LeaderPeriod } from '@polder/lab/live-api.d.ts';
 
 export const HOUR_MS = 3_600_000;
@@ -16,11 +16,11 @@ export class Leadership {
   /** Records an observation. `leader` is '' if there is none. */
   record(atMs: number, leader: string, term: number): void {
     const last = this.#periods.at(-1);
-    const isWatched = last !== undefined && atMs - last.toMs <= MAX_GAP_MS;
-    // A term has only one leader, so it also led while nobody watched.
-    const isSame = last?.leader === leader && (leader === '' ? isWatched : last.term === term);
+    const isContiguous = last !== undefined && atMs - last.toMs <= MAX_GAP_MS;
+    // A term has only one leader, so the same leader and term imply no change during a gap in the observations.
+    const isSame = last?.leader === leader && (leader === '' ? isContiguous : last.term === term);
     // The previous leader may have led until now, but not longer.
-    if (last !== undefined && (isSame || isWatched)) this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
+    if (last !== undefined && (isSame || isContiguous)) this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
     if (!isSame) this.#periods.push({ fromMs: atMs, toMs: atMs, leader, term });
     this.#periods = this.#periods.filter(({ toMs }) => toMs >= atMs - HOUR_MS).slice(-MAX_PERIODS);
   }

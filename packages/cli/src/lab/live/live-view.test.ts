@@ -9,7 +9,7 @@ import { type PageServer, servePage } from '../page-server.ts';
 import { LiveView, PAGE_HEADER } from './live-view.ts';
 import { ClusterWatch } from './watch.ts';
 
-const OWN: Record<string, string> = {};
+const PAGE_HEADERS: Record<string, string> = {};
 
 let member: Member;
 let page: PageServer;
@@ -21,7 +21,7 @@ beforeAll(async () => {
   const url = member.clientUrl ?? '';
   const located: LocatedCluster = { local: null, members: [{ name: new URL(url).host, url, pid: null }] };
   page = await servePage(0, { live: new LiveView(() => located) });
-  OWN[PAGE_HEADER] = new URL(page.address).searchParams.get('secret') ?? '';
+  PAGE_HEADERS[PAGE_HEADER] = new URL(page.address).searchParams.get('secret') ?? '';
   client = new EtcdClient([url]);
 });
 
@@ -31,21 +31,21 @@ afterAll(async () => {
   await member.close();
 });
 
-const ask = (path: string, headers: Record<string, string> = OWN): Promise<Response> =>
+const get = (path: string, headers: Record<string, string> = PAGE_HEADERS): Promise<Response> =>
   fetch(page.url + path, { headers });
 const id = (text: string): string => Buffer.from(text).toString('base64url');
-const login = (...who: readonly [string, string]) => ({ ...OWN, authorization: `Polder ${id(JSON.stringify(who))}` });
+const login = (...credentials: readonly [string, string]) => ({ ...PAGE_HEADERS, authorization: `Polder ${id(JSON.stringify(credentials))}` });
 
-/** Returns the first state that fits. */
-async function stateWith(fits: (state: LiveState) => boolean, headers = OWN): Promise<LiveState> {
-  const response = await ask('live/state', headers);
+/** Returns the first streamed state that matches. */
+async function waitForState(matches: (state: LiveState) => boolean, headers = PAGE_HEADERS): Promise<LiveState> {
+  const response = await get('live/state', headers);
   expect(response.status).toBe(200);
   let text = '';
-  for await (const piece of response.body as ReadableStream<Uint8Array>) {
-    text += Buffer.from(piece).toString();
+  for await (const chunk of response.body as ReadableStream<Uint8Array>) {
+    text += Buffer.from(chunk).toString();
     const events = text.split('\n\n');
     text = events.pop() ?? '';
-    const found = events.map((each) => JSON.parse(each.replace('data: ', '')) as LiveState).find(fits);
+    const found = events.map((each) => JSON.parse(each.replace('data: ', '')) as LiveState).find(matches);
     if (found !== undefined) return found;
   }
   return expect.fail('The stream has ended.');
@@ -53,7 +53,7 @@ async function stateWith(fits: (state: LiveState) => boolean, headers = OWN): Pr
 
 test('reports the leader, the latency, and the allowed actions', async () => {
   await member.put('led', '1');
-  const state = await stateWith(({ load }) => load !== null);
+  const state = await waitForState(({ load }) => load !== null);
   expect(state).toMatchObject({ majority: 1, cuts: [], may: { cut: true, stop: false } });
   expect(state.members).toMatchObject([{ name: 'm1', role: 'leader', leader: 1, reaches: [1], isVoter: true }]);
   expect(state.past.reigns).toMatchObject([{ leader: 'm1', term: state.members[0]?.term }]);
@@ -61,9 +61,9 @@ test('reports the leader, the latency, and the allowed actions', async () => {
 
 describe('keys', () => {
   const keys = async (prefix: string, from: string | null = null): Promise<LiveKeys> =>
-    (await ask(`live/keys?prefix=${id(prefix)}${from === null ? '' : `&from=${from}`}`)).json() as Promise<LiveKeys>;
+    (await get(`live/keys?prefix=${id(prefix)}${from === null ? '' : `&from=${from}`}`)).json() as Promise<LiveKeys>;
 
-  test('are shown as pages, with one row for all keys below a prefix', async () => {
+  test('are listed in pages, with one row for all keys under a prefix', async () => {
     await Promise.all(Array.from({ length: 50 }, (_, i) => member.put(`shop/${i + 10}`, '')));
     await Promise.all(['shop/a/1', 'shop/a/2', 'shop/b/1', 'shop/z'].map((key) => member.put(key, '')));
     const first = await keys('shop/');
@@ -78,51 +78,51 @@ describe('keys', () => {
     expect((await keys('')).rows).toContainEqual(expect.objectContaining({ text: 'shop/', isPrefix: true }));
   });
 
-  test('show their past values, up to the last compaction', async () => {
+  test('have a history of values, back to the last compaction', async () => {
     for (let i = 1; i <= 12; i++) await member.put('counter', String(i));
     const read = async (before = ''): Promise<LiveHistory> =>
-      (await ask(`live/key?key=${id('counter')}${before}`)).json() as Promise<LiveHistory>;
+      (await get(`live/key?key=${id('counter')}${before}`)).json() as Promise<LiveHistory>;
     const newest = await read();
     expect(newest.values.map(({ text }) => text)).toEqual(['12', '11', '10', '9', '8', '7', '6', '5']);
     const older = await read(`&before=${newest.before}`);
     expect(older).toMatchObject({ before: null, isCompacted: false });
     expect(older.values.map(({ text }) => text)).toEqual(['4', '3', '2', '1']);
     await client.call('write', 'compact', { revision: BigInt(newest.values[2]?.revision ?? 0) });
-    const left = await read();
-    expect(left).toMatchObject({ isCompacted: true, before: null });
-    expect(left.values.map(({ text }) => text)).toEqual(['12', '11', '10']);
+    const remaining = await read();
+    expect(remaining).toMatchObject({ isCompacted: true, before: null });
+    expect(remaining.values.map(({ text }) => text)).toEqual(['12', '11', '10']);
   });
 
-  test('may have values that are no text, and long ones', async () => {
+  test('may have binary or long values', async () => {
     await member.put('bytes', Uint8Array.of(0xff, 0));
     await member.put('long', 'é'.repeat(10_000));
     const [bytes, long] = await Promise.all(
-      ['bytes', 'long'].map(async (key) => (await ask(`live/key?key=${id(key)}`)).json() as Promise<LiveHistory>),
+      ['bytes', 'long'].map(async (key) => (await get(`live/key?key=${id(key)}`)).json() as Promise<LiveHistory>),
     );
     expect(bytes?.values).toMatchObject([{ text: 'ff00', isText: false, sizeBytes: 2 }]);
     expect(long?.values).toMatchObject([{ text: 'é'.repeat(4_096), isText: true, sizeBytes: 20_000 }]);
   });
 
-  test('belong to leases', async () => {
+  test('are listed with their leases', async () => {
     const { ID } = await client.call('write', 'leaseGrant', { TTL: 100n });
     await client.call('write', 'put', { key: Buffer.from('leased'), value: Buffer.from('1'), lease: ID });
-    const { leases } = (await (await ask('live/leases')).json()) as LiveLeases;
+    const { leases } = (await (await get('live/leases')).json()) as LiveLeases;
     expect(leases).toMatchObject([{ grantedSeconds: 100, keys: ['leased'], moreKeys: 0 }]);
   });
 });
 
 describe('other web pages', () => {
-  /** `fetch` does not let anybody choose these headers. */
+  /** Uses `node:http`, because `fetch` does not allow setting these headers. */
   const statusFor = (headers: Record<string, string>): Promise<number | undefined> =>
     new Promise((resolve, reject) => {
-      const sent = httpRequest(`${page.url}live/keys`, { headers: { ...OWN, ...headers } }, (response) => {
+      const sent = httpRequest(`${page.url}live/keys`, { headers: { ...PAGE_HEADERS, ...headers } }, (response) => {
         response.resume();
         resolve(response.statusCode);
       });
       sent.once('error', reject).end();
     });
 
-  test('are rejected by their origin and by the host name that they use', async () => {
+  test('are rejected by their Origin and Host headers', async () => {
     const { host } = new URL(page.url);
     expect(await statusFor({ host: 'rebound.example' })).toBe(403);
     expect(await statusFor({ origin: 'https://other.example' })).toBe(403);
@@ -131,13 +131,13 @@ describe('other web pages', () => {
     expect(await statusFor({ origin: `http://${host}` })).toBe(200);
   });
 
-  test('and other programs on this machine do not know the secret in the page’s address', async () => {
-    const secret = OWN[PAGE_HEADER] ?? '';
+  test('are rejected without the page’s secret, as are other local programs', async () => {
+    const secret = PAGE_HEADERS[PAGE_HEADER] ?? '';
     expect(secret).toMatch(/^[\w-]{32}$/);
     for (const wrong of ['1', secret.slice(1), secret.toLowerCase()]) {
-      expect((await ask('live/keys', { [PAGE_HEADER]: wrong })).status).toBe(403);
+      expect((await get('live/keys', { [PAGE_HEADER]: wrong })).status).toBe(403);
     }
-    expect((await ask('live/keys', {})).status).toBe(403);
+    expect((await get('live/keys', {})).status).toBe(403);
     expect((await fetch(`${page.url}live/act`, { method: 'POST', body: '{}' })).status).toBe(403);
   });
 });
@@ -149,18 +149,18 @@ test.each([
   ['POST', 'live/act', 400],
 ])('rejects %s %s', async (method, path, status) => {
   const body = method === 'POST' ? '{"type":"explode"}' : null;
-  expect((await fetch(page.url + path, { method, body, headers: OWN })).status).toBe(status);
+  expect((await fetch(page.url + path, { method, body, headers: PAGE_HEADERS })).status).toBe(status);
 });
 
 test('cannot stop members that "polder up" has not started', async () => {
   const body = JSON.stringify({ type: 'stop', member: 'm1' });
-  const response = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: OWN });
+  const response = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: PAGE_HEADERS });
   expect(response.status).toBe(409);
   expect(await response.json()).toEqual({ error: 'Only "polder up" can stop and start its members.' });
 });
 
 /** The last test, because authentication stays on. */
-test('with authentication on, shows each visitor what the members let this user read', async () => {
+test('with authentication on, shows each visitor only what that user may read', async () => {
   const call = async (path: string, body: object): Promise<void> => {
     const response = await fetch(`${member.clientUrl}/v3/auth/${path}`, { method: 'POST', body: JSON.stringify(body) });
     expect(response.ok, await response.text()).toBe(true);
@@ -173,28 +173,28 @@ test('with authentication on, shows each visitor what the members let this user 
   }
   const perm = { permType: 'READ', key: base64('shop/'), range_end: base64('shop0') };
   await call('role/grant', { name: 'ann', perm });
-  const before = ask('live/state').then((response) => response.text());
+  const before = get('live/state').then((response) => response.text());
   await call('enable', {});
-  // A page that watched without a login sees nothing more.
+  // A stream that was opened without a login ends.
   await before;
   for (const path of ['live/state', 'live/keys', 'live/leases', `live/key?key=${id('shop/z')}`]) {
-    expect((await ask(path)).status, path).toBe(401);
-    expect((await ask(path, login('ann', 'wrong'))).status, path).toBe(401);
+    expect((await get(path)).status, path).toBe(401);
+    expect((await get(path, login('ann', 'wrong'))).status, path).toBe(401);
   }
   const ann = login('ann', 'ann:pass');
-  expect((await stateWith(() => true, ann)).members).toHaveLength(1);
-  expect((await ask(`live/keys?prefix=${id('shop/')}`, ann)).status).toBe(200);
-  expect((await ask('live/keys', ann)).status).toBe(403);
-  expect((await ask(`live/key?key=${id('counter')}`, ann)).status).toBe(403);
+  expect((await waitForState(() => true, ann)).members).toHaveLength(1);
+  expect((await get(`live/keys?prefix=${id('shop/')}`, ann)).status).toBe(200);
+  expect((await get('live/keys', ann)).status).toBe(403);
+  expect((await get(`live/key?key=${id('counter')}`, ann)).status).toBe(403);
   const body = JSON.stringify({ type: 'cut', links: [] });
   const act = async (headers: Record<string, string>) =>
     (await fetch(`${page.url}live/act`, { method: 'POST', body, headers })).status;
-  expect([await act(OWN), await act(ann), await act(login('root', 'root:pass'))]).toEqual([401, 403, 200]);
-  const refused = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
-  expect(await refused.json()).toEqual({ error: 'A member rejected the request: etcdserver: permission denied' });
+  expect([await act(PAGE_HEADERS), await act(ann), await act(login('root', 'root:pass'))]).toEqual([401, 403, 200]);
+  const rejected = await fetch(`${page.url}live/act`, { method: 'POST', body, headers: ann });
+  expect(await rejected.json()).toEqual({ error: 'A member rejected the request: etcdserver: permission denied' });
 });
 
-test('shows the members of a cluster that has stopped as down, although something answers at their addresses', async () => {
+test('shows the members of a stopped cluster as down, even if their addresses still respond', async () => {
   let located: LocatedCluster | null = {
     local: null,
     members: [{ name: 'm1', url: member.clientUrl ?? '', pid: null }],

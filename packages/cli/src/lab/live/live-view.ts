@@ -5,7 +5,7 @@ import { text as readText } from 'node:stream/consumers';
 import { ClientError, type EtcdClient } from '@polder/client/etcd';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { CommandError, messageOf } from '../../exit-code.ts';
-import { act, parseAction } from './actions.ts';
+import { performAction, parseAction } from './actions.ts';
 import { listKeys, listLeases, readHistory } from './keys.ts';
 import { LiveError, Visitor } from './visitor.ts';
 import { ClusterWatch } from './watch.ts';
@@ -21,14 +21,14 @@ const ACTION_MAX_BYTES = 65_536;
  * Streams are closed after this time, and the page reconnects with its login. So a revoked login stops working, and
  * none has to be stored.
  */
-const STREAM_MS = 300_000;
+const STREAM_LIFETIME_MS = 300_000;
 
-const QUERIES: Readonly<Record<string, (client: EtcdClient, asked: URLSearchParams, signal: AbortSignal) => unknown>> =
+const QUERIES: Readonly<Record<string, (client: EtcdClient, params: URLSearchParams, signal: AbortSignal) => unknown>> =
   {
-    '/live/keys': (client, asked, signal) =>
-      listKeys(client, bytesOf(asked.get('prefix')), asked.has('from') ? bytesOf(asked.get('from')) : null, signal),
-    '/live/key': (client, asked, signal) =>
-      readHistory(client, bytesOf(asked.get('key')), Number(asked.get('before')) || null, signal),
+    '/live/keys': (client, params, signal) =>
+      listKeys(client, decodeBase64Url(params.get('prefix')), params.has('from') ? decodeBase64Url(params.get('from')) : null, signal),
+    '/live/key': (client, params, signal) =>
+      readHistory(client, decodeBase64Url(params.get('key')), Number(params.get('before')) || null, signal),
     '/live/leases': (client, _, signal) => listLeases(client, signal),
   };
 
@@ -54,14 +54,14 @@ export class LiveView {
     response: ServerResponse,
     headers: Readonly<Record<string, string>>,
   ): Promise<void> {
-    const answer = (status: number, body: object): void => {
+    const respond = (status: number, body: object): void => {
       if (response.headersSent || response.destroyed) return void response.destroy();
       response.writeHead(status, { ...headers, 'content-type': 'application/json', 'cache-control': 'no-store' });
       response.end(JSON.stringify(body));
     };
     try {
       const url = new URL(request.url ?? '/', 'http://localhost');
-      if (!this.#isSecret(request.headers[PAGE_HEADER]))
+      if (!this.#isValidSecret(request.headers[PAGE_HEADER]))
         throw new LiveError(403, 'Open this page by the address that the command printed.');
       const method = url.pathname === '/live/act' ? 'POST' : 'GET';
       if (request.method !== method) throw new LiveError(405, `Use ${method}.`);
@@ -69,22 +69,22 @@ export class LiveView {
       const visitor = new Visitor(located, request);
       if (url.pathname === '/live/state') return await this.#stream(visitor, response, headers);
       if (url.pathname === '/live/act') {
-        const action = parseAction(await bodyOf(request));
+        const action = parseAction(await readBody(request));
         if (action === null) throw new LiveError(400, 'Invalid action.');
         await visitor.authenticate();
-        await act(located, visitor, action);
+        await performAction(located, visitor, action);
         this.#watch.pollNow();
-        return answer(200, {});
+        return respond(200, {});
       }
-      answer(200, (await this.#query(url, visitor, response)) as object);
+      respond(200, (await this.#query(url, visitor, response)) as object);
     } catch (error) {
-      answer(statusOf(error), { error: describeError(error) });
+      respond(toHttpStatus(error), { error: describeError(error) });
     }
   }
 
-  #isSecret(secret: string | string[] | undefined): boolean {
-    const [given, wanted] = [Buffer.from(String(secret)), Buffer.from(this.secret)];
-    return given.length === wanted.length && timingSafeEqual(given, wanted);
+  #isValidSecret(secret: string | string[] | undefined): boolean {
+    const [given, expected] = [Buffer.from(String(secret)), Buffer.from(this.secret)];
+    return given.length === expected.length && timingSafeEqual(given, expected);
   }
 
   close(): void {
@@ -96,13 +96,13 @@ export class LiveView {
     if (query === undefined) throw new LiveError(404, 'There is no such path.');
     if (this.#queriesInFlight >= QUERIES_MAX) throw new LiveError(503, 'Too many concurrent requests. Try again.');
     this.#queriesInFlight++;
-    const gone = new AbortController();
-    response.once('close', () => gone.abort());
+    const disconnected = new AbortController();
+    response.once('close', () => disconnected.abort());
     let client: EtcdClient | null = null;
     try {
       await visitor.authenticate();
       client = visitor.client();
-      return await query(client, url.searchParams, gone.signal);
+      return await query(client, url.searchParams, disconnected.signal);
     } finally {
       client?.close();
       this.#queriesInFlight--;
@@ -135,7 +135,7 @@ export class LiveView {
         if (isAnonymous) response.end();
       },
     });
-    const timer = setTimeout(() => response.destroy(), STREAM_MS);
+    const timer = setTimeout(() => response.destroy(), STREAM_LIFETIME_MS);
     response.once('close', () => {
       clearTimeout(timer);
       stop();
@@ -143,17 +143,17 @@ export class LiveView {
   }
 }
 
-function bytesOf(encoded: string | null): Buffer {
+function decodeBase64Url(encoded: string | null): Buffer {
   return Buffer.from(encoded ?? '', 'base64url');
 }
 
-async function bodyOf(request: IncomingMessage): Promise<string> {
+async function readBody(request: IncomingMessage): Promise<string> {
   if (!(Number(request.headers['content-length']) <= ACTION_MAX_BYTES))
     throw new LiveError(413, 'The request body is too large.');
   return readText(request);
 }
 
-function statusOf(error: unknown): number {
+function toHttpStatus(error: unknown): number {
   if (error instanceof LiveError) return error.status;
   if (!(error instanceof ClientError)) return 409;
   return error.code === 'Unauthenticated' ? 401 : error.code === 'PermissionDenied' ? 403 : 503;

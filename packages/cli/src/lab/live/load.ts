@@ -3,12 +3,12 @@
 import type { LatencySample, LiveLoad } from '@polder/lab/live-api.d.ts';
 import { HOUR_MS } from './leadership.ts';
 
-/** Requests that take longer are counted as slow. It is the bound of a bucket. */
+/** Requests that take longer count as slow. This must be the upper bound of a histogram bucket. */
 export const SLOW_MS = 256;
-/** The hour is kept in pieces of this length. */
-const PIECE_MS = 30_000;
+/** The last hour's latency is kept as one sample per window of this length. */
+const WINDOW_MS = 30_000;
 
-/** How often each duration occurred: the number of cases up to each bound, in seconds. */
+/** A cumulative histogram: maps each upper bound, in seconds, to the number of observations up to it. */
 export type Histogram = ReadonlyMap<number, number>;
 
 export interface Counters {
@@ -35,10 +35,10 @@ export function parseCounters(metrics: string, atMs: number): Counters {
   return { atMs, writes: found.proposal, reads: found.read, id, roundTrips };
 }
 
-/** Returns the increase since `before`. The counters of a restarted member begin again at 0. */
-export function since(before: Histogram | undefined, now: Histogram): Histogram {
-  const isNew = before === undefined || total(before) > total(now);
-  return isNew ? now : new Map([...now].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));
+/** Returns the increase since `before`. The counters of a restarted member are reset to 0. */
+export function increaseSince(before: Histogram | undefined, now: Histogram): Histogram {
+  const isReset = before === undefined || total(before) > total(now);
+  return isReset ? now : new Map([...now].map(([bound, count]) => [bound, count - (before.get(bound) ?? 0)]));
 }
 
 function sum(histograms: readonly Histogram[]): Histogram {
@@ -54,14 +54,14 @@ function total(histogram: Histogram): number {
 }
 
 /** Estimates a quantile by linear interpolation within its bucket. Returns null for an empty histogram. */
-export function quantileMs(histogram: Histogram, share: number): number | null {
-  const wanted = total(histogram) * share;
-  if (wanted === 0) return null;
+export function quantileMs(histogram: Histogram, quantile: number): number | null {
+  const rank = total(histogram) * quantile;
+  if (rank === 0) return null;
   let [lower, below] = [0, 0];
   for (const [bound, count] of [...histogram].sort(([a], [b]) => a - b)) {
-    if (count >= wanted) {
+    if (count >= rank) {
       if (bound === Number.POSITIVE_INFINITY) break;
-      return 1_000 * (lower + ((bound - lower) * (wanted - below)) / (count - below));
+      return 1_000 * (lower + ((bound - lower) * (rank - below)) / (count - below));
     }
     [lower, below] = [bound, count];
   }
@@ -71,7 +71,7 @@ export function quantileMs(histogram: Histogram, share: number): number | null {
 /** Computes rates from successive counter readings, and keeps an hour of latency samples. */
 export class Load {
   #before: ReadonlyMap<string, Counters> = new Map();
-  #slowness: LatencySample[] = [];
+  #latencySamples: LatencySample[] = [];
   #roundTrips: ReadonlyMap<string, number> = new Map();
   #load: LiveLoad | null = null;
 
@@ -80,7 +80,7 @@ export class Load {
   }
 
   get slowness(): readonly LatencySample[] {
-    return this.#slowness;
+    return this.#latencySamples;
   }
 
   /** Returns the round-trip time between `leader` and another member. Both are given by URL. */
@@ -102,12 +102,12 @@ export class Load {
     });
     this.#before = counters;
     const byId = new Map([...counters].map(([url, { id }]) => [id, url]));
-    // Members measure it only every few seconds, so the last result stays.
+    // Members measure round trips only every few seconds, so the last result is kept.
     this.#roundTrips = new Map([
       ...this.#roundTrips,
       ...pairs.flatMap(({ url, before, now }) =>
         [...now.roundTrips].flatMap(([id, times]): [string, number][] => {
-          const median = quantileMs(since(before.roundTrips.get(id), times), 0.5);
+          const median = quantileMs(increaseSince(before.roundTrips.get(id), times), 0.5);
           return median === null ? [] : [[`${url} ${byId.get(id)}`, median]];
         }),
       ),
@@ -118,22 +118,22 @@ export class Load {
       return;
     }
     const seconds = Math.max(1, first.now.atMs - first.before.atMs) / 1_000;
-    const writes = sum(pairs.map(({ before, now }) => since(before.writes, now.writes)));
-    const reads = sum(pairs.map(({ before, now }) => since(before.reads, now.reads)));
+    const writes = sum(pairs.map(({ before, now }) => increaseSince(before.writes, now.writes)));
+    const reads = sum(pairs.map(({ before, now }) => increaseSince(before.reads, now.reads)));
     const all = sum([writes, reads]);
     const slowestMs = quantileMs(all, 0.99);
     this.#load = { writesPerSecond: total(writes) / seconds, readsPerSecond: total(reads) / seconds, slowestMs };
-    this.#remember(atMs, slowestMs ?? 0, total(all) - (all.get(SLOW_MS / 1_000) ?? total(all)));
+    this.#addSample(atMs, slowestMs ?? 0, total(all) - (all.get(SLOW_MS / 1_000) ?? total(all)));
   }
 
-  #remember(atMs: number, slowestMs: number, slow: number): void {
-    const pieceMs = Math.floor(atMs / PIECE_MS) * PIECE_MS;
-    const last = this.#slowness.at(-1);
-    if (last?.atMs !== pieceMs) this.#slowness.push({ atMs: pieceMs, slowestMs, slow });
+  #addSample(atMs: number, slowestMs: number, slow: number): void {
+    const windowStartMs = Math.floor(atMs / WINDOW_MS) * WINDOW_MS;
+    const last = this.#latencySamples.at(-1);
+    if (last?.atMs !== windowStartMs) this.#latencySamples.push({ atMs: windowStartMs, slowestMs, slow });
     else {
       const max = Math.max(last.slowestMs, slowestMs);
-      this.#slowness[this.#slowness.length - 1] = { atMs: pieceMs, slowestMs: max, slow: last.slow + slow };
+      this.#latencySamples[this.#latencySamples.length - 1] = { atMs: windowStartMs, slowestMs: max, slow: last.slow + slow };
     }
-    this.#slowness = this.#slowness.filter((each) => each.atMs >= atMs - HOUR_MS);
+    this.#latencySamples = this.#latencySamples.filter((each) => each.atMs >= atMs - HOUR_MS);
   }
 }

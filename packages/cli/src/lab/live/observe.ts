@@ -4,7 +4,7 @@ import type { LiveMember, LiveRole, LiveState } from '@polder/lab/live-api.d.ts'
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { isMember, type MemberStatus } from '../../cluster/member-http.ts';
 
-export interface Observed {
+export interface Observation {
   readonly members: readonly LiveMember[];
   readonly cuts: LiveState['cuts'];
   readonly majority: number;
@@ -16,17 +16,17 @@ export function observe(
   statuses: readonly (MemberStatus | null)[],
   last: ReadonlyMap<string, MemberStatus>,
   roundTripMs: (leader: string, member: string) => number | null,
-): Observed {
+): Observation {
   const names = members.map(({ name, url }) => last.get(url)?.name ?? name);
   const indexOf = (name: string | number | null): number => names.indexOf(String(name)) + 1;
-  const answers = statuses.filter((status) => status !== null);
-  const newest = answers.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
+  const responses = statuses.filter((status) => status !== null);
+  const newest = responses.filter(isMember).sort((a, b) => b.configuration.index - a.configuration.index)[0];
   const voters = (newest?.members ?? []).filter(({ isLearner }) => !isLearner).map(({ name }) => name);
   const terms = statuses.map((status) => (status?.role === 'leader' ? status.term : -1));
   const leaderUrl = members[terms.indexOf(Math.max(0, ...terms))]?.url ?? '';
   return {
     majority: Math.floor((voters.length || members.length) / 2) + 1,
-    cuts: cutsOf(statuses, indexOf),
+    cuts: findCuts(statuses, indexOf),
     members: members.map(({ url, pid }, i) => {
       const status = statuses[i] ?? null;
       const known = last.get(url);
@@ -34,7 +34,7 @@ export function observe(
       return {
         name: names[i] as string,
         address: new URL(url).host,
-        role: status === null ? null : roleOf(status, isVoter),
+        role: status === null ? null : toLiveRole(status, isVoter),
         isRunning: status !== null || (local === null ? null : pid !== null),
         isVoter,
         term: known?.term ?? 0,
@@ -73,13 +73,13 @@ export function findLeader(
   return null;
 }
 
-function roleOf(status: MemberStatus, isVoter: boolean): LiveRole {
+function toLiveRole(status: MemberStatus, isVoter: boolean): LiveRole {
   if (!isMember(status)) return 'joining';
   return status.role === 'follower' && !isVoter ? 'learner' : (status.role as LiveRole);
 }
 
 /** A link is cut if either end blocks it. A fault reads `m2 out block`. */
-function cutsOf(statuses: readonly (MemberStatus | null)[], indexOf: (name: string) => number): LiveState['cuts'] {
+function findCuts(statuses: readonly (MemberStatus | null)[], indexOf: (name: string) => number): LiveState['cuts'] {
   const cuts = new Map<string, readonly [number, number]>();
   for (const [i, status] of statuses.entries()) {
     for (const fault of status?.faults ?? []) {

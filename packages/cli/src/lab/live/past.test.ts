@@ -1,39 +1,39 @@
-/** What the server remembers and counts, without members. */
+/** Tests the leader history and the load metrics, without real members. */
 
 import type { LiveMember, LiveState } from '@polder/lab/live-api.d.ts';
 import { expect, test } from 'vitest';
 import { HOUR_MS, Leadership } from './leadership.ts';
-import { Load, parseCounters, quantileMs, since } from './load.ts';
+import { Load, parseCounters, quantileMs, increaseSince } from './load.ts';
 import { findLeader } from './observe.ts';
 import { ClusterWatch } from './watch.ts';
 
-test('remembers an hour of who led, and for how long nobody did', () => {
-  const past = new Leadership();
-  past.record(1_000, 'm1', 1);
-  past.record(2_000, 'm1', 1);
-  past.record(3_000, '', 0);
-  past.record(5_000, 'm2', 2);
-  expect(past.periods).toEqual([
+test('keeps an hour of leaders and leaderless periods', () => {
+  const leadership = new Leadership();
+  leadership.record(1_000, 'm1', 1);
+  leadership.record(2_000, 'm1', 1);
+  leadership.record(3_000, '', 0);
+  leadership.record(5_000, 'm2', 2);
+  expect(leadership.periods).toEqual([
     { fromMs: 1_000, toMs: 3_000, leader: 'm1', term: 1 },
     { fromMs: 3_000, toMs: 5_000, leader: '', term: 0 },
     { fromMs: 5_000, toMs: 5_000, leader: 'm2', term: 2 },
   ]);
-  past.record(HOUR_MS + 4_000, 'm2', 2);
-  expect(past.periods.map(({ leader }) => leader)).toEqual(['', 'm2']);
+  leadership.record(HOUR_MS + 4_000, 'm2', 2);
+  expect(leadership.periods.map(({ leader }) => leader)).toEqual(['', 'm2']);
 });
 
-test('knows who led while nobody watched only if the term is the same', () => {
-  const past = new Leadership();
-  past.record(0, 'm1', 1);
-  past.record(600_000, 'm1', 1);
-  past.record(1_200_000, 'm1', 3);
-  expect(past.periods).toEqual([
+test('extends a leader’s period across a gap in observations only if the term is the same', () => {
+  const leadership = new Leadership();
+  leadership.record(0, 'm1', 1);
+  leadership.record(600_000, 'm1', 1);
+  leadership.record(1_200_000, 'm1', 3);
+  expect(leadership.periods).toEqual([
     { fromMs: 0, toMs: 600_000, leader: 'm1', term: 1 },
     { fromMs: 1_200_000, toMs: 1_200_000, leader: 'm1', term: 3 },
   ]);
 });
 
-test('a leader that is too busy to answer still leads if a majority with it follows it', () => {
+test('a leader that is too busy to respond still counts if it and its followers are a majority', () => {
   const member = (name: string, leader: number, role: LiveMember['role'] = 'follower') =>
     ({ name, leader, role, term: role === null ? 1 : 2, isVoter: true }) as LiveMember;
   const members = [member('m1', 0, null), member('m2', 1), member('m3', 1), member('m4', 0), member('m5', 0)];
@@ -41,7 +41,7 @@ test('a leader that is too busy to answer still leads if a majority with it foll
   expect(findLeader([member('m1', 0, 'follower'), ...members.slice(1)], 3)).toBeNull();
 });
 
-test('asks the members only while somebody watches', async () => {
+test('polls the members only while a page is watching', async () => {
   let rounds = 0;
   const watch = new ClusterWatch(() => {
     rounds++;
@@ -65,7 +65,7 @@ test('asks the members only while somebody watches', async () => {
   expect(rounds).toBe(2);
 });
 
-/** Requests that took up to a millisecond, up to 256 ms, and longer. */
+/** Builds metrics with this many requests that took up to 1 ms, up to 256 ms, and longer. */
 const metrics = (id: string, quick: number, slow: number, slowest: number): string =>
   [
     `etcd_server_id{server_id="${id}"} 1`,
@@ -91,7 +91,7 @@ test('measures load, slow requests and round trips between two readings', () => 
   expect(load.slowness).toMatchObject([{ atMs: 0, slow: 12 }]);
   expect(load.roundTripMs('a', 'b')).toBe(0.5);
   expect(load.roundTripMs('b', 'a')).toBeNull();
-  // After a restart, counters begin again.
+  // A restart resets the counters.
   read(10_000, 5, 0, 0);
   expect(load.now).toMatchObject({ writesPerSecond: 2 });
   expect(load.slowness).toMatchObject([{ atMs: 0, slow: 12 }]);
@@ -108,6 +108,6 @@ test('estimates quantiles within a bucket', () => {
     [0.002, 101],
     [Number.POSITIVE_INFINITY, 101],
   ]);
-  expect(quantileMs(since(before, now), 0.75)).toBeCloseTo(1.5);
-  expect(quantileMs(since(now, now), 0.75)).toBeNull();
+  expect(quantileMs(increaseSince(before, now), 0.75)).toBeCloseTo(1.5);
+  expect(quantileMs(increaseSince(now, now), 0.75)).toBeNull();
 });

@@ -26,7 +26,7 @@ export class Visitor {
 
   constructor({ members }: LocatedCluster, { headers }: Pick<IncomingMessage, 'headers'>) {
     this.#members = members;
-    this.#user = userOf(headers.authorization);
+    this.#user = parseAuthorization(headers.authorization);
   }
 
   get isAnonymous(): boolean {
@@ -37,9 +37,9 @@ export class Visitor {
   async authenticate(): Promise<void> {
     // Password checks are serialized, and slow on a busy machine.
     const signal = AbortSignal.timeout(this.isAnonymous ? STATUS_TIMEOUT_MS : LOGIN_TIMEOUT_MS);
-    const asked = this.#members.map(({ url }) => isAuthorized(this.memberAt(url), signal));
+    const checks = this.#members.map(({ url }) => isAuthorized(this.memberAt(url), signal));
     // The first response decides. If no member responds, the page only shows that, which needs no login.
-    if (await Promise.any(asked).catch(() => true)) return;
+    if (await Promise.any(checks).catch(() => true)) return;
     throw new LiveError(
       401,
       this.isAnonymous ? 'This cluster requires a login.' : 'The user or the password is wrong.',
@@ -56,8 +56,8 @@ export class Visitor {
   }
 }
 
-/** Parses `Polder` and a JSON array of name and password in base64url. `Basic` allows no colons in names. */
-function userOf(authorization: string | undefined): User | undefined {
+/** Parses `Polder <base64url of JSON [name, password]>`. The `Basic` scheme allows no colons in names. */
+function parseAuthorization(authorization: string | undefined): User | undefined {
   if (authorization === undefined) return undefined;
   const [, encoded = ''] = /^Polder ([\w-]+)$/.exec(authorization) ?? [];
   try {

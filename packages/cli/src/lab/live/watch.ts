@@ -9,9 +9,9 @@ import { type Counters, Load, parseCounters } from './load.ts';
 import { findLeader, observe } from './observe.ts';
 import { isAuthorized } from './visitor.ts';
 
-const EVERY_MS = 1_000;
+const POLL_INTERVAL_MS = 1_000;
 /** Metrics are 150 KB per member, so they are scraped only in every fifth round. */
-const COUNTERS_EVERY = 5;
+const ROUNDS_PER_SCRAPE = 5;
 /** On a busy machine, even healthy members respond slowly. */
 const STATUS_TIMEOUT_MS = 2_000;
 const TIMEOUT_MS = 3_000;
@@ -26,13 +26,13 @@ export interface Watcher {
 export class ClusterWatch {
   readonly #find: () => LocatedCluster;
   readonly #watchers = new Set<Watcher>();
-  readonly #last = new Map<string, MemberStatus>();
+  readonly #lastStatuses = new Map<string, MemberStatus>();
   readonly #leadership = new Leadership();
   readonly #load = new Load();
   #located: LocatedCluster | null = null;
   #polling: AbortController | null = null;
   #wake = (): void => undefined;
-  /** Used only for clusters without a cluster.json. */
+  /** Whether the members allow faults. Used only for clusters without a cluster.json. */
   #isBreakable = false;
 
   /** `find` is called for each round, because members can join and leave. */
@@ -40,7 +40,7 @@ export class ClusterWatch {
     this.#find = find;
   }
 
-  /** Returns a function that ends the watch. Polling ends with the last one. */
+  /** Returns a function that unsubscribes the watcher. Polling stops when no watcher is left. */
   watch(watcher: Watcher): () => void {
     this.#watchers.add(watcher);
     if (this.#polling === null) {
@@ -68,7 +68,7 @@ export class ClusterWatch {
       if (signal.aborted) return;
       if (state !== null) for (const { onState } of this.#watchers) onState(state);
       await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, EVERY_MS);
+        const timer = setTimeout(resolve, POLL_INTERVAL_MS);
         this.#wake = () => {
           clearTimeout(timer);
           resolve();
@@ -81,16 +81,16 @@ export class ClusterWatch {
     const { located, isRunning } = this.#locate();
     const { local, members } = located;
     // Not awaited, because a member that hangs would delay all others. The second reading gives the first rates.
-    if (isRunning && (round % COUNTERS_EVERY === 0 || round === 1))
+    if (isRunning && (round % ROUNDS_PER_SCRAPE === 0 || round === 1))
       void this.#scrapeMetrics(located).catch(() => undefined);
     const statuses = await Promise.all(
       members.map(async ({ url }) => (isRunning ? fetchStatus(url, STATUS_TIMEOUT_MS) : null)),
     );
     for (const [i, status] of statuses.entries()) {
-      if (status !== null) this.#last.set(members[i]?.url ?? '', status);
+      if (status !== null) this.#lastStatuses.set(members[i]?.url ?? '', status);
     }
     const atMs = Date.now();
-    const observed = observe(located, statuses, this.#last, (...pair) => this.#load.roundTripMs(...pair));
+    const observed = observe(located, statuses, this.#lastStatuses, (...pair) => this.#load.roundTripMs(...pair));
     const leader = findLeader(observed.members, observed.majority);
     this.#leadership.record(atMs, leader?.name ?? '', leader?.term ?? 0);
     const isBreakable = local?.file.breakable ?? this.#isBreakable;
@@ -103,7 +103,9 @@ export class ClusterWatch {
     };
   }
 
-  /** A cluster that cannot be located any more has stopped. Its members are shown as down, whoever has their ports now. */
+  /**
+   * A cluster that can no longer be located has stopped. Its members are shown as down, even if their ports are in use.
+   */
   #locate(): { readonly located: LocatedCluster; readonly isRunning: boolean } {
     try {
       this.#located = this.#find();
@@ -126,8 +128,8 @@ export class ClusterWatch {
     const [url] = counters.keys();
     if (url === undefined) return;
     this.#isBreakable = await isBreakable(url);
-    const isOpen = await isAuthorized(anonymousClientFor(url), AbortSignal.timeout(TIMEOUT_MS));
-    if (!isOpen) for (const { onLoginRequired } of this.#watchers) onLoginRequired();
+    const allowsAnonymous = await isAuthorized(anonymousClientFor(url), AbortSignal.timeout(TIMEOUT_MS));
+    if (!allowsAnonymous) for (const { onLoginRequired } of this.#watchers) onLoginRequired();
   }
 }
 
