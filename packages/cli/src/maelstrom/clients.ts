@@ -1,4 +1,4 @@
-/** The clients of a run: they send a workload's operations to the nodes, and record how each one ends. */
+/** The clients of a run: they send a workload's operations to the nodes, and record each outcome. */
 
 import { RpcError } from '@polder/testing/maelstrom';
 import type { SeededStream } from '../chaos/seeded-stream.ts';
@@ -18,7 +18,7 @@ export interface WorkersOptions {
   readonly nodes: readonly string[];
   readonly workload: Workload;
   readonly recorder: Recorder;
-  /** Chooses among the free workers. */
+  /** The random stream that chooses among the free workers. */
   readonly stream: SeededStream;
   readonly connect: () => RpcClient;
   readonly onWrongReply: (node: string, problem: string) => void;
@@ -44,7 +44,7 @@ export class Workers {
     this.#options = options;
     this.#workers = Array.from({ length: options.count }, (_, index) => {
       const node = options.nodes[index % options.nodes.length] ?? '';
-      return { index, node, process: index, ...this.#connection(node) };
+      return { index, node, process: index, ...this.#connect(node) };
     });
     this.#free = [...this.#workers];
   }
@@ -99,18 +99,18 @@ export class Workers {
     if (operation?.outcome === 'info' || operation === null) {
       worker.client.close();
       worker.process += this.#options.count;
-      Object.assign(worker, this.#connection(node));
+      Object.assign(worker, this.#connect(node));
     }
   }
 
-  #connection(node: string): { client: RpcClient; session: Session } {
+  #connect(node: string): { client: RpcClient; session: Session } {
     const client = this.#options.connect();
-    return { client, session: this.#options.workload.session(callOf(client, node)) };
+    return { client, session: this.#options.workload.session(createCall(client, node)) };
   }
 }
 
 /** Returns a function that sends requests to a node, and checks that the type of each response ends in `_ok`. */
-export function callOf(client: RpcClient, node: string): Call {
+export function createCall(client: RpcClient, node: string): Call {
   return async (request) => {
     const reply = await client.call(node, request);
     const expected = `${request.type}_ok`;
@@ -121,7 +121,7 @@ export function callOf(client: RpcClient, node: string): Call {
   };
 }
 
-// ── requests and their answers ───────────────────────────────────────────────────────────────────────────────────
+// ── requests and responses ───────────────────────────────────────────────────────────────────────────────────────
 
 export interface RpcClientOptions {
   readonly id: string;
@@ -140,9 +140,9 @@ interface PendingRequest {
 /** A client on the network, which matches responses to requests. */
 export class RpcClient {
   readonly #options: RpcClientOptions;
-  readonly #waiting = new Map<number, PendingRequest>();
+  readonly #pending = new Map<number, PendingRequest>();
   #lastId = 0;
-  #closed = false;
+  #isClosed = false;
 
   constructor(options: RpcClientOptions) {
     this.#options = options;
@@ -153,29 +153,29 @@ export class RpcClient {
     return this.#options.id;
   }
 
-  /** Returns the body of the response. Throws an `RpcError` with the node's error, or with code 0 after a time-out. */
+  /** Returns the body of the response. Throws an `RpcError` with the node's error, or with code 0 after a timeout. */
   call(dest: string, request: Body, timeoutMs: number = this.#options.timeoutMs): Promise<Body> {
-    if (this.#closed) return Promise.reject(new RpcError(0, 'the run is over'));
+    if (this.#isClosed) return Promise.reject(new RpcError(0, 'the run is over'));
     const id = ++this.#lastId;
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        this.#waiting.delete(id);
+        this.#pending.delete(id);
         reject(new RpcError(0, `${dest} did not answer ${request.type} within ${timeoutMs} ms`));
       }, timeoutMs);
-      this.#waiting.set(id, { resolve, reject, timer });
+      this.#pending.set(id, { resolve, reject, timer });
       this.#options.network.send({ src: this.id, dest, body: { ...request, msg_id: id } });
     });
   }
 
-  /** Ends open requests with an unknown outcome. */
+  /** Fails all pending requests with an unknown outcome. */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#options.network.detach(this.id);
-    for (const { reject, timer } of this.#waiting.values()) {
+    for (const { reject, timer } of this.#pending.values()) {
       clearTimeout(timer);
       reject(new RpcError(0, 'the run ended before an answer came'));
     }
-    this.#waiting.clear();
+    this.#pending.clear();
   }
 
   #receive({ src, body }: Message): void {
@@ -189,16 +189,16 @@ export class RpcClient {
       this.#options.onWrongMessage(src, `answered request ${id} of client ${this.id}, which never made it`);
       return;
     }
-    const waiting = this.#waiting.get(id);
-    if (waiting === undefined) return;
-    this.#waiting.delete(id);
-    clearTimeout(waiting.timer);
-    if (body.type === 'error') waiting.reject(errorOf(body));
-    else waiting.resolve(body);
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    this.#pending.delete(id);
+    clearTimeout(pending.timer);
+    if (body.type === 'error') pending.reject(toRpcError(body));
+    else pending.resolve(body);
   }
 }
 
-function errorOf(body: Body): RpcError {
+function toRpcError(body: Body): RpcError {
   const code = typeof body['code'] === 'number' ? body['code'] : 13;
   return new RpcError(code, typeof body['text'] === 'string' ? body['text'] : '');
 }
@@ -223,19 +223,19 @@ export class Recorder {
 
   /** Runs and records an operation. Rethrows any error that is not an `RpcError`. */
   async record(
-    who: { readonly process: number; readonly node: string; readonly final: boolean },
+    origin: { readonly process: number; readonly node: string; readonly final: boolean },
     { f, value }: Invocation,
     perform: () => Promise<unknown>,
   ): Promise<Operation> {
-    const invoked = { ...who, f, value, invokedAt: this.#position++, invokedMs: this.#nowMs() };
-    this.#record({ time: invoked.invokedMs, process: who.process, type: 'invoke', f, value });
+    const invoked = { ...origin, f, value, invokedAt: this.#position++, invokedMs: this.#nowMs() };
+    this.#record({ time: invoked.invokedMs, process: origin.process, type: 'invoke', f, value });
     let result: unknown = null;
     let error: RpcError | null = null;
-    let other: Error | null = null;
+    let unexpectedError: Error | null = null;
     try {
       result = await perform();
     } catch (thrown) {
-      if (!(thrown instanceof RpcError)) other = thrown instanceof Error ? thrown : new Error(String(thrown));
+      if (!(thrown instanceof RpcError)) unexpectedError = thrown instanceof Error ? thrown : new Error(String(thrown));
       error = thrown instanceof RpcError ? thrown : new RpcError(13, String(thrown));
     }
     const outcome = error === null ? 'ok' : isDefinite(error.code) ? 'fail' : 'info';
@@ -248,9 +248,9 @@ export class Recorder {
       completedMs: this.#nowMs(),
     };
     this.#history.push(operation);
-    const { completedMs, error: said } = operation;
-    this.#record({ time: completedMs, process: who.process, type: outcome, f, value, result, error: said });
-    if (other !== null) throw other;
+    const { completedMs, error: recordedError } = operation;
+    this.#record({ time: completedMs, process: origin.process, type: outcome, f, value, result, error: recordedError });
+    if (unexpectedError !== null) throw unexpectedError;
     return operation;
   }
 

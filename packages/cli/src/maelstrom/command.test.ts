@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { beforeEach, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
-import { programOf } from './node-process.ts';
+import { resolveProgram } from './node-process.ts';
 
 let directory: string;
 
@@ -11,7 +11,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-function file(name: string, mode: number): string {
+function createFile(name: string, mode: number): string {
   const path = join(directory, name);
   writeFileSync(path, '');
   chmodSync(path, mode);
@@ -19,13 +19,13 @@ function file(name: string, mode: number): string {
 }
 
 test('wrong usage exits with 2, explains the problem and prints no data', async () => {
-  const bin = file('node.mjs', 0o644);
-  for (const [flags, said] of [
+  const bin = createFile('node.mjs', 0o644);
+  for (const [flags, message] of [
     ['', 'workload'],
     ['-w echo', '--bin'],
     [`-w tango --bin ${bin}`, 'Allowed choices are echo, unique-ids'],
     [`-w echo --bin ${join(directory, 'nothing')}`, 'nothing does not exist'],
-    [`-w echo --bin ${file('node', 0o644)}`, 'chmod +x'],
+    [`-w echo --bin ${createFile('node', 0o644)}`, 'chmod +x'],
     [`-w echo --bin ${bin} --node-count 0`, 'an integer from 1'],
     [`-w echo --bin ${bin} --rate much`, 'a number from'],
     [`-w echo --bin ${bin} --concurrency n`, 'such as 10, or 2n'],
@@ -46,15 +46,15 @@ test('wrong usage exits with 2, explains the problem and prints no data', async 
       },
       style: (_style, text) => text,
     });
-    expect(progress, flags).toContain(said);
+    expect(progress, flags).toContain(message);
     expect([code, out], flags).toEqual([2, '']);
   }
 });
 
 test('runs JavaScript and TypeScript with this Node, and other files directly', () => {
-  const [script, typed, binary] = [file('a.mjs', 0o644), file('a.ts', 0o644), file('a', 0o755)];
-  expect(programOf(script, ['x'])).toEqual({ command: process.execPath, args: [script, 'x'] });
-  const { command, args } = programOf(typed, ['x']);
+  const [script, typed, binary] = [createFile('a.mjs', 0o644), createFile('a.ts', 0o644), createFile('a', 0o755)];
+  expect(resolveProgram(script, ['x'])).toEqual({ command: process.execPath, args: [script, 'x'] });
+  const { command, args } = resolveProgram(typed, ['x']);
   expect([command, args.slice(-2)]).toEqual([process.execPath, [typed, 'x']]);
-  expect(programOf(binary, ['x'])).toEqual({ command: binary, args: ['x'] });
+  expect(resolveProgram(binary, ['x'])).toEqual({ command: binary, args: ['x'] });
 });

@@ -6,8 +6,8 @@ import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { makeDirectory } from '../files/make-directory.ts';
 import type { Terminal } from '../terminal.ts';
 import { LATENCY_DISTRIBUTIONS, type LatencyDistribution } from './network.ts';
-import { programOf } from './node-process.ts';
-import { reportOf, reportText } from './report.ts';
+import { resolveProgram } from './node-process.ts';
+import { buildReport, reportText } from './report.ts';
 import { type RunHooks, type RunOptions, TestRun } from './test-run.ts';
 import { WORKLOAD_NAMES, type WorkloadName } from './workloads/registry.ts';
 import { TOPOLOGIES, type TopologyName } from './workloads/sets.ts';
@@ -56,43 +56,43 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExit: (cod
     .description('test a program that implements a Maelstrom node')
     .addOption(new Option('-w, --workload <name>', 'workload to run').choices(WORKLOAD_NAMES).makeOptionMandatory())
     .requiredOption('--bin <file>', 'program that runs a node')
-    .option('--node-count <n>', 'number of nodes', number(1, MAX_NODES, 'integer'), 5)
-    .option('--time-limit <seconds>', 'time during which clients start operations', number(0.1, 86_400), 10)
-    .option('--rate <n>', 'operations per second, of all clients together', number(0.01, 100_000), 5)
+    .option('--node-count <n>', 'number of nodes', numberParser(1, MAX_NODES, 'integer'), 5)
+    .option('--time-limit <seconds>', 'time during which clients start operations', numberParser(0.1, 86_400), 10)
+    .option('--rate <n>', 'operations per second, of all clients together', numberParser(0.01, 100_000), 5)
     .addOption(
       new Option('--concurrency <n>', 'number of clients; 2n means two for each node')
-        .argParser(concurrency)
+        .argParser(parseConcurrency)
         .default({ count: 1, perNode: true }, '1n'),
     )
-    .option('--latency <ms>', 'mean latency between nodes; clients have none', number(0, 60_000), 0)
+    .option('--latency <ms>', 'mean latency between nodes; clients have none', numberParser(0, 60_000), 0)
     .addOption(
       new Option('--latency-dist <name>', 'distribution of the latency')
         .choices(LATENCY_DISTRIBUTIONS)
         .default('constant'),
     )
     .addOption(new Option('--nemesis <fault>', 'fault to inject').choices(['partition']))
-    .option('--nemesis-interval <seconds>', 'mean time between partition and healing', number(0.01, 86_400), 10)
+    .option('--nemesis-interval <seconds>', 'mean time between partition and healing', numberParser(0.01, 86_400), 10)
     .addOption(
       new Option('--topology <name>', 'topology that the broadcast workload suggests to the nodes')
         .choices(TOPOLOGIES)
         .default('grid'),
     )
-    .option('--availability <share>', 'minimum share of successful operations, such as 0.9, or "total"', availability)
-    .option('--key-count <n>', 'number of keys in use at a time', number(1, 10_000, 'integer'))
-    .option('--max-txn-length <n>', 'maximum number of operations in a transaction', number(1, 1_000, 'integer'))
+    .option('--availability <share>', 'minimum share of successful operations, such as 0.9, or "total"', parseAvailability)
+    .option('--key-count <n>', 'number of keys in use at a time', numberParser(1, 10_000, 'integer'))
+    .option('--max-txn-length <n>', 'maximum number of operations in a transaction', numberParser(1, 1_000, 'integer'))
     .option(
       '--max-writes-per-key <n>',
       'writes after which a key is replaced by a new one',
-      number(1, 1_000_000, 'integer'),
+      numberParser(1, 1_000_000, 'integer'),
     )
     .addOption(
       new Option('--consistency-models <name>', 'isolation level that transactions must have')
         .choices(CONSISTENCY_MODELS)
         .default('read-committed'),
     )
-    .option('--recovery <seconds>', 'time limit for the final reads to become correct', number(0, 3_600), 10)
-    .option('--timeout <ms>', 'time limit of an operation', number(10, 600_000), 5_000)
-    .option('--seed <n>', 'seed of the random choices', number(0, 0xffffffff, 'integer'), 1)
+    .option('--recovery <seconds>', 'time limit for the final reads to become correct', numberParser(0, 3_600), 10)
+    .option('--timeout <ms>', 'time limit of an operation', numberParser(10, 600_000), 5_000)
+    .option('--seed <n>', 'seed of the random choices', numberParser(0, 0xffffffff, 'integer'), 1)
     .option('--log-dir <dir>', 'save the history, messages, results and the stderr of the nodes in this directory')
     .option('--log-stderr', 'print the stderr of the nodes', false)
     .option('--json', 'print the complete report as JSON', false)
@@ -116,12 +116,12 @@ async function maelstrom(args: readonly string[], flags: Flags, terminal: Termin
     terminal.progress(
       `${workload}: ${nodeCount} nodes, ${timeLimitMs / 1000} s, ${ratePerSecond} operations/s, real time`,
     );
-    const outcome = await new TestRun(options, hooks(flags, terminal, logs, interrupt.signal)).run();
-    const report = reportOf(options, outcome);
+    const outcome = await new TestRun(options, createHooks(flags, terminal, logs, interrupt.signal)).run();
+    const report = buildReport(options, outcome);
     const { stderrLines } = outcome;
-    const talkative = Object.entries(stderrLines).filter(([, lines]) => lines > 0);
-    if (talkative.length > 0 && !flags.logStderr) {
-      const counts = talkative.map(([node, lines]) => `${node} ${lines}`).join(', ');
+    const nodesWithStderr = Object.entries(stderrLines).filter(([, lines]) => lines > 0);
+    if (nodesWithStderr.length > 0 && !flags.logStderr) {
+      const counts = nodesWithStderr.map(([node, lines]) => `${node} ${lines}`).join(', ');
       terminal.progress(`Lines on stderr: ${counts}. --log-stderr prints them, --log-dir saves them.`);
     }
     // Print the verdict first, so that a full disk cannot hide it.
@@ -133,7 +133,7 @@ async function maelstrom(args: readonly string[], flags: Flags, terminal: Termin
   }
 }
 
-function hooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null, interrupt: AbortSignal): RunHooks {
+function createHooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null, interrupt: AbortSignal): RunHooks {
   const startedMs = performance.now();
   return {
     progress: (text) => terminal.progress(text),
@@ -148,14 +148,14 @@ function hooks(flags: Flags, terminal: Terminal, logs: LogDirectory | null, inte
 }
 
 function runOptions(args: readonly string[], flags: Flags): RunOptions {
-  const { concurrency: wanted, nodeCount } = flags;
+  const { concurrency: requested, nodeCount } = flags;
   return {
     workload: flags.workload,
-    program: programOf(flags.bin, args),
+    program: resolveProgram(flags.bin, args),
     nodeCount,
     timeLimitMs: flags.timeLimit * 1000,
     ratePerSecond: flags.rate,
-    concurrency: wanted.perNode ? wanted.count * nodeCount : wanted.count,
+    concurrency: requested.perNode ? requested.count * nodeCount : requested.count,
     latency: { distribution: flags.latencyDist, meanMs: flags.latency },
     partitionIntervalMs: flags.nemesis === undefined ? null : flags.nemesisInterval * 1000,
     recoveryMs: flags.recovery * 1000,
@@ -178,7 +178,7 @@ function openLogs(directory: string): LogDirectory {
   }
 }
 
-function number(min: number, max: number, kind: 'integer' | 'decimal' = 'decimal'): (text: string) => number {
+function numberParser(min: number, max: number, kind: 'integer' | 'decimal' = 'decimal'): (text: string) => number {
   return (text) => {
     const form = kind === 'integer' ? /^\d{1,16}$/ : /^\d{0,16}(\.\d+)?$/;
     const value = form.test(text) && text !== '' ? Number(text) : Number.NaN;
@@ -189,7 +189,7 @@ function number(min: number, max: number, kind: 'integer' | 'decimal' = 'decimal
   };
 }
 
-function concurrency(text: string): Concurrency {
+function parseConcurrency(text: string): Concurrency {
   const [, digits, perNode] = /^(\d{1,4})(n?)$/.exec(text) ?? [];
   const count = Number(digits);
   if (digits === undefined || count < 1)
@@ -197,8 +197,8 @@ function concurrency(text: string): Concurrency {
   return { count, perNode: perNode === 'n' };
 }
 
-function availability(text: string): number {
-  return text === 'total' ? 1 : number(0, 1)(text);
+function parseAvailability(text: string): number {
+  return text === 'total' ? 1 : numberParser(0, 1)(text);
 }
 
 /** Writes the files of a run: history.jsonl, messages.jsonl, results.json, and a log for each node's stderr. */

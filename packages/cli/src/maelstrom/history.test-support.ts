@@ -1,11 +1,11 @@
 import type { Operation } from './workloads/workload.ts';
 
 /** The fields of an operation that matter to a test. The others get defaults. */
-export type Sketch = Pick<Operation, 'f' | 'value'> & Partial<Operation>;
+export type PartialOperation = Pick<Operation, 'f' | 'value'> & Partial<Operation>;
 
-/** Builds a sequential history, unless the sketches have their own positions. */
-export function history(...sketches: readonly Sketch[]): Operation[] {
-  return sketches.map((sketch, index) => ({
+/** Builds a sequential history, unless the operations have their own positions. */
+export function history(...operations: readonly PartialOperation[]): Operation[] {
+  return operations.map((operation, index) => ({
     process: 0,
     node: 'n1',
     final: false,
@@ -13,9 +13,9 @@ export function history(...sketches: readonly Sketch[]): Operation[] {
     result: null,
     error: null,
     invokedAt: 2 * index,
-    completedAt: sketch.outcome === 'info' ? Number.POSITIVE_INFINITY : 2 * index + 1,
+    completedAt: operation.outcome === 'info' ? Number.POSITIVE_INFINITY : 2 * index + 1,
     invokedMs: 20 * index,
     completedMs: 20 * index + 10,
-    ...sketch,
+    ...operation,
   }));
 }

@@ -8,13 +8,13 @@ import { fileURLToPath } from 'node:url';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, test } from 'vitest';
 import { runProgram } from '../program.ts';
-import { programOf } from './node-process.ts';
+import { resolveProgram } from './node-process.ts';
 import type { Report } from './report.ts';
 
 const path = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const example = (name: string): string => path(`../../../../examples/maelstrom/${name}.ts`);
 const BROKEN = fileURLToPath(new URL('./broken-node.fixture.ts', import.meta.url));
-const LONGEST = 32;
+const MAX_TIME_FACTOR = 32;
 const PARTITIONS = ['--nemesis', 'partition', '--nemesis-interval', '0.2'];
 
 interface Run {
@@ -47,36 +47,38 @@ async function run(workload: string, file: string, flags: string): Promise<Run> 
   return { code, report, reasons: report.reasons.join('\n') };
 }
 
-/** Repeats a run, each time twice as long, until the expected event occurs. On a busy machine a short run may miss it. */
+/**
+ * Repeats a run, doubling its time limit, until the expected event occurs. On a busy machine a short run may miss it.
+ */
 async function runUntil(isSeen: (run: Run) => boolean, workload: string, file: string, flags: string): Promise<Run> {
   let found = await run(workload, file, flags);
-  for (let times = 2; times <= LONGEST && !isSeen(found); times *= 2) {
+  for (let times = 2; times <= MAX_TIME_FACTOR && !isSeen(found); times *= 2) {
     const longer = (_: string, seconds: string): string => `--time-limit ${Number(seconds) * times}`;
     found = await run(workload, file, flags.replace(/--time-limit (\S+)/, longer));
   }
   return found;
 }
 
-/** Repeats a run as above. Every run must be valid, or have no successful operations. */
+/** Repeats a run like `runUntil`. Every run must be valid, or have no successful operations. */
 async function expectValid(
   workload: string,
   file: string,
   flags: string,
   isSeen: (report: Report) => boolean = () => true,
 ): Promise<Report> {
-  const isOver = ({ report }: Run): boolean =>
+  const isFinished = ({ report }: Run): boolean =>
     report.result === 'invalid' || (report.result === 'valid' && isSeen(report));
-  const { code, report } = await runUntil(isOver, workload, file, flags);
+  const { code, report } = await runUntil(isFinished, workload, file, flags);
   expect(report.reasons).toEqual([]);
   expect(report.result).toBe('valid');
   expect(code).toBe(0);
   return report;
 }
 
-async function expectCaught(workload: string, mistake: string, flags: string, said: string): Promise<Run> {
+async function expectCaught(workload: string, bug: string, flags: string, message: string): Promise<Run> {
   const isCaught = ({ report }: Run): boolean => report.result === 'invalid';
-  const found = await runUntil(isCaught, workload, BROKEN, `${flags} -- ${mistake}`);
-  expect(found.reasons).toContain(said);
+  const found = await runUntil(isCaught, workload, BROKEN, `${flags} -- ${bug}`);
+  expect(found.reasons).toContain(message);
   expect(found.report.result).toBe('invalid');
   expect(found.code).toBe(1);
   return found;
@@ -105,12 +107,12 @@ describe.concurrent('the examples solve their challenges', () => {
 
   test('3d and 3e: broadcast to 25 nodes with few messages', async () => {
     const flags = '--node-count 25 --time-limit 1.5 --rate 100 --latency 100';
-    // Nodes send again after a second without an acknowledgement, so a busy machine sees more messages.
-    const areFew = ({ messages }: Report): boolean => (messages.serversPerOperation ?? 30) < 30;
-    expect(areFew(await expectValid('broadcast', example('broadcast'), flags, areFew))).toBe(true);
+    // Nodes retransmit after a second without an acknowledgement, so a busy machine sees more messages.
+    const hasFewMessages = ({ messages }: Report): boolean => (messages.serversPerOperation ?? 30) < 30;
+    expect(hasFewMessages(await expectValid('broadcast', example('broadcast'), flags, hasFewMessages))).toBe(true);
   });
 
-  test('4: a counter over seq-kv, growing or not', async () => {
+  test('4: a grow-only counter and a PN-counter over seq-kv', async () => {
     const flags = `--node-count 3 --time-limit 0.8 --rate 100 ${PARTITIONS.join(' ')}`;
     await expectValid('g-counter', example('counter'), flags);
     await expectValid('pn-counter', example('counter'), '--node-count 2 --time-limit 0.3 --rate 100');
@@ -127,21 +129,21 @@ describe.concurrent('the examples solve their challenges', () => {
     await expectValid('txn-rw-register', example('transactions'), flags);
   });
 
-  test('besides them: lists in transactions, a grow-only set, and a linearizable store', async () => {
+  test('extra workloads: list-append transactions, a grow-only set, and a linearizable store', async () => {
     await expectValid('txn-list-append', example('list-append'), '--node-count 2 --time-limit 0.4 --rate 100');
     await expectValid('g-set', example('g-set'), `--node-count 3 --time-limit 0.5 --rate 60 ${PARTITIONS.join(' ')}`);
     await expectValid('lin-kv', example('lin-kv'), '--node-count 2 --concurrency 3n --time-limit 0.5 --rate 200');
   });
 });
 
-describe.concurrent('a node that is wrong is caught', () => {
-  test('an echo that changes', () =>
+describe.concurrent('catches a buggy node', () => {
+  test('an echo with a changed payload', () =>
     expectCaught('echo', 'changes-echo', '--node-count 1 --time-limit 0.5 --rate 100', 'and echoed'));
 
-  test('ids that two nodes give', () =>
+  test('duplicate IDs from two nodes', () =>
     expectCaught('unique-ids', 'repeats-ids', '--node-count 2 --time-limit 0.3 --rate 200', 'was given 2 times, by n'));
 
-  test('a broadcast that tells nobody twice loses messages to a partition', async () => {
+  test('a broadcast without retransmission loses messages in a partition', async () => {
     const flags = `--node-count 5 --time-limit 1 --rate 200 --recovery 0.3 ${PARTITIONS.join(' ')}`;
     const { report } = await expectCaught('broadcast', 'gossips-once', flags, 'known elements are lost');
     expect(report.messages.lostToPartitions).toBeGreaterThan(0);
@@ -154,23 +156,23 @@ describe.concurrent('a node that is wrong is caught', () => {
     expect(found.code).toBe(1);
   });
 
-  test('counters that are never added up', () => {
+  test('counters that never merge', () => {
     const flags = '--node-count 2 --time-limit 0.3 --rate 100 --recovery 0.1';
     return expectCaught('g-counter', 'counts-alone', flags, 'in the end; expected');
   });
 
-  test('logs whose offsets each node gives alone', () => {
+  test('logs whose offsets each node assigns independently', () => {
     const flags = '--node-count 2 --time-limit 0.4 --rate 200 --recovery 0.1';
     return expectCaught('kafka', 'logs-alone', flags, 'inconsistent-offsets');
   });
 
-  test('writes of an aborted transaction that stay: G1a', () => {
+  test('writes of an aborted transaction that stay visible: G1a', () => {
     const flags = '--node-count 1 --concurrency 2 --time-limit 0.4 --rate 200';
     return expectCaught('txn-rw-register', 'keeps-aborted-writes', flags, 'G1a');
   });
 });
 
-describe.concurrent('a node that does not keep to the protocol is named, with what was expected', () => {
+describe.concurrent('a protocol violation names the node and what was expected', () => {
   test.each([
     ['prints-to-stdout', 'n1 wrote line 2, which is not JSON; expected one message'],
     ['writes-latin1', 'n1 wrote line 2, which is not UTF-8'],
@@ -178,14 +180,14 @@ describe.concurrent('a node that does not keep to the protocol is named, with wh
     ['crashes', 'the disk is on fire'],
     ['answers-otherwise', 'expected the type "echo_ok" or "error"'],
     ['writes-to-nobody', 'n1 sent hello to "n99", which does not exist'],
-  ])('%s', async (mistake, said) => {
-    await expectCaught('echo', mistake, '--node-count 1 --time-limit 5 --rate 100', said);
+  ])('%s', async (bug, message) => {
+    await expectCaught('echo', bug, '--node-count 1 --time-limit 5 --rate 100', message);
   });
 
-  test('one that hangs: the result is unknown, and its silence is said', async () => {
+  test('a hanging node gives an unknown result, and is reported as silent', async () => {
     const flags = '--node-count 1 --time-limit 0.3 --rate 50 --timeout 100 -- hangs';
-    const hasWaited = ({ report: { errors } }: Run): boolean => (errors['0 timeout'] ?? 0) > 0;
-    const { code, report, reasons } = await runUntil(hasWaited, 'echo', BROKEN, flags);
+    const hasTimeouts = ({ report: { errors } }: Run): boolean => (errors['0 timeout'] ?? 0) > 0;
+    const { code, report, reasons } = await runUntil(hasTimeouts, 'echo', BROKEN, flags);
     expect(code).toBe(2);
     expect(reasons).toMatch(/n1 answered none of its \d+ requests: it hangs/);
     expect(report.operations['echo']?.ok).toBe(0);
@@ -204,18 +206,18 @@ test('--log-dir keeps history, messages, results and stderr', async () => {
   expect((JSON.parse(lines('results.json').join('\n')) as Report).result).toBe('valid');
 });
 
-test('a node of the examples ends with its standard input, so that none outlives a runner that was killed', async () => {
-  const { command, args } = programOf(example('broadcast'), []);
+test('an example node exits when its stdin closes, so it cannot outlive a killed runner', async () => {
+  const { command, args } = resolveProgram(example('broadcast'), []);
   const node = spawn(command, args, { stdio: ['pipe', 'pipe', 'ignore'] });
   const body = { type: 'init', msg_id: 1, node_id: 'n1', node_ids: ['n1'] };
   node.stdin.write(`${JSON.stringify({ src: 'c0', dest: 'n1', body })}\n`);
-  const [answer] = (await once(node.stdout, 'data')) as [Buffer];
-  expect(answer.toString()).toContain('init_ok');
+  const [response] = (await once(node.stdout, 'data')) as [Buffer];
+  expect(response.toString()).toContain('init_ok');
   node.stdin.end();
   expect(await once(node, 'exit')).toEqual([0, null]);
 });
 
-test('Ctrl-C ends the nodes and leaves a summary of what was seen', async () => {
+test('Ctrl-C stops the nodes and prints the results so far', async () => {
   const command = path('../../bin/polder.js');
   const flags = ['--node-count', '1', '--time-limit', '60', '--rate', '200', '--log-stderr', '--json'];
   const child = spawn(

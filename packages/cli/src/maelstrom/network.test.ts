@@ -8,15 +8,15 @@ import { TOPOLOGIES, topology } from './workloads/sets.ts';
 const ids = (count: number): string[] => Array.from({ length: count }, (_, index) => `n${index + 1}`);
 const message = (src: string, dest: string): Message => ({ src, dest, body: { type: 'hello' } });
 
-/** A network whose time the test controls. */
-function network(latencyMs: number): { network: Network; journal: Journal; arrived: string[]; pass: () => void } {
+/** Creates a network whose time the test controls. */
+function createNetwork(latencyMs: number): { network: Network; journal: Journal; arrived: string[]; pass: () => void } {
   const journal = new Journal();
   const pending: (() => void)[] = [];
   const arrived: string[] = [];
-  const made = new Network({ journal, latencyMs: () => latencyMs, after: (_delayMs, action) => pending.push(action) });
-  for (const id of ['n1', 'n2', 'c1', 'lin-kv']) made.attach(id, ({ src }) => arrived.push(`${src} to ${id}`));
+  const net = new Network({ journal, latencyMs: () => latencyMs, after: (_delayMs, action) => pending.push(action) });
+  for (const id of ['n1', 'n2', 'c1', 'lin-kv']) net.attach(id, ({ src }) => arrived.push(`${src} to ${id}`));
   return {
-    network: made,
+    network: net,
     journal,
     arrived,
     pass: () => {
@@ -26,25 +26,25 @@ function network(latencyMs: number): { network: Network; journal: Journal; arriv
 }
 
 test('messages between servers have latency, messages of clients have none', () => {
-  const { network: made, arrived, pass } = network(100);
-  made.send(message('n1', 'n2'));
-  made.send(message('n1', 'lin-kv'));
-  made.send(message('c1', 'n1'));
-  made.send(message('n1', 'c1'));
+  const { network: net, arrived, pass: deliverDelayed } = createNetwork(100);
+  net.send(message('n1', 'n2'));
+  net.send(message('n1', 'lin-kv'));
+  net.send(message('c1', 'n1'));
+  net.send(message('n1', 'c1'));
   expect(arrived).toEqual(['c1 to n1', 'n1 to c1']);
-  pass();
+  deliverDelayed();
   expect(arrived.slice(2)).toEqual(['n1 to n2', 'n1 to lin-kv']);
 });
 
 test('a partition drops messages between nodes that would arrive during it, and the journal counts them', () => {
-  const { network: made, journal, arrived, pass } = network(100);
-  made.send(message('n1', 'n2'));
-  made.links.cut(between(['n1'], ['n2']));
-  pass();
-  made.send(message('n2', 'lin-kv'));
-  made.send(message('n2', 'n1'));
-  made.links.heal();
-  pass();
+  const { network: net, journal, arrived, pass: deliverDelayed } = createNetwork(100);
+  net.send(message('n1', 'n2'));
+  net.links.cut(between(['n1'], ['n2']));
+  deliverDelayed();
+  net.send(message('n2', 'lin-kv'));
+  net.send(message('n2', 'n1'));
+  net.links.heal();
+  deliverDelayed();
   expect(arrived).toEqual(['n2 to lin-kv', 'n2 to n1']);
   expect(journal.counts()).toMatchObject({
     servers: { sent: 3, received: 2 },
@@ -54,22 +54,22 @@ test('a partition drops messages between nodes that would arrive during it, and 
 });
 
 test("a client's request that a node forwards has latency, and does not cross a partition", () => {
-  const { network: made, journal, arrived, pass } = network(100);
-  made.send(message('c1', 'n1'), 'n2');
+  const { network: net, journal, arrived, pass: deliverDelayed } = createNetwork(100);
+  net.send(message('c1', 'n1'), 'n2');
   expect(arrived).toEqual([]);
-  pass();
-  made.links.cut(between(['n1'], ['n2']));
-  made.send(message('c1', 'n1'), 'n2');
-  pass();
+  deliverDelayed();
+  net.links.cut(between(['n1'], ['n2']));
+  net.send(message('c1', 'n1'), 'n2');
+  deliverDelayed();
   expect(arrived).toEqual(['c1 to n1']);
   expect(journal.counts()).toMatchObject({ servers: { sent: 2 }, clients: { sent: 0 }, lostToPartitions: 1 });
 });
 
 test('services count as servers, and a message to a client that left is sent but not received', () => {
-  const { network: made, journal } = network(0);
-  made.detach('c1');
-  made.send(message('n1', 'c1'));
-  made.send(message('n1', 'lin-kv'));
+  const { network: net, journal } = createNetwork(0);
+  net.detach('c1');
+  net.send(message('n1', 'c1'));
+  net.send(message('n1', 'lin-kv'));
   expect(journal.counts()).toMatchObject({
     all: { sent: 2, received: 1 },
     servers: { sent: 1 },
@@ -77,7 +77,7 @@ test('services count as servers, and a message to a client that left is sent but
   });
 });
 
-test.each(LATENCY_DISTRIBUTIONS)('%s latencies have the mean that was asked for', (distribution) => {
+test.each(LATENCY_DISTRIBUTIONS)('%s latencies have the requested mean', (distribution) => {
   const stream = new SeededStream(1, StreamPurpose.latency);
   const samples = Array.from({ length: 20_000 }, () => sampleLatencyMs({ distribution, meanMs: 100 }, stream));
   expect(samples.reduce((sum, sample) => sum + sample, 0) / samples.length).toBeCloseTo(100, -1);
@@ -98,7 +98,7 @@ describe('topologies', () => {
     }
   });
 
-  test('a grid has no more than four neighbours, tree4 no more than five, a line no more than two', () => {
+  test('a node has at most four neighbours in a grid, five in tree4, and two in a line', () => {
     const max = (name: 'grid' | 'tree4' | 'line'): number =>
       Math.max(...Object.values(topology(name, ids(25))).map((neighbours) => neighbours.length));
     expect([max('grid'), max('tree4'), max('line')]).toEqual([4, 5, 2]);

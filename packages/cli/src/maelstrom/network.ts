@@ -20,7 +20,7 @@ export class Network {
   readonly links = new Links();
   readonly #options: NetworkOptions;
   readonly #receivers = new Map<string, (message: Message) => void>();
-  #closed = false;
+  #isClosed = false;
 
   constructor(options: NetworkOptions) {
     this.#options = options;
@@ -40,12 +40,12 @@ export class Network {
 
   /** Stops all deliveries. */
   close(): void {
-    this.#closed = true;
+    this.#isClosed = true;
   }
 
   /** `sender` is the node that sends the message. It differs from `src` if the node forwards a client's message. */
   send(message: Message, sender: string = message.src): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     this.#options.journal.sent(message, sender);
     const delayMs = involvesClient(sender, message.dest) ? 0 : this.#options.latencyMs();
     if (delayMs <= 0) this.#deliver(message, sender);
@@ -53,7 +53,7 @@ export class Network {
   }
 
   #deliver(message: Message, sender: string): void {
-    if (this.#closed) return;
+    if (this.#isClosed) return;
     if (this.links.isCut(sender, message.dest)) {
       this.#options.journal.lost(message);
       return;
@@ -96,12 +96,12 @@ export class Journal {
 
   /** `sender` has the same meaning as in `Network.send`. */
   sent(message: Message, sender: string): void {
-    this.#sideOf(message, sender).sent++;
+    this.#countersFor(message, sender).sent++;
     this.#record('send', message);
   }
 
   received(message: Message, sender: string): void {
-    this.#sideOf(message, sender).received++;
+    this.#countersFor(message, sender).received++;
     this.#record('receive', message);
   }
 
@@ -116,7 +116,7 @@ export class Journal {
     return { all, clients, servers, lostToPartitions: this.#lost };
   }
 
-  #sideOf({ dest }: Message, sender: string): { sent: number; received: number } {
+  #countersFor({ dest }: Message, sender: string): { sent: number; received: number } {
     return involvesClient(sender, dest) ? this.#clients : this.#servers;
   }
 }
@@ -149,7 +149,7 @@ export function sampleLatencyMs({ distribution, meanMs }: Latency, stream: Seede
 
 // ── partitions ───────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Clients and services still reach all nodes. */
+/** A partition between nodes. Clients and services still reach all nodes. */
 export interface Partition {
   readonly description: string;
   readonly links: LinkList<string>;

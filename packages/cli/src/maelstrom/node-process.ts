@@ -27,7 +27,7 @@ export interface Program {
 }
 
 /** Returns the command for a file: this Node for JavaScript and TypeScript, else the file itself. */
-export function programOf(file: string, args: readonly string[]): Program {
+export function resolveProgram(file: string, args: readonly string[]): Program {
   const path = resolve(file);
   if (!existsSync(path)) throw new CommandError(ExitCode.unknown, `--bin ${file} does not exist.`);
   if (/\.[cm]?js$/.test(path)) return { command: process.execPath, args: [path, ...args] };
@@ -52,7 +52,7 @@ export class NodeProcess {
   readonly #stderrTail: string[] = [];
   #stderrLines = 0;
   #lineNumber = 0;
-  #over = false;
+  #isStopped = false;
 
   constructor(options: NodeProcessOptions) {
     this.#options = options;
@@ -61,17 +61,17 @@ export class NodeProcess {
     this.#child = spawn(command, args, { stdio: ['pipe', 'pipe', 'pipe'], detached: true });
     this.#ended = new Promise((end) => {
       this.#child.once('error', (error) => {
-        this.#fault(`could not be started: ${error.message}`);
+        this.#fail(`could not be started: ${error.message}`);
         end();
       });
       this.#child.once('close', (code, signal) => {
-        this.#fault(`exited with ${signal ?? `exit code ${code}`}; expected it to run until it is killed`);
+        this.#fail(`exited with ${signal ?? `exit code ${code}`}; expected it to run until it is killed`);
         end();
       });
     });
     this.#child.stdin?.on('error', () => undefined);
-    readLines(this.#child.stdout, (line) => this.#read(line));
-    readLines(this.#child.stderr, (line) => this.#log(line?.toString('utf8') ?? null));
+    readLines(this.#child.stdout, (line) => this.#onStdoutLine(line));
+    readLines(this.#child.stderr, (line) => this.#onStderrLine(line?.toString('utf8') ?? null));
   }
 
   get pid(): number | undefined {
@@ -84,9 +84,9 @@ export class NodeProcess {
 
   send(message: Message): void {
     const { stdin } = this.#child;
-    if (this.#over || stdin === null || !stdin.writable) return;
+    if (this.#isStopped || stdin === null || !stdin.writable) return;
     stdin.write(`${JSON.stringify(message)}\n`);
-    if (stdin.writableLength > MAX_UNREAD_BYTES) this.#fault('does not read its standard input; 64 MiB wait there');
+    if (stdin.writableLength > MAX_UNREAD_BYTES) this.#fail('does not read its standard input; 64 MiB wait there');
   }
 
   /** Kills the node with SIGKILL, as Maelstrom does. */
@@ -96,7 +96,7 @@ export class NodeProcess {
   }
 
   endNow(): void {
-    this.#over = true;
+    this.#isStopped = true;
     const { pid } = this.#child;
     if (pid === undefined || this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     try {
@@ -107,18 +107,18 @@ export class NodeProcess {
     }
   }
 
-  #read(bytes: Buffer | null): void {
+  #onStdoutLine(bytes: Buffer | null): void {
     this.#lineNumber++;
-    if (this.#over) return;
+    if (this.#isStopped) return;
     if (bytes === null) {
-      this.#fault(`wrote a line longer than ${MAX_LINE_BYTES} bytes`);
+      this.#fail(`wrote a line longer than ${MAX_LINE_BYTES} bytes`);
       return;
     }
     // Some runtimes start their output with a byte order mark.
     const line = bytes.toString('utf8').replace(/^\ufeff/, '');
     if (line.trim() === '') return;
     if (!isUtf8(bytes)) {
-      this.#fault(`wrote line ${this.#lineNumber}, which is not UTF-8: ${shown(line)}`);
+      this.#fail(`wrote line ${this.#lineNumber}, which is not UTF-8: ${truncate(line)}`);
       return;
     }
     const parsed = parseLine(line, this.#options.id);
@@ -127,28 +127,28 @@ export class NodeProcess {
         this.#options.onMessage(parsed.message);
         return;
       case 'garbage':
-        this.#fault(`wrote line ${this.#lineNumber}, which ${parsed.problem}: ${shown(line)}`);
+        this.#fail(`wrote line ${this.#lineNumber}, which ${parsed.problem}: ${truncate(line)}`);
     }
   }
 
-  #log(line: string | null): void {
+  #onStderrLine(line: string | null): void {
     if (line === null) return;
     this.#stderrLines++;
-    this.#stderrTail.push(shown(line));
+    this.#stderrTail.push(truncate(line));
     if (this.#stderrTail.length > STDERR_TAIL_LINES) this.#stderrTail.shift();
     this.#options.onStderr(line);
   }
 
-  #fault(problem: string): void {
-    if (this.#over) return;
-    this.#over = true;
+  #fail(problem: string): void {
+    if (this.#isStopped) return;
+    this.#isStopped = true;
     const tail =
       this.#stderrTail.length === 0 ? '' : `; its last lines on stderr:\n    ${this.#stderrTail.join('\n    ')}`;
     this.#options.onFault(`${problem}${tail}`);
   }
 }
 
-function shown(line: string): string {
+function truncate(line: string): string {
   return line.length <= SHOWN_CHARACTERS ? line : `${line.slice(0, SHOWN_CHARACTERS)}...`;
 }
 

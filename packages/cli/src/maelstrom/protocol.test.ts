@@ -1,33 +1,33 @@
 import { expect, test } from 'vitest';
-import { canonical, isDefinite, parseLine } from './protocol.ts';
+import { canonicalJson, isDefinite, parseLine } from './protocol.ts';
 
 test('a line without a required field is rejected, and the error names the field', () => {
-  const right = '{"src":"n1","dest":"n2","body":{"type":"hello","msg_id":1}}';
-  expect(parseLine(right, 'n1')).toEqual({ type: 'message', message: JSON.parse(right) });
+  const valid = '{"src":"n1","dest":"n2","body":{"type":"hello","msg_id":1}}';
+  expect(parseLine(valid, 'n1')).toEqual({ type: 'message', message: JSON.parse(valid) });
   for (const [line, problem] of [
     ['hello', 'is not JSON'],
     ['[1]', 'is not an object'],
-    [right.replace('n1', 'n2'), 'has the src "n2"; expected its own id "n1"'],
+    [valid.replace('n1', 'n2'), 'has the src "n2"; expected its own id "n1"'],
     ['{"src":"n1","body":{"type":"a"}}', 'has no dest'],
     ['{"src":"n1","dest":"n2"}', 'has no body'],
     ['{"src":"n1","dest":"n2","body":{}}', 'a body without a type'],
-    [right.replace('"msg_id":1', '"in_reply_to":"1"'), 'in_reply_to that is not an integer'],
+    [valid.replace('"msg_id":1', '"in_reply_to":"1"'), 'in_reply_to that is not an integer'],
   ] as const) {
     const parsed = parseLine(line, 'n1');
     expect(parsed.type === 'garbage' && parsed.problem, line).toContain(problem);
   }
   // A node may forward a client's message unchanged.
-  expect(parseLine(right.replace('n1', 'c7'), 'n1').type).toBe('message');
+  expect(parseLine(valid.replace('n1', 'c7'), 'n1').type).toBe('message');
 });
 
-test('time-outs, crashes and unknown error codes are not definite errors', () => {
+test('timeouts, crashes and unknown error codes are not definite errors', () => {
   expect([1, 10, 11, 12, 14, 20, 21, 22, 30].filter((code) => !isDefinite(code))).toEqual([]);
   expect([0, 13, 2, 999, 1000, 4711].filter(isDefinite)).toEqual([]);
 });
 
 test('JSON values are equal regardless of the order of their keys', () => {
-  expect(canonical({ b: [1, { d: 1, c: null }], a: 'x' })).toBe(canonical({ a: 'x', b: [1, { c: null, d: 1 }] }));
-  expect(canonical('1')).not.toBe(canonical(1));
+  expect(canonicalJson({ b: [1, { d: 1, c: null }], a: 'x' })).toBe(canonicalJson({ a: 'x', b: [1, { c: null, d: 1 }] }));
+  expect(canonicalJson('1')).not.toBe(canonicalJson(1));
 });
 
 test('64-bit IDs keep all digits', () => {
@@ -37,6 +37,6 @@ test('64-bit IDs keep all digits', () => {
     return parsed.type === 'message' ? parsed.message : null;
   });
   expect(JSON.stringify(one)).toBe(line);
-  expect(canonical(one?.body['id'])).toBe('9007199254740993');
-  expect(canonical(other?.body['id'])).toBe('9007199254740992');
+  expect(canonicalJson(one?.body['id'])).toBe('9007199254740993');
+  expect(canonicalJson(other?.body['id'])).toBe('9007199254740992');
 });

@@ -16,17 +16,17 @@ export interface Message {
 }
 
 /** The names of Maelstrom's errors, such as `key-does-not-exist`, by their codes. */
-const ERRORS: ReadonlyMap<number, string> = new Map(
+const ERROR_NAMES: ReadonlyMap<number, string> = new Map(
   Object.entries(ErrorCode).map(([name, code]) => [code, name.replace(/[A-Z]/g, '-$&').toLowerCase()]),
 );
 
 /** Whether the error is definite: the operation has not happened, and never will. Unknown codes are indefinite. */
 export function isDefinite(code: number): boolean {
-  return ERRORS.has(code) && code !== ErrorCode.timeout && code !== ErrorCode.crash;
+  return ERROR_NAMES.has(code) && code !== ErrorCode.timeout && code !== ErrorCode.crash;
 }
 
 export function errorName(code: number): string {
-  return ERRORS.get(code) ?? 'unnamed';
+  return ERROR_NAMES.get(code) ?? 'unnamed';
 }
 
 export function errorBody(code: number, text: string): Body {
@@ -77,9 +77,9 @@ function garbage(problem: string): ParsedLine {
 }
 
 /** Returns the same string for equal JSON values, regardless of the order of their keys. */
-export function canonical(value: unknown): string {
-  if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
+export function canonicalJson(value: unknown): string {
+  if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
   if (!isObject(value) || isExactNumber(value)) return JSON.stringify(value) ?? 'null';
   const fields = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
-  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${canonical(field)}`).join(',')}}`;
+  return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${canonicalJson(field)}`).join(',')}}`;
 }

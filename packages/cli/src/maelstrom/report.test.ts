@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { history } from './history.test-support.ts';
-import { reportOf, reportText } from './report.ts';
+import { buildReport, reportText } from './report.ts';
 import type { RunOptions, RunOutcome } from './test-run.ts';
 import { percentiles } from './workloads/workload.ts';
 
@@ -26,7 +26,7 @@ const options: RunOptions = {
 const echo = { f: 'echo', value: 1, result: 1 };
 const timeout = { ...echo, outcome: 'info' as const, error: { code: 0, text: '' } };
 
-function outcome(over: Partial<RunOutcome>): RunOutcome {
+function outcome(overrides: Partial<RunOutcome>): RunOutcome {
   return {
     findings: { result: 'valid', reasons: [], figures: { echoed: 1 } },
     history: history(echo),
@@ -41,32 +41,32 @@ function outcome(over: Partial<RunOutcome>): RunOutcome {
     interrupted: false,
     convergedMs: null,
     stderrLines: {},
-    ...over,
+    ...overrides,
   };
 }
 
 test('a run with a failed node, a violation or too little availability is invalid', () => {
   const fault = { node: 'n2', problem: 'ended by itself' };
-  expect(reportOf(options, outcome({ faults: [fault] }))).toMatchObject({
+  expect(buildReport(options, outcome({ faults: [fault] }))).toMatchObject({
     result: 'invalid',
     reasons: ['n2 ended by itself'],
   });
   const findings = { result: 'invalid' as const, reasons: ['it changed'], figures: {} };
-  expect(reportOf(options, outcome({ findings, interrupted: true }))).toMatchObject({ result: 'invalid' });
+  expect(buildReport(options, outcome({ findings, interrupted: true }))).toMatchObject({ result: 'invalid' });
   const half = outcome({ history: history(echo, timeout) });
-  expect(reportOf({ ...options, availability: 0.5 }, half).result).toBe('valid');
-  expect(reportOf({ ...options, availability: 1 }, half)).toMatchObject({ result: 'invalid', availability: 0.5 });
+  expect(buildReport({ ...options, availability: 0.5 }, half).result).toBe('valid');
+  expect(buildReport({ ...options, availability: 1 }, half)).toMatchObject({ result: 'invalid', availability: 0.5 });
 });
 
 test('an interrupted run, or one without successful operations, is undecided', () => {
-  expect(reportOf(options, outcome({ history: [] })).result).toBe('unknown');
-  expect(reportOf(options, outcome({ interrupted: true })).result).toBe('unknown');
-  const silent = reportOf(options, outcome({ history: history(timeout, timeout) }));
+  expect(buildReport(options, outcome({ history: [] })).result).toBe('unknown');
+  expect(buildReport(options, outcome({ interrupted: true })).result).toBe('unknown');
+  const silent = buildReport(options, outcome({ history: history(timeout, timeout) }));
   expect(silent.reasons.at(-1)).toContain('n1 answered none of its 2 requests');
 });
 
 test('messages per operation ignore the final reads', () => {
-  const report = reportOf(options, outcome({}));
+  const report = buildReport(options, outcome({}));
   expect(report.messages.serversPerOperation).toBe(2.5);
   expect(reportText(report)).toContain('messages: 5 between servers (2.5 per operation), 2 with clients');
   expect(reportText(report).split('\n').at(-1)).toBe('result: valid');

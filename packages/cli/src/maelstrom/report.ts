@@ -31,74 +31,74 @@ export interface Report {
   readonly reproducible: false;
 }
 
-export function reportOf(options: RunOptions, outcome: RunOutcome): Report {
+export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
   const { history, messages, mainOperations, findings } = outcome;
-  const { result, reasons } = verdictOf(options, outcome);
+  const { result, reasons } = decideVerdict(options, outcome);
   const names = [...new Set(history.map(({ f }) => f))];
   return {
     result,
     reasons,
     workload: options.workload,
     figures: findings.figures,
-    operations: Object.fromEntries(names.map((name) => [name, statisticsOf(history.filter(({ f }) => f === name))])),
-    availability: availabilityOf(history),
+    operations: Object.fromEntries(names.map((name) => [name, computeStatistics(history.filter(({ f }) => f === name))])),
+    availability: computeAvailability(history),
     messages: {
       all: messages.all.sent,
       clients: messages.clients.sent,
       servers: messages.servers.sent,
       lostToPartitions: messages.lostToPartitions,
-      serversPerOperation: mainOperations === 0 ? null : rounded(messages.servers.sent / mainOperations),
+      serversPerOperation: mainOperations === 0 ? null : roundToTenths(messages.servers.sent / mainOperations),
     },
-    convergedMs: outcome.convergedMs === null ? null : rounded(outcome.convergedMs),
-    errors: errorsOf(history),
+    convergedMs: outcome.convergedMs === null ? null : roundToTenths(outcome.convergedMs),
+    errors: countErrors(history),
     reproducible: false,
   };
 }
 
-function verdictOf(options: RunOptions, outcome: RunOutcome): Pick<Report, 'result' | 'reasons'> {
+function decideVerdict(options: RunOptions, outcome: RunOutcome): Pick<Report, 'result' | 'reasons'> {
   const { findings, history, faults, interrupted } = outcome;
-  const broken = faults.map(({ node, problem }) => `${node} ${problem}`);
-  if (findings.result === 'invalid') broken.push(...findings.reasons);
-  const available = availabilityOf(history);
+  const violations = faults.map(({ node, problem }) => `${node} ${problem}`);
+  if (findings.result === 'invalid') violations.push(...findings.reasons);
+  const available = computeAvailability(history);
   if (options.availability !== null && available !== null && available < options.availability) {
-    const share = `${rounded(available * 100)} % of the operations succeeded`;
-    broken.push(`not available enough: ${share}, ${rounded(options.availability * 100)} % are required`);
+    const share = `${roundToTenths(available * 100)} % of the operations succeeded`;
+    violations.push(`not available enough: ${share}, ${roundToTenths(options.availability * 100)} % are required`);
   }
-  if (broken.length > 0) return { result: 'invalid', reasons: [...broken, ...silentNodes(history)] };
+  if (violations.length > 0) return { result: 'invalid', reasons: [...violations, ...findSilentNodes(history)] };
   const doubts: string[] = [...findings.reasons];
   if (interrupted) doubts.push('interrupted before the end');
   if (!history.some(({ outcome: ended }) => ended === 'ok')) {
     doubts.push('no operation succeeded: run for longer, or look at what the nodes write to stderr (--log-stderr)');
   }
-  if (doubts.length > 0) return { result: 'unknown', reasons: [...doubts, ...silentNodes(history)] };
-  return { result: 'valid', reasons: silentNodes(history) };
+  if (doubts.length > 0) return { result: 'unknown', reasons: [...doubts, ...findSilentNodes(history)] };
+  return { result: 'valid', reasons: findSilentNodes(history) };
 }
 
-/** Finds nodes that answered no request, because they hang or ignore it. */
-function silentNodes(history: readonly Operation[]): string[] {
+/** Finds nodes that responded to no request, because they hang or ignore requests. */
+function findSilentNodes(history: readonly Operation[]): string[] {
   const nodes = [...new Set(history.map(({ node }) => node))];
   return nodes.flatMap((node) => {
-    const here = history.filter((operation) => operation.node === node);
-    const unanswered = here.filter(({ error }) => error?.code === 0).length;
-    if (unanswered < here.length) return [];
-    return [`${node} answered none of its ${here.length} requests: it hangs, or does not reply with in_reply_to`];
+    const nodeOperations = history.filter((operation) => operation.node === node);
+    const unanswered = nodeOperations.filter(({ error }) => error?.code === 0).length;
+    if (unanswered < nodeOperations.length) return [];
+    return [`${node} answered none of its ${nodeOperations.length} requests: it hangs, or does not reply with in_reply_to`];
   });
 }
 
 /** Ignores final reads, because they are repeated until they are correct. */
-function availabilityOf(history: readonly Operation[]): number | null {
+function computeAvailability(history: readonly Operation[]): number | null {
   const main = history.filter(({ final }) => !final);
   return main.length === 0 ? null : main.filter(({ outcome }) => outcome === 'ok').length / main.length;
 }
 
-function statisticsOf(operations: readonly Operation[]): OperationStatistics {
+function computeStatistics(operations: readonly Operation[]): OperationStatistics {
   const count = (outcome: Operation['outcome']): number => operations.filter((one) => one.outcome === outcome).length;
-  const answered = operations.filter(({ outcome }) => outcome === 'ok');
-  const latencyMs = percentiles(answered.map(({ invokedMs, completedMs }) => completedMs - invokedMs));
+  const successful = operations.filter(({ outcome }) => outcome === 'ok');
+  const latencyMs = percentiles(successful.map(({ invokedMs, completedMs }) => completedMs - invokedMs));
   return { ok: count('ok'), fail: count('fail'), info: count('info'), latencyMs };
 }
 
-function errorsOf(history: readonly Operation[]): Record<string, number> {
+function countErrors(history: readonly Operation[]): Record<string, number> {
   const counts: Record<string, number> = {};
   for (const { error } of history) {
     if (error === null) continue;
@@ -123,15 +123,15 @@ export function reportText(report: Report): string {
     `messages: ${messages.servers} between servers${perOperation}, ${messages.clients} with clients, ` +
       `${messages.lostToPartitions} lost to partitions`,
     ...Object.entries(report.errors).map(([name, count]) => `error ${name}: ${count} times`),
-    ...Object.entries(report.figures).map(([name, value]) => `${spaced(name)}: ${shown(value)}`),
+    ...Object.entries(report.figures).map(([name, value]) => `${toWords(name)}: ${formatFigure(value)}`),
   ];
-  if (report.availability !== null) lines.push(`availability: ${rounded(report.availability * 100)} %`);
+  if (report.availability !== null) lines.push(`availability: ${roundToTenths(report.availability * 100)} %`);
   if (report.convergedMs !== null) lines.push(`final reads converged after ${report.convergedMs} ms`);
   lines.push(...report.reasons.map((reason) => `- ${reason}`), `result: ${report.result}`);
   return lines.join('\n');
 }
 
-function shown(value: unknown): string {
+function formatFigure(value: unknown): string {
   if (typeof value === 'string') return value;
   return (
     JSON.stringify(value).replaceAll('"', '').replaceAll(/[{}]/g, '').replaceAll(',', ', ').replaceAll(':', ' ') || '-'
@@ -139,10 +139,10 @@ function shown(value: unknown): string {
 }
 
 /** Turns "stableLatencyMs" into "stable latency ms". */
-function spaced(name: string): string {
+function toWords(name: string): string {
   return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
 }
 
-function rounded(value: number): number {
+function roundToTenths(value: number): number {
   return Math.round(value * 10) / 10;
 }

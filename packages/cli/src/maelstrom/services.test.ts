@@ -40,32 +40,32 @@ describe.each([
   });
 });
 
-interface Done {
+interface Exchange {
   readonly client: number;
   readonly request: Body;
   readonly reply: Body;
 }
 
 /** Tries all interleavings, to find one that keeps each client's order and explains every response. */
-function isSequential(done: readonly Done[]): boolean {
-  const clients = [0, 1, 2].map((client) => done.filter((one) => one.client === client));
-  const search = (at: readonly number[], taken: readonly Done[]): boolean => {
-    if (taken.length === done.length) return true;
+function isSequential(exchanges: readonly Exchange[]): boolean {
+  const clients = [0, 1, 2].map((client) => exchanges.filter((one) => one.client === client));
+  const search = (positions: readonly number[], prefix: readonly Exchange[]): boolean => {
+    if (prefix.length === exchanges.length) return true;
     return clients.some((own, client) => {
-      const next = own[at[client] ?? 0];
+      const next = own[positions[client] ?? 0];
       if (next === undefined) return false;
       const service = new LinearizableKeyValue();
-      for (const { request } of taken) service.handle('', request);
+      for (const { request } of prefix) service.handle('', request);
       const { type, ...rest } = service.handle('', next.request);
       const agrees =
         type === next.reply.type && rest['value'] === next.reply['value'] && rest['code'] === next.reply['code'];
-      return agrees && search(at.with(client, (at[client] ?? 0) + 1), [...taken, next]);
+      return agrees && search(positions.with(client, (positions[client] ?? 0) + 1), [...prefix, next]);
     });
   };
   return search([0, 0, 0], []);
 }
 
-describe('seq-kv is sequential, no more and no less', () => {
+describe('seq-kv is sequentially consistent, but not linearizable', () => {
   const requests = fc.oneof(
     fc.constantFrom('x', 'y').map(read),
     fc.tuple(fc.constantFrom('x', 'y'), fc.nat(1)).map(([key, value]) => write(key, value)),
@@ -76,12 +76,12 @@ describe('seq-kv is sequential, no more and no less', () => {
     fc.assert(
       fc.property(fc.nat(), fc.array(fc.tuple(fc.nat(2), requests), { maxLength: 7 }), (seed, script) => {
         const service = sequential(seed);
-        const done = script.map(([client, request]) => ({
+        const exchanges = script.map(([client, request]) => ({
           client,
           request,
           reply: service.handle(`n${client}`, request),
         }));
-        return isSequential(done);
+        return isSequential(exchanges);
       }),
       { numRuns: 1_500 },
     );
@@ -120,30 +120,30 @@ describe('seq-kv is sequential, no more and no less', () => {
     expect(new Set(fresh)).toEqual(new Set([1, 2]));
   });
 
-  test('the same seed and requests give the same answers', () => {
-    const answers = (seed: number): Body[] => {
+  test('the same seed and requests give the same responses', () => {
+    const responses = (seed: number): Body[] => {
       const service = sequential(seed);
       return Array.from({ length: 60 }, (_, i) => service.handle(`n${i % 3}`, i % 3 === 0 ? write('x', i) : read('x')));
     };
-    expect(answers(9)).toEqual(answers(9));
-    expect(answers(9)).not.toEqual(answers(10));
+    expect(responses(9)).toEqual(responses(9));
+    expect(responses(9)).not.toEqual(responses(10));
   });
 });
 
 test('lww-kv may lose acknowledged writes, and converges', () => {
   const service = lastWriteWins(5);
-  const answers = Array.from({ length: 200 }, (_, value) => {
+  const responses = Array.from({ length: 200 }, (_, value) => {
     service.handle('n1', write('x', value));
     return service.handle('n1', read('x'))['value'] === value;
   });
-  expect(answers).toContain(false);
-  const agreed = (): unknown[] => {
+  expect(responses).toContain(false);
+  const convergedValues = (): unknown[] => {
     for (let i = 0; i < 300; i++) service.handle('n1', read('x'));
     return [...new Set(Array.from({ length: 50 }, () => service.handle('n1', read('x'))['value']))];
   };
-  expect(agreed()).toHaveLength(1);
+  expect(convergedValues()).toHaveLength(1);
   service.handle('n1', write('x', 'last'));
-  expect(agreed()).toEqual(['last']);
+  expect(convergedValues()).toEqual(['last']);
 });
 
 test('lin-tso counts from 0 without duplicates', () => {

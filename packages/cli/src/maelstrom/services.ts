@@ -1,7 +1,7 @@
 /** The services that nodes can use: three key-value stores and a source of timestamps. */
 
 import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
-import { type Body, canonical, errorBody } from './protocol.ts';
+import { type Body, canonicalJson, errorBody } from './protocol.ts';
 
 /** A service that the runner provides. Its responses depend only on the seed and the previous requests. */
 export interface Service {
@@ -9,7 +9,7 @@ export interface Service {
 }
 
 /** Creates the services that nodes can use, by their ID. */
-export function providedServices(seed: number): ReadonlyMap<string, Service> {
+export function createServices(seed: number): ReadonlyMap<string, Service> {
   return new Map<string, Service>([
     ['seq-kv', new SequentialKeyValue(new SeededStream(seed, StreamPurpose.sequential))],
     ['lin-kv', new LinearizableKeyValue()],
@@ -18,9 +18,9 @@ export function providedServices(seed: number): ReadonlyMap<string, Service> {
   ]);
 }
 
-// ── lin-kv, and the rules of a key ───────────────────────────────────────────────────────────────────────────────
+// ── lin-kv, and per-key semantics ────────────────────────────────────────────────────────────────────────────────
 
-/** The value of a key. undefined if the key does not exist. */
+/** The value of a key, or undefined if the key does not exist. */
 export type Cell = { readonly value: unknown } | undefined;
 
 export interface Step {
@@ -32,35 +32,35 @@ export interface Step {
  * Applies a request to its key: `read`, `write` or `cas`. A `cas` fails with error 20 if the key does not exist, unless
  * `create_if_not_exists` is set, and with error 22 if the value differs. Values are compared as JSON.
  */
-export function stepKey(cell: Cell, request: Body): Step {
+export function applyToKey(cell: Cell, request: Body): Step {
   switch (request.type) {
     case 'read':
-      return cell === undefined ? refuse(cell, 20, 'the key does not exist') : accept(cell, 'read_ok', cell);
+      return cell === undefined ? reject(cell, 20, 'the key does not exist') : accept(cell, 'read_ok', cell);
     case 'write':
       return accept({ value: request['value'] }, 'write_ok');
     case 'cas': {
       const next = { value: request['to'] };
       if (cell === undefined) {
         if (request['create_if_not_exists'] === true) return accept(next, 'cas_ok');
-        return refuse(cell, 20, 'the key does not exist');
+        return reject(cell, 20, 'the key does not exist');
       }
-      if (canonical(cell.value) === canonical(request['from'])) return accept(next, 'cas_ok');
-      return refuse(cell, 22, `the value is ${canonical(cell.value)}, not ${canonical(request['from'])}`);
+      if (canonicalJson(cell.value) === canonicalJson(request['from'])) return accept(next, 'cas_ok');
+      return reject(cell, 22, `the value is ${canonicalJson(cell.value)}, not ${canonicalJson(request['from'])}`);
     }
     default:
-      return refuse(cell, 10, `a key-value service knows read, write and cas, not "${request.type}"`);
+      return reject(cell, 10, `a key-value service knows read, write and cas, not "${request.type}"`);
   }
 }
 
 /** Whether a request did not change the key. */
 export function isUnchanged(before: Cell, after: Cell): boolean {
   if (before === undefined || after === undefined) return before === after;
-  return before === after || canonical(before.value) === canonical(after.value);
+  return before === after || canonicalJson(before.value) === canonicalJson(after.value);
 }
 
-/** Returns the key as text for a map, or null if the request has none. */
-export function keyOf(request: Body): string | null {
-  return request['key'] === undefined ? null : canonical(request['key']);
+/** Returns the request's key as a canonical string, or null if the request has none. */
+export function canonicalKey(request: Body): string | null {
+  return request['key'] === undefined ? null : canonicalJson(request['key']);
 }
 
 export const NO_KEY: Body = errorBody(12, 'the request names no key');
@@ -70,9 +70,9 @@ export class LinearizableKeyValue implements Service {
   readonly #cells = new Map<string, Cell>();
 
   handle(_client: string, request: Body): Body {
-    const key = keyOf(request);
+    const key = canonicalKey(request);
     if (key === null) return NO_KEY;
-    const { cell, reply } = stepKey(this.#cells.get(key), request);
+    const { cell, reply } = applyToKey(this.#cells.get(key), request);
     this.#cells.set(key, cell);
     return reply;
   }
@@ -82,7 +82,7 @@ function accept(cell: Cell, type: string, fields: object = {}): Step {
   return { cell, reply: { type, ...fields } };
 }
 
-function refuse(cell: Cell, code: number, text: string): Step {
+function reject(cell: Cell, code: number, text: string): Step {
   return { cell, reply: errorBody(code, text) };
 }
 
@@ -104,7 +104,7 @@ interface Version {
 export class SequentialKeyValue implements Service {
   readonly #stream: SeededStream;
   readonly #versions = new Map<string, Version[]>();
-  readonly #passed = new Map<string, number>();
+  readonly #lastSeenVersions = new Map<string, number>();
   #latest = 0;
 
   constructor(stream: SeededStream) {
@@ -112,24 +112,24 @@ export class SequentialKeyValue implements Service {
   }
 
   handle(client: string, request: Body): Body {
-    const key = keyOf(request);
+    const key = canonicalKey(request);
     if (key === null) return NO_KEY;
-    const oldest = Math.max(this.#passed.get(client) ?? 0, this.#latest - PAST_VERSIONS);
+    const oldest = Math.max(this.#lastSeenVersions.get(client) ?? 0, this.#latest - PAST_VERSIONS);
     const version = oldest + this.#stream.below(this.#latest - oldest + 1);
-    const past = this.#at(key, version);
-    const inPast = stepKey(past, request);
+    const past = this.#readAt(key, version);
+    const inPast = applyToKey(past, request);
     if (isUnchanged(past, inPast.cell)) {
-      this.#passed.set(client, version);
+      this.#lastSeenVersions.set(client, version);
       return inPast.reply;
     }
-    const present = this.#at(key, this.#latest);
-    const inPresent = stepKey(present, request);
+    const present = this.#readAt(key, this.#latest);
+    const inPresent = applyToKey(present, request);
     if (!isUnchanged(present, inPresent.cell)) this.#change(key, inPresent.cell);
-    this.#passed.set(client, this.#latest);
+    this.#lastSeenVersions.set(client, this.#latest);
     return inPresent.reply;
   }
 
-  #at(key: string, version: number): Cell {
+  #readAt(key: string, version: number): Cell {
     return this.#versions.get(key)?.findLast((entry) => entry.version <= version)?.cell;
   }
 
@@ -147,14 +147,14 @@ export class SequentialKeyValue implements Service {
 
 const REPLICAS = 5;
 
-interface Stamped {
+interface TimestampedCell {
   readonly timestamp: number;
   readonly cell: Cell;
 }
 
 interface Replica {
   clock: number;
-  readonly cells: Map<string, Stamped>;
+  readonly cells: Map<string, TimestampedCell>;
 }
 
 /**
@@ -170,12 +170,12 @@ export class LastWriteWinsKeyValue implements Service {
   }
 
   handle(_client: string, request: Body): Body {
-    const key = keyOf(request);
+    const key = canonicalKey(request);
     if (key === null) return NO_KEY;
     merge(this.#stream.pick(this.#replicas), this.#stream.pick(this.#replicas));
     const replica = this.#stream.pick(this.#replicas);
     const before = replica.cells.get(key)?.cell;
-    const { cell, reply } = stepKey(before, request);
+    const { cell, reply } = applyToKey(before, request);
     if (request.type === 'write' || !isUnchanged(before, cell)) {
       replica.cells.set(key, { timestamp: replica.clock++, cell });
     }
@@ -192,9 +192,9 @@ function merge(source: Replica, target: Replica): void {
 }
 
 /** Compares the values if the timestamps are equal, so that all replicas converge. */
-function isNewer(a: Stamped, b: Stamped): boolean {
+function isNewer(a: TimestampedCell, b: TimestampedCell): boolean {
   if (a.timestamp !== b.timestamp) return a.timestamp > b.timestamp;
-  return canonical(a.cell?.value) > canonical(b.cell?.value);
+  return canonicalJson(a.cell?.value) > canonicalJson(b.cell?.value);
 }
 
 // ── lin-tso ──────────────────────────────────────────────────────────────────────────────────────────────────────

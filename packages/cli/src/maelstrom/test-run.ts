@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { RpcError } from '@polder/testing/maelstrom';
 import { runScript } from '../chaos/script.ts';
 import { SeededStream, StreamPurpose } from '../chaos/seeded-stream.ts';
-import { callOf, Recorder, RpcClient, Workers } from './clients.ts';
+import { createCall, Recorder, RpcClient, Workers } from './clients.ts';
 import {
   Journal,
   type JournalCounts,
@@ -17,7 +17,7 @@ import {
 } from './network.ts';
 import { NodeProcess, type Program } from './node-process.ts';
 import { errorName, isClient, type Message } from './protocol.ts';
-import { providedServices } from './services.ts';
+import { createServices } from './services.ts';
 import { createWorkload, type WorkloadName } from './workloads/registry.ts';
 import type { TopologyName } from './workloads/sets.ts';
 import {
@@ -38,7 +38,7 @@ export interface RunOptions {
   readonly ratePerSecond: number;
   readonly concurrency: number;
   readonly latency: Latency;
-  /** Mean time between the start and the end of a partition. null for no partitions. */
+  /** Mean time from the start of a partition to its end, or null for no partitions. */
   readonly partitionIntervalMs: number | null;
   /** Time limit for the final reads to become correct. */
   readonly recoveryMs: number;
@@ -69,7 +69,7 @@ export interface RunOutcome {
   readonly findings: Findings;
   readonly history: readonly Operation[];
   readonly messages: JournalCounts;
-  /** The number of operations before the final reads, for the number of messages per operation. */
+  /** The number of operations before the final reads, used to compute messages per operation. */
   readonly mainOperations: number;
   readonly faults: readonly NodeFault[];
   readonly interrupted: boolean;
@@ -95,7 +95,7 @@ export class TestRun {
   readonly #faults: NodeFault[] = [];
   readonly #stop = new AbortController();
   readonly #startedMs = performance.now();
-  #clients = 0;
+  #clientCount = 0;
   #mainOperations = 0;
   #convergedMs: number | null = null;
 
@@ -150,9 +150,9 @@ export class TestRun {
       recorder: this.#recorder,
       stream: new SeededStream(this.#options.seed, StreamPurpose.workers),
       connect: () => this.#connect(timeoutMs),
-      onWrongReply: (node, problem) => this.#fault(node, problem),
+      onWrongReply: (node, problem) => this.#failNode(node, problem),
     });
-    // Ends all open requests when the run is stopped, so that the code below does not wait for them.
+    // Fails all pending requests when the run is stopped, so that the code below does not wait for them.
     void stopped.then(() => workers.close());
     await this.#mainPhase(workers);
     await workers.idle();
@@ -163,7 +163,7 @@ export class TestRun {
 
   /** Initializes the nodes and the workload. Returns false if the run was stopped. */
   async #prepare(control: RpcClient): Promise<boolean> {
-    const calls = new Map(this.#nodeIds.map((id) => [id, this.#firstCall(control, id)]));
+    const calls = new Map(this.#nodeIds.map((id) => [id, this.#createSetupCall(control, id)]));
     try {
       await Promise.all([...calls].map(([id, call]) => call({ type: 'init', node_id: id, node_ids: this.#nodeIds })));
       await this.#workload.setup?.(calls);
@@ -174,15 +174,15 @@ export class TestRun {
     }
   }
 
-  /** Sends a request of the initialization. An error there is a failure of the node. */
-  #firstCall(control: RpcClient, id: string): Call {
-    const call = callOf(control, id);
+  /** Returns the call function for initialization requests. An error during those is a failure of the node. */
+  #createSetupCall(control: RpcClient, id: string): Call {
+    const call = createCall(control, id);
     return async (request) => {
       try {
         return await call(request);
       } catch (error) {
-        if (error instanceof RpcError) this.#fault(id, `is not ready: ${describe(error)}`);
-        if (error instanceof WrongReply) this.#fault(id, error.message);
+        if (error instanceof RpcError) this.#failNode(id, `is not ready: ${describeError(error)}`);
+        if (error instanceof WrongReply) this.#failNode(id, error.message);
         throw error;
       }
     };
@@ -193,13 +193,13 @@ export class TestRun {
     const { signal } = this.#stop;
     const pace = new SeededStream(seed, StreamPurpose.pace);
     const endMs = this.#nowMs() + timeLimitMs;
-    const partitions = this.#partition();
+    const partitions = this.#runNemesis();
     let dueMs = this.#nowMs();
     while (!signal.aborted) {
       // As in Maelstrom, the delay between operations is uniform between 0 and twice the mean.
       dueMs += (2_000 * pace.unit()) / ratePerSecond;
       if (dueMs >= endMs) break;
-      await this.#until(dueMs);
+      await this.#sleepUntil(dueMs);
       await workers.free();
       if (signal.aborted || this.#nowMs() >= endMs) break;
       workers.startNext();
@@ -207,14 +207,14 @@ export class TestRun {
     await partitions;
   }
 
-  async #partition(): Promise<void> {
+  async #runNemesis(): Promise<void> {
     const { partitionIntervalMs, timeLimitMs, seed } = this.#options;
     if (partitionIntervalMs === null || this.#nodeIds.length < 2) return;
     const { links } = this.#network;
-    const apply = (partition: Partition | null, says: string): void => {
+    const apply = (partition: Partition | null, description: string): void => {
       if (partition === null) links.heal();
       else links.cut(partition.links);
-      this.#hooks.progress(`${this.#seconds()} ${says}`);
+      this.#hooks.progress(`${this.#seconds()} ${description}`);
     };
     const steps = nemesis(this.#nodeIds, partitionIntervalMs, new SeededStream(seed, StreamPurpose.partitions));
     await runScript(steps, { apply, forMs: timeLimitMs, signal: this.#stop.signal });
@@ -234,12 +234,12 @@ export class TestRun {
         return;
       }
       if (this.#nowMs() - startedMs >= this.#options.recoveryMs) return;
-      await this.#until(this.#nowMs() + FINAL_ROUND_INTERVAL_MS);
+      await this.#sleepUntil(this.#nowMs() + FINAL_ROUND_INTERVAL_MS);
     }
   }
 
   #startServices(): void {
-    for (const [id, service] of providedServices(this.#options.seed)) {
+    for (const [id, service] of createServices(this.#options.seed)) {
       this.#network.attach(id, ({ src, body }) => {
         const { msg_id } = body;
         // A request without an ID expects no response.
@@ -260,10 +260,10 @@ export class TestRun {
         if (this.#network.has(message.dest) || isClient(message.dest)) this.#network.send(message, id);
         else {
           const known = `${this.#nodeIds.join(', ')}, clients and services`;
-          this.#fault(id, `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${known}`);
+          this.#failNode(id, `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${known}`);
         }
       },
-      onFault: (problem) => this.#fault(id, problem),
+      onFault: (problem) => this.#failNode(id, problem),
       onStderr: (line) => this.#hooks.onStderr(id, line),
     });
     this.#nodes.set(id, node);
@@ -272,21 +272,21 @@ export class TestRun {
 
   #connect(timeoutMs: number): RpcClient {
     return new RpcClient({
-      id: `c${this.#clients++}`,
+      id: `c${this.#clientCount++}`,
       network: this.#network,
       timeoutMs,
-      onWrongMessage: (node, problem) => this.#fault(node, problem),
+      onWrongMessage: (node, problem) => this.#failNode(node, problem),
     });
   }
 
   /** Records a failure of a node, and ends the run, because later results would mean little. */
-  #fault(node: string, problem: string): void {
+  #failNode(node: string, problem: string): void {
     if (this.#stop.signal.aborted) return;
     this.#faults.push({ node, problem });
     this.#stop.abort();
   }
 
-  async #until(timeMs: number): Promise<void> {
+  async #sleepUntil(timeMs: number): Promise<void> {
     const waitMs = timeMs - this.#nowMs();
     if (waitMs > 0) await delay(waitMs, undefined, { signal: this.#stop.signal }).catch(() => undefined);
   }
@@ -318,6 +318,6 @@ function onceAborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
 }
 
-function describe({ code, message }: RpcError): string {
+function describeError({ code, message }: RpcError): string {
   return code === 0 ? message : `it answered error ${code} (${errorName(code)}): ${message}`;
 }

@@ -14,7 +14,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 export interface ClusterView {
   readonly members: readonly ConfiguredMember[];
   readonly nextMember: number;
-  /** null if none is known. */
+  /** The leader's name or ID, or null if none is known. */
   readonly leader: string | number | null;
   readonly commit: number;
 }
@@ -38,11 +38,11 @@ function rank(status: MemberStatus): number {
   return isLeader(status) ? 1 : 0;
 }
 
-export function memberNamed(view: ClusterView, name: string): ConfiguredMember {
+export function findMember(view: ClusterView, name: string): ConfiguredMember {
   // A member that has not started yet has an ID, but no name.
-  const nameOf = (member: ConfiguredMember): string => member.name || String(member.id);
-  const found = view.members.find((member) => nameOf(member) === name);
+  const displayName = (member: ConfiguredMember): string => member.name || String(member.id);
+  const found = view.members.find((member) => displayName(member) === name);
   if (found !== undefined) return found;
-  const names = view.members.map(nameOf).join(', ');
+  const names = view.members.map(displayName).join(', ');
   throw new CommandError(ExitCode.failure, `There is no member "${name}". The members are ${names}.`);
 }

@@ -5,25 +5,25 @@ import { freePort } from '@polder/test-support/ports';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { runProgram } from '../program.ts';
 
-test('the command that starts an added member has its name in quotes, so that a shell runs nothing in it', async () => {
+test('the suggested start command quotes the member’s name, which prevents shell injection', async () => {
   const [peerPort, clientPort, free] = [await freePort(), await freePort(), await freePort()];
   const member = await startMember({ name: 'm1', members: [{ name: 'm1', id: 1, peerPort, clientPort }] });
-  let said = '';
+  let stderr = '';
   const terminal = {
     data: () => undefined,
     bytes: () => undefined,
-    progress: (text: string) => void (said += text),
+    progress: (text: string) => void (stderr += text),
     style: (_: unknown, text: string) => text,
   };
   const add = ['member', 'add', "it's $(id)", '--learner', '--peer-url', `http://127.0.0.1:${free}`];
   expect(await runProgram([...add, '--endpoints', member.clientUrl ?? ''], terminal)).toBe(0);
   await member.close();
   const name = "it'\\''s $(id)";
-  expect(said).toContain(`polder serve --join --name '${name}' --cluster`);
-  expect(said).toContain(`--members '${name}=2@127.0.0.1:${free}/127.0.0.1:CLIENT_PORT'`);
+  expect(stderr).toContain(`polder serve --join --name '${name}' --cluster`);
+  expect(stderr).toContain(`--members '${name}=2@127.0.0.1:${free}/127.0.0.1:CLIENT_PORT'`);
 });
 
-test('a removal outlasts an earlier change that blocks several attempts, but not its own time limit', async () => {
+test('a removal retries while an earlier change is in progress, until its own time limit', async () => {
   onTestFinished(closeMembers);
   const { leader, followers } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
   const change = vi.spyOn(PolderMember.prototype, 'changeMembership');
@@ -47,7 +47,7 @@ test('a removal outlasts an earlier change that blocks several attempts, but not
   expect(await followers[0].stopped).toMatchObject({ code: 'Removed' });
 });
 
-test('a promotion succeeds although its step has timed out after the change was proposed', async () => {
+test('a promotion succeeds even if one attempt times out after the change was proposed', async () => {
   onTestFinished(closeMembers);
   const { leader } = await startCluster({ transport: 'tcp', timing: STABLE_TIMING });
   const [id, peerPort] = [leader.membership.nextMember, await freePort()];

@@ -7,8 +7,8 @@ import { type ConfiguredMember, fetchStatus } from '../cluster/member-http.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { type ClusterView, memberNamed, viewCluster } from './cluster-view.ts';
-import { addressOf, hasStarted, type JoinOptions, joinAsLearner, until } from './joining.ts';
+import { type ClusterView, findMember, viewCluster } from './cluster-view.ts';
+import { parseAddress, hasStarted, type JoinOptions, joinAsLearner, waitUntil } from './joining.ts';
 import { MembershipRejection, performMembership } from './membership-call.ts';
 
 const STEP_TIMEOUT_MS = 5_000;
@@ -39,7 +39,7 @@ export async function addMember(
 
 export async function promoteMember(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
   const located = locate(options);
-  const member = memberNamed(await viewCluster(located), name);
+  const member = findMember(await viewCluster(located), name);
   if (!member.isLearner) throw new CommandError(ExitCode.failure, `${name} is already a voter.`);
   await promote(located, member, options, terminal);
   await show(name, options, terminal);
@@ -59,7 +59,7 @@ export async function removeMember(name: string, options: MemberOptions, termina
     terminal.data(options.json === true ? JSON.stringify({ removed: name }) : `${name} removed`);
     return;
   }
-  const member = memberNamed(view, name);
+  const member = findMember(view, name);
   const { id } = member;
   await changeWhenReady(located, [{ type: 'remove', member: id }], { timeoutMs: options.timeoutMs }, terminal);
   terminal.progress(`${name} is no longer a member.`);
@@ -81,13 +81,13 @@ export async function replaceMember(
   const located = locate(options);
   const view = await viewCluster(located);
   const leaving = view.members.find((member) => member.name === old);
-  const done = leaving === undefined && view.members.some((member) => member.name === name && !member.isLearner);
-  if (!done) {
-    const { id } = memberNamed(view, old);
+  const isDone = leaving === undefined && view.members.some((member) => member.name === name && !member.isLearner);
+  if (!isDone) {
+    const { id } = findMember(view, old);
     const learner = await joinAsLearner(name, options, terminal);
     const changes: NumberedChange[] = learner.isLearner ? [{ type: 'promote', member: learner.id }] : [];
     changes.push({ type: 'remove', member: id });
-    // The cluster file lists the new member by now, and it may be the one that leads afterwards.
+    // The cluster file lists the new member by now, which may be the next leader.
     await changeWhenReady(locate(options), changes, { learner, timeoutMs: options.timeoutMs }, terminal);
     terminal.progress(`${learner.name} has replaced ${old} as a voter.`);
     await waitForExit(located, old, terminal);
@@ -104,8 +104,8 @@ export async function updateMember(
   terminal: Terminal,
 ): Promise<void> {
   const located = locate(options);
-  const { id } = memberNamed(await viewCluster(located), name);
-  const request = { type: 'readdress', member: id, ...addressOf(parseEndpoint(options.peerUrl)) } as const;
+  const { id } = findMember(await viewCluster(located), name);
+  const request = { type: 'readdress', member: id, ...parseAddress(parseEndpoint(options.peerUrl)) } as const;
   await performMembership(located, request, CALL_TIMEOUT_MS);
   await show(name, options, terminal);
 }
@@ -117,7 +117,7 @@ export async function transferLeadership(
 ): Promise<void> {
   const located = locate(options);
   const view = await viewCluster(located);
-  const to = name === undefined ? 0 : memberNamed(view, name).id;
+  const to = name === undefined ? 0 : findMember(view, name).id;
   const id = await performMembership(located, { type: 'transfer', to }, options.timeoutMs);
   const leader = view.members.find((member) => member.id === id)?.name ?? String(id);
   if (name !== undefined && leader !== name) {
@@ -127,8 +127,8 @@ export async function transferLeadership(
 }
 
 /**
- * Makes the changes. Retries until the time limit while an earlier change is in progress, the registers still follow one, or
- * `learner` has not caught up with the leader. Prints its progress meanwhile.
+ * Applies the changes. Retries until the time limit while an earlier change is in progress, the register store has not
+ * applied one yet, or `learner` has not caught up with the leader. Prints its progress meanwhile.
  */
 async function changeWhenReady(
   located: LocatedCluster,
@@ -137,35 +137,35 @@ async function changeWhenReady(
   terminal: Terminal,
 ): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
-  const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
+  const remainingMs = (): number => Math.max(1, Math.ceil(deadlineMs - performance.now()));
   const request = { type: 'change', changes, waits: learner !== undefined } as const;
   const stepMs = learner === undefined ? CALL_TIMEOUT_MS : STEP_TIMEOUT_MS;
-  let mayBeMade = false;
+  let mayBeApplied = false;
   for (;;) {
     try {
-      await performMembership(located, request, Math.min(stepMs, leftMs()));
+      await performMembership(located, request, Math.min(stepMs, remainingMs()));
       return;
     } catch (error) {
       // A learner may catch up just before a step times out. Retrying is safe, because the change names members by ID.
       const isUnknown = error instanceof CommandError && error.exitCode === ExitCode.unknown;
-      mayBeMade ||= isUnknown;
-      if (isUnknown && learner !== undefined && leftMs() >= MIN_STEP_MS) continue;
-      if (mayBeMade && !isUnknown && isMade(changes, await viewCluster(located))) return;
+      mayBeApplied ||= isUnknown;
+      if (isUnknown && learner !== undefined && remainingMs() >= MIN_STEP_MS) continue;
+      if (mayBeApplied && !isUnknown && isApplied(changes, await viewCluster(located))) return;
       const code = error instanceof MembershipRejection ? error.code : null;
       if (code === 'LearnerBehind' && learner !== undefined) {
         const [status, view] = await Promise.all([fetchStatus(learner.clientUrl), viewCluster(located)]);
-        const reached = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
-        if (leftMs() < MIN_STEP_MS) {
-          const text = `${learner.name} is still a learner and ${reached}. Run the command again to continue.`;
+        const progress = status === null ? 'does not answer' : `has ${status.lastIndex} of ${view.commit} entries`;
+        if (remainingMs() < MIN_STEP_MS) {
+          const text = `${learner.name} is still a learner and ${progress}. Run the command again to continue.`;
           throw new CommandError(ExitCode.failure, text);
         }
-        terminal.progress(`${learner.name} ${reached}.`);
-      } else if (code !== 'ChangeUnderWay' || leftMs() < MIN_STEP_MS) throw error;
+        terminal.progress(`${learner.name} ${progress}.`);
+      } else if (code !== 'ChangeUnderWay' || remainingMs() < MIN_STEP_MS) throw error;
     }
   }
 }
 
-function isMade(changes: readonly NumberedChange[], { members }: ClusterView): boolean {
+function isApplied(changes: readonly NumberedChange[], { members }: ClusterView): boolean {
   return changes.every((change) => {
     const member = members.find(({ id }) => 'member' in change && id === change.member);
     return change.type === 'remove' ? member === undefined : member?.isLearner === false;
@@ -180,10 +180,10 @@ async function waitForExit({ local }: LocatedCluster, name: string, terminal: Te
   }
   const { directory } = local;
   const entry = () => readClusterFile(directory)?.members.find((member) => member.name === name);
-  const runs = entry()?.pid != null;
-  if (runs) {
+  const isRunning = entry()?.pid != null;
+  if (isRunning) {
     const why = (): string => `${name} was removed, but its process still runs. Check its log in ${directory}.`;
-    await until(STOP_TIMEOUT_MS, async () => entry()?.pid == null, why).catch((error: unknown) => {
+    await waitUntil(STOP_TIMEOUT_MS, async () => entry()?.pid == null, why).catch((error: unknown) => {
       terminal.progress(error instanceof Error ? error.message : String(error));
     });
   }
@@ -198,7 +198,7 @@ function showNotStarted(
   options: MemberOptions,
   terminal: Terminal,
 ): void {
-  const { host, port } = addressOf(peerUrl);
+  const { host, port } = parseAddress(peerUrl);
   const address = host.includes(':') ? `[${host}]` : host;
   const members = `${name}=${id}@${address}:${port}/${address}:CLIENT_PORT`;
   const command = `polder serve --join --name ${shellWord(name)} --cluster CLUSTER --data DIRECTORY --members ${shellWord(members)}`;
@@ -213,7 +213,7 @@ function showNotStarted(
 }
 
 async function show(name: string, options: MemberOptions, terminal: Terminal): Promise<void> {
-  const { id, isLearner, peerUrl, clientUrl } = memberNamed(await viewCluster(locate(options)), name);
+  const { id, isLearner, peerUrl, clientUrl } = findMember(await viewCluster(locate(options)), name);
   const role = isLearner ? 'learner' : 'voter';
   terminal.data(
     options.json === true

@@ -22,7 +22,7 @@ export interface JoinOptions extends ClusterFlags {
   readonly timeoutMs: number;
 }
 
-/** Returns the learner: a new one, or the one of an earlier run of the command that was interrupted. */
+/** Returns the learner: a new one, or the one that an earlier, interrupted run of the command added. */
 export async function joinAsLearner(
   name: string | undefined,
   options: JoinOptions,
@@ -30,16 +30,16 @@ export async function joinAsLearner(
 ): Promise<ConfiguredMember> {
   const located = locate(options);
   const view = await viewCluster(located);
-  const wanted = name ?? (options.peerUrl === undefined ? `m${view.nextMember}` : undefined);
-  const present = view.members.find((member) => member.name === wanted);
-  if (present !== undefined) {
-    terminal.progress(`${present.name} is already a ${present.isLearner ? 'learner' : 'member'}.`);
-    return present;
+  const memberName = name ?? (options.peerUrl === undefined ? `m${view.nextMember}` : undefined);
+  const existing = view.members.find((member) => member.name === memberName);
+  if (existing !== undefined) {
+    terminal.progress(`${existing.name} is already a ${existing.isLearner ? 'learner' : 'member'}.`);
+    return existing;
   }
   const { host, port } =
     options.peerUrl === undefined
-      ? await startJoiner(located, wanted ?? '', view, terminal)
-      : addressOf(parseEndpoint(options.peerUrl));
+      ? await startJoiner(located, memberName ?? '', view, terminal)
+      : parseAddress(parseEndpoint(options.peerUrl));
   const { keepsPlaceFor } = options;
   const add = { type: 'add', host, port, ...(keepsPlaceFor === undefined ? {} : { keepsPlaceFor }) } as const;
   const id = await performMembership(located, add, CALL_TIMEOUT_MS);
@@ -58,7 +58,7 @@ export function hasStarted({ name }: ConfiguredMember): boolean {
   return name !== '';
 }
 
-/** Lets `polder up` start a process, or continues with the one that an interrupted run started. */
+/** Asks `polder up` to start a process, or reuses the one that an interrupted run started. */
 async function startJoiner(located: LocatedCluster, name: string, view: ClusterView, terminal: Terminal) {
   const { local } = located;
   if (local === null) {
@@ -66,14 +66,14 @@ async function startJoiner(located: LocatedCluster, name: string, view: ClusterV
     throw new CommandError(ExitCode.unknown, `With --endpoints, this command does not start processes. ${how}`);
   }
   const { file, directory } = local;
-  const left = file.members.find((member) => member.name === name);
+  const leftover = file.members.find((member) => member.name === name);
   // Another member has since taken its ID, so the process must start from scratch.
-  if (left !== undefined && left.id !== view.nextMember) await sendControlRequest(local, { type: 'forget' }, name);
+  if (leftover !== undefined && leftover.id !== view.nextMember) await sendControlRequest(local, { type: 'forget' }, name);
   await sendControlRequest(local, { type: 'join', id: view.nextMember }, name);
   const entry = readClusterFile(directory)?.members.find((member) => member.name === name);
   if (entry === undefined)
     throw new CommandError(ExitCode.failure, `"polder up" did not start ${name}. See the output of "polder up".`);
-  await until(
+  await waitUntil(
     START_TIMEOUT_MS,
     async () => (await fetchStatus(clientUrl(file, entry))) !== null,
     () => {
@@ -84,16 +84,16 @@ async function startJoiner(located: LocatedCluster, name: string, view: ClusterV
   return { host: entry.peerHost, port: entry.peerPort };
 }
 
-/** Polls until `isDone`. Throws `why` after the time limit. */
-export async function until(timeoutMs: number, isDone: () => Promise<boolean>, why: () => string): Promise<void> {
+/** Polls until `isDone`. After the time limit, throws an error with the message that `describeFailure` returns. */
+export async function waitUntil(timeoutMs: number, isDone: () => Promise<boolean>, describeFailure: () => string): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
   while (!(await isDone())) {
-    if (performance.now() > deadlineMs) throw new CommandError(ExitCode.failure, why());
+    if (performance.now() > deadlineMs) throw new CommandError(ExitCode.failure, describeFailure());
     await new Promise((wake) => setTimeout(wake, POLL_MS));
   }
 }
 
-export function addressOf(url: string): { host: string; port: number } {
+export function parseAddress(url: string): { host: string; port: number } {
   const { hostname, port } = new URL(url);
   return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port) };
 }

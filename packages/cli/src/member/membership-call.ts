@@ -17,36 +17,36 @@ export class MembershipRejection extends CommandError {
 }
 
 /**
- * Sends the request to the leader, and to other members only if nobody can have received it. Throws `MembershipRefusal`, or a
- * CommandError with exit code 2 (outcome unknown) or 3 (no member answers).
+ * Sends the request to the leader, and to other members only if it certainly was not applied. Throws a
+ * `MembershipRejection`, or a `CommandError` with exit code 2 (outcome unknown) or 3 (no member responds).
  */
 export async function performMembership(
   located: LocatedCluster,
   request: MembershipRequest,
   timeoutMs: number,
 ): Promise<number> {
-  let last: string | undefined;
+  let lastError: string | undefined;
   for (const url of await membersByPreference(located)) {
     let reply: Reply<number>;
     try {
       reply = await memberClientFor(url).changeMembership(request, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
-      last = error.message;
+      lastError = error.message;
       if (error.outcome === 'notApplied') continue;
-      throw unknown(error.code === 'Unknown' ? last : `No answer (${last})`);
+      throw unknownOutcomeError(error.code === 'Unknown' ? lastError : `No answer (${lastError})`);
     }
     if (reply.type === 'answered') return reply.answer;
     const { code, outcome, message } = reply.refusal;
-    // The other members know no leader either: those that do were asked first.
+    // The other members know no leader either, because those that know one were tried first.
     if (code === 'NoLeader')
       throw new MembershipRejection(code, `No leader, so nothing was changed. ${quorumAdvice()}`);
-    throw outcome === 'unknown' ? unknown(message) : new MembershipRejection(code, message);
+    throw outcome === 'unknown' ? unknownOutcomeError(message) : new MembershipRejection(code, message);
   }
-  throw await unreachableError(located, last);
+  throw await unreachableError(located, lastError);
 }
 
-function unknown(why: string): CommandError {
+function unknownOutcomeError(why: string): CommandError {
   return new CommandError(
     ExitCode.unknown,
     `${why.replace(/\.$/, '')}. The change may have been made, or may be made later. Check: ${polderCommand()} member list`,

@@ -20,7 +20,7 @@ import type { JoinOptions } from './joining.ts';
 const TIMEOUT_MS_DEFAULT = 60_000;
 const TIMEOUT_MS_MAX = 24 * 3_600_000;
 
-const AGAIN = '\nIf this command is interrupted, run it again: it continues where it stopped.';
+const RESUME_HELP = '\nIf this command is interrupted, run it again: it continues where it stopped.';
 
 export function addMembers(program: Command, raw: Terminal): void {
   // Names and addresses of members come from the cluster.
@@ -33,22 +33,22 @@ export function addMembers(program: Command, raw: Terminal): void {
     .description('start a new member, add it as a learner, and make it a voter when it has caught up')
     .option('--peer-url <url>', 'add the member with this peer address, which you start with "polder serve --join"')
     .option('--learner', 'keep it a learner, without a vote', false)
-    .addHelpText('after', AGAIN)
+    .addHelpText('after', RESUME_HELP)
     .action((name: string | undefined, options: MemberOptions & JoinOptions & { learner: boolean }) =>
       addMember(name, options, terminal),
     );
   memberCommand(member, 'promote <name>')
     .description('make a learner a voter when it has caught up')
-    .addHelpText('after', AGAIN)
+    .addHelpText('after', RESUME_HELP)
     .action((name: string, options: MemberOptions) => promoteMember(name, options, terminal));
   memberCommand(member, 'remove <name>')
     .description('remove a member; its process stops by itself')
-    .addHelpText('after', AGAIN)
+    .addHelpText('after', RESUME_HELP)
     .action((name: string, options: MemberOptions) => removeMember(name, options, terminal));
   memberCommand(member, 'replace <old> [new]')
     .description('start a new member, and let it replace an old one, which may be dead')
     .option('--peer-url <url>', 'use the member with this peer address, which you started with "polder serve --join"')
-    .addHelpText('after', AGAIN)
+    .addHelpText('after', RESUME_HELP)
     .action((old: string, name: string | undefined, options: MemberOptions & JoinOptions) =>
       replaceMember(old, name, options, terminal),
     );

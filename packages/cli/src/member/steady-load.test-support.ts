@@ -9,7 +9,7 @@ import { clientUrl, readClusterFile } from '../cluster/cluster-file.ts';
 const CLIENTS = 4;
 const THINK_MS = 15;
 const OPERATION_TIMEOUT_MS = 2_000;
-const KEYS_AT_A_TIME = 3;
+const ACTIVE_KEYS = 3;
 /** Clients switch to new keys after this many operations, which keeps histories short. */
 const OPERATIONS_PER_GROUP = 150;
 
@@ -18,8 +18,8 @@ export class SteadyLoad {
   readonly #directory: string;
   readonly #acknowledged = new Map<string, string>();
   #loops: Promise<void>[] = [];
-  #runs = true;
-  #values = 0;
+  #isRunning = true;
+  #valueCount = 0;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -35,7 +35,7 @@ export class SteadyLoad {
   }
 
   async stop(): Promise<void> {
-    this.#runs = false;
+    this.#isRunning = false;
     await Promise.all(this.#loops);
   }
 
@@ -48,41 +48,41 @@ export class SteadyLoad {
     member.close();
   }
 
-  /** Runs a client. After a failure it changes to another of the present members. */
+  /** Runs a client. After an error it fails over to another current member. */
   async #loop(n: number): Promise<void> {
     const client = new RecordedClient(this.recorder);
-    let at = n;
-    let member = clientFor([this.#url(at)]);
-    while (this.#runs) {
-      const outcome = await (n === 0 ? this.#writeOnce(client, member) : this.#register(client, member));
+    let index = n;
+    let member = clientFor([this.#url(index)]);
+    while (this.#isRunning) {
+      const outcome = await (n === 0 ? this.#writeOnce(client, member) : this.#accessRegister(client, member));
       await sleep(THINK_MS);
       if (outcome.type === 'ok' || (outcome.type === 'fail' && outcome.failure === null)) continue;
       member.close();
-      member = clientFor([this.#url(++at)]);
+      member = clientFor([this.#url(++index)]);
     }
     member.close();
   }
 
   async #writeOnce(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
-    const value = `v${++this.#values}`;
+    const value = `v${++this.#valueCount}`;
     const key = `once/${value}`;
     const outcome = await client.write(member, key, value, OPERATION_TIMEOUT_MS);
     if (outcome.type === 'ok') this.#acknowledged.set(key, value);
     return outcome;
   }
 
-  #register(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
+  #accessRegister(client: RecordedClient, member: EtcdClient): Promise<OperationOutcome> {
     const group = Math.floor(this.recorder.events.length / 2 / OPERATIONS_PER_GROUP);
-    const turn = ++this.#values;
-    const key = `register/${group}/${turn % KEYS_AT_A_TIME}`;
-    return turn % 2 === 0
+    const sequence = ++this.#valueCount;
+    const key = `register/${group}/${sequence % ACTIVE_KEYS}`;
+    return sequence % 2 === 0
       ? client.read(member, key, OPERATION_TIMEOUT_MS)
-      : client.write(member, key, `v${turn}`, OPERATION_TIMEOUT_MS);
+      : client.write(member, key, `v${sequence}`, OPERATION_TIMEOUT_MS);
   }
 
-  #url(at: number): string {
+  #url(index: number): string {
     const file = readClusterFile(this.#directory);
-    const member = file?.members[at % file.members.length];
+    const member = file?.members[index % file.members.length];
     if (file === null || member === undefined) throw new Error('the cluster has members');
     return clientUrl(file, member);
   }

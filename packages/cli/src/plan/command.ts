@@ -12,7 +12,7 @@ import { ProgressLine } from '../simulate/progress-line.ts';
 import type { Terminal } from '../terminal.ts';
 import { EXAMPLE } from './example.ts';
 import { compareWithPbs } from './pbs-comparison.ts';
-import { checkDuration, planOf, readPlan } from './plan-file.ts';
+import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
 import { planPicture } from './plan-picture.ts';
 import { planText } from './plan-text.ts';
 
@@ -44,7 +44,7 @@ export function addPlan(program: Command, terminal: Terminal): void {
     .action(async (path: string | undefined, flags: PlanFlags) => {
       if (flags.example) return terminal.data(JSON.stringify(EXAMPLE, null, 2));
       const { seed, requests } = flags;
-      const given = path === undefined ? planOf(EXAMPLE) : readPlan(textOf(path), path);
+      const given = path === undefined ? parsePlan(EXAMPLE) : readPlan(readPlanText(path), path);
       const spec = { ...given, seed: seed ?? given.seed, requests: requests ?? given.requests };
       checkDuration(spec);
       if (path === undefined)
@@ -55,9 +55,9 @@ export function addPlan(program: Command, terminal: Terminal): void {
         writeFileSync(flags.svg, planPicture(report));
         terminal.progress(`Wrote ${flags.svg}.`);
       }
-      const { seen, ...closed } = comparison;
-      const opinion = { ...closed, seen: report.probedUs.map((us) => seen(us)) };
-      terminal.data(flags.json ? JSON.stringify({ ...report, pbs: opinion }) : planText(spec, report, comparison));
+      const { seen, ...closedForm } = comparison;
+      const pbs = { ...closedForm, seen: report.probedUs.map((us) => seen(us)) };
+      terminal.data(flags.json ? JSON.stringify({ ...report, pbs }) : planText(spec, report, comparison));
     });
   withExitCodes(command, { 0: 'done', 1: 'interrupted', 2: 'invalid plan, or wrong usage' });
 }
@@ -79,7 +79,7 @@ export async function runPlan(spec: PlanSpec, terminal: Terminal, signal: AbortS
   }
 }
 
-function textOf(path: string): string {
+function readPlanText(path: string): string {
   try {
     return readTextFile(path);
   } catch (cause) {

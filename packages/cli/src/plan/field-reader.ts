@@ -1,8 +1,8 @@
 /** Reads the fields of a JSON object. Errors name the field. */
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-export function planError(path: string, sentence: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${path === '' ? 'The plan' : path} ${sentence}.`);
+export function planError(path: string, problem: string): CommandError {
+  return new CommandError(ExitCode.unknown, `${path === '' ? 'The plan' : path} ${problem}.`);
 }
 
 export interface Bounds {
@@ -12,16 +12,16 @@ export interface Bounds {
 
 export function parseNumber(value: unknown, path: string, { min, max }: Bounds): number {
   if (typeof value === 'number' && value >= min && value <= max) return value;
-  throw planError(path, `must be a number from ${min} to ${max}, not ${shown(value)}`);
+  throw planError(path, `must be a number from ${min} to ${max}, not ${formatValue(value)}`);
 }
 
 export function parseList(value: unknown, path: string, { min, max }: Bounds): readonly unknown[] {
-  if (!Array.isArray(value)) throw planError(path, `must be a list, not ${shown(value)}`);
+  if (!Array.isArray(value)) throw planError(path, `must be a list, not ${formatValue(value)}`);
   if (value.length >= min && value.length <= max) return value;
   throw planError(path, `must have from ${min} to ${max} elements, not ${value.length}`);
 }
 
-function shown(value: unknown): string {
+function formatValue(value: unknown): string {
   return value === undefined ? 'missing' : (JSON.stringify(value) ?? typeof value).slice(0, 60);
 }
 
@@ -32,10 +32,10 @@ export class Fields {
   readonly path: string;
   readonly #values: ReadonlyMap<string, unknown>;
 
-  /** Throws for fields that are not in `known`, because they may be misspelt. */
+  /** Throws for fields that are not in `known`, because they may be typos. */
   constructor(value: unknown, path: string, known: readonly string[]) {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw planError(path, `must be an object with ${known.join(', ')}, not ${shown(value)}`);
+      throw planError(path, `must be an object with ${known.join(', ')}, not ${formatValue(value)}`);
     }
     const unknown = Object.keys(value).find((name) => !known.includes(name));
     if (unknown !== undefined)
@@ -56,12 +56,12 @@ export class Fields {
     return this.#values.get(name);
   }
 
-  number(name: string, bounds: Bounds, absent: number): number {
-    return this.has(name) ? parseNumber(this.get(name), this.at(name), bounds) : absent;
+  number(name: string, bounds: Bounds, defaultValue: number): number {
+    return this.has(name) ? parseNumber(this.get(name), this.at(name), bounds) : defaultValue;
   }
 
-  integer(name: string, bounds: Bounds, absent: number): number {
-    const value = this.number(name, bounds, absent);
+  integer(name: string, bounds: Bounds, defaultValue: number): number {
+    const value = this.number(name, bounds, defaultValue);
     if (Number.isInteger(value)) return value;
     throw planError(this.at(name), `must be an integer, not ${value}`);
   }
@@ -69,7 +69,7 @@ export class Fields {
   text(name: string): string {
     const value = this.get(name);
     if (typeof value === 'string' && value.length > 0 && value.length <= 100 && !UNPRINTABLE.test(value)) return value;
-    throw planError(this.at(name), `must be a string of 1 to 100 printable characters, not ${shown(value)}`);
+    throw planError(this.at(name), `must be a string of 1 to 100 printable characters, not ${formatValue(value)}`);
   }
 
   /** Returns an empty object if the field is absent, so that all of its fields have their defaults. */

@@ -13,8 +13,8 @@ import {
 
 /** Trials for each pair of regions, and the limit for all pairs together. */
 const TRIALS = 10_000;
-const TRIALS_OF_ALL = 200_000;
-/** The report shows how likely a read returns one of the last 1, 2 and 3 versions. */
+const MAX_TOTAL_TRIALS = 200_000;
+/** The report shows the probability that a read returns one of the last 1, 2 and 3 versions. */
 const VERSIONS = [1, 2, 3];
 
 export interface PbsLatency {
@@ -24,30 +24,35 @@ export interface PbsLatency {
 }
 
 export interface PbsComparison {
-  /** For R = W = 1, without replication in the background. Computed with the closed formula. */
+  /**
+   * The probability of reading one of the last k versions, for R = W = 1 without anti-entropy. From the closed formula.
+   */
   readonly withinVersions: readonly number[];
-  /** Reads from a majority, which take one round trip. */
+  /** The latency of reads from a majority, which take one round trip. */
   readonly strongReads: readonly PbsLatency[];
-  /** Writes ask a majority, then store at a majority. Adds the percentiles of both steps, so the real value is lower. */
+  /**
+   * The latency of writes, which query a majority and then store at one. The percentiles of both phases are added, so
+   * the real value is lower.
+   */
   readonly strongWrites: readonly PbsLatency[];
   /** The fraction of writes that reads see after this time, for R = W = 1 and the load of each region. */
   readonly seen: (us: number) => number;
 }
 
 export function compareWithPbs(spec: PlanSpec): PbsComparison {
-  const places = placesOf(spec);
-  const n = places.length;
+  const memberRegions = placesOf(spec);
+  const n = memberRegions.length;
   const majority = Math.floor(n / 2) + 1;
-  const asked = spec.regions.map((_, region) => nearestMember(spec, places, region));
-  const all = spec.regions.reduce((sum, { load }) => sum + load, 0);
-  const pairs = asked.flatMap((writer, from) =>
-    asked.map((reader, to) => ({
-      part: (((spec.regions[from]?.load ?? 0) / all) * (spec.regions[to]?.load ?? 0)) / all,
-      trials: trialsOf(spec, places, writer, reader, from * asked.length + to),
+  const servingMembers = spec.regions.map((_, region) => nearestMember(spec, memberRegions, region));
+  const totalLoad = spec.regions.reduce((sum, { load }) => sum + load, 0);
+  const pairs = servingMembers.flatMap((writer, from) =>
+    servingMembers.map((reader, to) => ({
+      part: (((spec.regions[from]?.load ?? 0) / totalLoad) * (spec.regions[to]?.load ?? 0)) / totalLoad,
+      trials: runTrials(spec, memberRegions, writer, reader, from * servingMembers.length + to),
     })),
   );
   const own = spec.regions.flatMap(({ name, members }, region) => {
-    const trials = pairs[region * asked.length + region]?.trials;
+    const trials = pairs[region * servingMembers.length + region]?.trials;
     return members === 0 || trials === undefined ? [] : [{ region: name, trials }];
   });
   return {
@@ -62,46 +67,46 @@ export function compareWithPbs(spec: PlanSpec): PbsComparison {
       p50Us: trials.readUs(majority, 0.5) + trials.writeUs(majority, 0.5),
       p99Us: trials.readUs(majority, 0.99) + trials.writeUs(majority, 0.99),
     })),
-    seen: (us) => pairs.reduce((sum, { part, trials }) => sum + part * trials.visibleWithin(1, 1, us), 0),
+    seen: (us) => pairs.reduce((sum, { part: weight, trials }) => sum + weight * trials.visibleWithin(1, 1, us), 0),
   };
 }
 
-function trialsOf(
+function runTrials(
   spec: PlanSpec,
-  places: readonly number[],
+  memberRegions: readonly number[],
   writer: number,
   reader: number,
   stream: number,
 ): WarsTrials {
   const disk: Latency = { type: 'uniform', minUs: 2 * spec.disk.minLatencyUs, maxUs: 2 * spec.disk.maxLatencyUs };
-  const way = (from: number, to: number): Latency[] => {
+  const linkLatency = (from: number, to: number): Latency[] => {
     if (from === to) return [];
-    const latency = spec.between[places[from] ?? 0]?.[places[to] ?? 0];
+    const latency = spec.between[memberRegions[from] ?? 0]?.[memberRegions[to] ?? 0];
     return latency === undefined ? [] : [latency];
   };
-  const replicas = places.map((_, at): WarsReplica => {
+  const replicas = memberRegions.map((_, at): WarsReplica => {
     // The writer stores the value before it sends it to others.
-    const stored = at === writer ? [disk] : [disk, ...way(writer, at), disk];
+    const stored = at === writer ? [disk] : [disk, ...linkLatency(writer, at), disk];
     return {
       w: [spec.client, ...stored],
-      a: [...way(at, writer), spec.client],
-      r: [spec.client, ...way(reader, at)],
-      s: [...way(at, reader), spec.client],
+      a: [...linkLatency(at, writer), spec.client],
+      r: [spec.client, ...linkLatency(reader, at)],
+      s: [...linkLatency(at, reader), spec.client],
     };
   });
-  const trials = Math.min(TRIALS, Math.ceil(TRIALS_OF_ALL / spec.regions.length ** 2));
+  const trials = Math.min(TRIALS, Math.ceil(MAX_TOTAL_TRIALS / spec.regions.length ** 2));
   return new WarsTrials({ replicas, trials, seed: spec.seed + stream });
 }
 
 /** Returns the index of the member that serves a region: its own, or the first one of the nearest region with a member. */
-function nearestMember(spec: PlanSpec, places: readonly number[], region: number): number {
-  const own = places.indexOf(region);
+function nearestMember(spec: PlanSpec, memberRegions: readonly number[], region: number): number {
+  const own = memberRegions.indexOf(region);
   if (own >= 0) return own;
-  const min = (place: number): number => leastUs(spec.between[region]?.[place]);
-  return places.reduce((best, place, member) => (min(place) < min(places[best] ?? 0) ? member : best), 0);
+  const min = (memberRegion: number): number => minLatencyUs(spec.between[region]?.[memberRegion]);
+  return memberRegions.reduce((best, memberRegion, member) => (min(memberRegion) < min(memberRegions[best] ?? 0) ? member : best), 0);
 }
 
-function leastUs(latency: Latency | undefined): number {
+function minLatencyUs(latency: Latency | undefined): number {
   switch (latency?.type) {
     case 'uniform':
     case 'exponential':
@@ -110,7 +115,7 @@ function leastUs(latency: Latency | undefined): number {
     case 'measured':
       return latency.quantilesUs[0] ?? 0;
     case 'mixture':
-      return Math.min(...latency.parts.map((part) => leastUs(part.latency)));
+      return Math.min(...latency.parts.map((weight) => minLatencyUs(weight.latency)));
     case 'regions':
     case 'links':
     case undefined:

@@ -2,7 +2,7 @@ import type { PlanReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { planPicture } from './plan-picture.ts';
 
-test('the name of a region stays text in the picture', () => {
+test('escapes the name of a region in the SVG', () => {
   const reads = { kind: 'read', level: 'strong', latency: { p50Us: 1_000, p99Us: 2_000 }, withinVersions: [1] };
   const requests = [null, '<script>&'].map((region) => ({ ...reads, region }));
   const svg = planPicture({ requests, visibility: [], probedUs: [0] } as unknown as PlanReport);

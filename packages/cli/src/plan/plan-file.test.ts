@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { ExitCode } from '../exit-code.ts';
 import { EXAMPLE } from './example.ts';
-import { checkDuration, planOf, readPlan } from './plan-file.ts';
+import { checkDuration, parsePlan, readPlan } from './plan-file.ts';
 
 const REGIONS = [{ name: 'ireland' }, { name: 'virginia', members: 2, load: 3 }];
-const planWith = (more: object = {}) => planOf({ regions: REGIONS, ...more });
+const planWith = (more: object = {}) => parsePlan({ regions: REGIONS, ...more });
 
 test('a plan needs only the names of known regions; everything else has defaults', () => {
-  const spec = planOf({ regions: [{ name: 'ireland' }, { name: 'virginia' }, { name: 'oregon' }] });
+  const spec = parsePlan({ regions: [{ name: 'ireland' }, { name: 'virginia' }, { name: 'oregon' }] });
   expect(spec.regions.map(({ members }) => members)).toEqual([1, 1, 1]);
   expect(spec.readLevels).toEqual({ weak: 0, eventual: 1, causal: 0, strong: 0 });
   expect(spec.writeLevels).toEqual(spec.readLevels);
@@ -16,7 +16,7 @@ test('a plan needs only the names of known regions; everything else has defaults
   expect(spec.between[0]?.[1]).toEqual({ type: 'uniform', minUs: 34_000, maxUs: 37_400 });
 });
 
-test('converts milliseconds to microseconds, and shares to millionths', () => {
+test('converts milliseconds to microseconds, and fractions to millionths', () => {
   const spec = planWith({
     roundTripMs: [
       [0.5, 70],
@@ -130,8 +130,8 @@ test.each<[string, unknown, string]>([
     { regions: REGIONS, faults: { memberDown: 1 } },
     'faults.memberDown must be a number from 0 to 0.9, not 1',
   ],
-])('%s is rejected with a message that names the field', (_, plan, sentence) => {
-  expect(() => planOf(plan)).toThrow(sentence);
+])('%s is rejected with a message that names the field', (_, plan, message) => {
+  expect(() => parsePlan(plan)).toThrow(message);
 });
 
 test('rejects invalid JSON, and refers to the example', () => {

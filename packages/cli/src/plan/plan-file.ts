@@ -12,9 +12,9 @@ import {
 } from '@polder/core/simulation';
 import { MAX_MEMBERS } from '../cluster/cluster-file.ts';
 import { Fields, parseList, parseNumber, planError } from './field-reader.ts';
-import { halfOf, parseLatency, toUs } from './plan-latency.ts';
+import { oneWayLatency, parseLatency, toUs } from './plan-latency.ts';
 
-const SHARE = { min: 0, max: 1 };
+const FRACTION = { min: 0, max: 1 };
 const MILLISECONDS = { min: 0, max: 60_000 };
 const MAX_REGIONS = 12;
 const MILLION = 1_000_000;
@@ -51,7 +51,7 @@ export function readPlan(text: string, path: string): PlanSpec {
       `is not JSON: ${cause instanceof Error ? cause.message : cause}; for an example, run: polder plan --example`,
     );
   }
-  return planOf(parsed);
+  return parsePlan(parsed);
 }
 
 /** Throws for a plan with too much simulated time, which takes real time even without requests. */
@@ -62,9 +62,9 @@ export function checkDuration({ requests, requestsPerSecond }: PlanSpec): void {
   throw planError('requests', `divided by perSecond must be ${max}; use fewer requests, or more per second`);
 }
 
-export function planOf(parsed: unknown): PlanSpec {
+export function parsePlan(parsed: unknown): PlanSpec {
   const fields = new Fields(parsed, '', FIELDS);
-  const regions = regionsOf(fields);
+  const regions = parseRegions(fields);
   const levels = fields.object('levels', ['reads', 'writes']);
   const keys = fields.object('keys', ['count', 'skew']);
   const timing = fields.object('timing', ['exchangeMs', 'retryMs']);
@@ -72,9 +72,9 @@ export function planOf(parsed: unknown): PlanSpec {
   return {
     seed: fields.integer('seed', { min: 0, max: 1_000_000_000_000 }, 1),
     regions,
-    between: betweenOf(fields, regions),
-    client: fields.has('client') ? parseLatency(fields.get('client'), 'client') : halfOf(0, 0),
-    disk: diskOf(fields),
+    between: parseLatencies(fields, regions),
+    client: fields.has('client') ? parseLatency(fields.get('client'), 'client') : oneWayLatency(0, 0),
+    disk: parseDisk(fields),
     timing: {
       ...REGISTER_TIMING,
       exchangeUs: toUs(timing.number('exchangeMs', { min: 1, max: 3_600_000 }, REGISTER_TIMING.exchangeUs / 1_000)),
@@ -82,19 +82,19 @@ export function planOf(parsed: unknown): PlanSpec {
     },
     requests,
     requestsPerSecond: fields.number('perSecond', { min: 0.001, max: 100_000 }, DEFAULTS.perSecond),
-    readsPerMillion: perMillion(fields.number('reads', SHARE, 0.8)),
-    readLevels: weightsOf(levels.object('reads', LEVELS)),
-    writeLevels: weightsOf(levels.object('writes', LEVELS)),
+    readsPerMillion: perMillion(fields.number('reads', FRACTION, 0.8)),
+    readLevels: parseWeights(levels.object('reads', LEVELS)),
+    writeLevels: parseWeights(levels.object('writes', LEVELS)),
     keys: keys.integer('count', { min: 1, max: 1_000_000 }, 1_000),
     keySkewThousandths: Math.round(keys.number('skew', { min: 0, max: 3 }, 0) * 1_000),
-    roamingPerMillion: perMillion(fields.number('roaming', SHARE, 0)),
+    roamingPerMillion: perMillion(fields.number('roaming', FRACTION, 0)),
     timeoutUs: toUs(fields.number('timeoutMs', { min: 1, max: 600_000 }, 5_000)),
-    faults: faultsOf(fields.object('faults', FAULTS)),
+    faults: parseFaults(fields.object('faults', FAULTS)),
     probes: fields.integer('probes', { min: 0, max: 100_000 }, DEFAULTS.probes),
   };
 }
 
-function regionsOf(fields: Fields): PlanRegion[] {
+function parseRegions(fields: Fields): PlanRegion[] {
   const regions = parseList(fields.get('regions'), 'regions', { min: 1, max: MAX_REGIONS }).map(
     (value, i): PlanRegion => {
       const region = new Fields(value, `regions[${i}]`, ['name', 'members', 'load', 'sessions']);
@@ -106,8 +106,8 @@ function regionsOf(fields: Fields): PlanRegion[] {
       };
     },
   );
-  const twice = regions.find(({ name }, i) => regions.findIndex((other) => other.name === name) !== i);
-  if (twice !== undefined) throw planError('regions', `must have different names, and ${twice.name} is there twice`);
+  const duplicate = regions.find(({ name }, i) => regions.findIndex((other) => other.name === name) !== i);
+  if (duplicate !== undefined) throw planError('regions', `must have different names, and ${duplicate.name} is there twice`);
   const members = regions.reduce((sum, region) => sum + region.members, 0);
   if (members < 1 || members > MAX_MEMBERS)
     throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in all, not ${members}`);
@@ -116,16 +116,16 @@ function regionsOf(fields: Fields): PlanRegion[] {
 }
 
 /** Combines the latency matrix, given or known for these regions, with the links that the plan describes one by one. */
-function betweenOf(fields: Fields, regions: readonly PlanRegion[]): Latency[][] {
-  const jitter = fields.number('jitter', SHARE, 0.1);
+function parseLatencies(fields: Fields, regions: readonly PlanRegion[]): Latency[][] {
+  const jitter = fields.number('jitter', FRACTION, 0.1);
   const roundTrips = fields.has('roundTripMs')
-    ? matrixAt(fields.get('roundTripMs'), regions.length)
+    ? parseMatrix(fields.get('roundTripMs'), regions.length)
     : knownMatrix(regions);
-  const between = roundTrips.map((row) => row.map((ms) => halfOf(ms, jitter)));
+  const between = roundTrips.map((row) => row.map((ms) => oneWayLatency(ms, jitter)));
   const links = fields.has('links') ? parseList(fields.get('links'), 'links', { min: 0, max: MAX_REGIONS ** 2 }) : [];
   for (const [i, value] of links.entries()) {
     const link = new Fields(value, `links[${i}]`, ['from', 'to', 'oneWay', 'bothWays']);
-    const [from, to] = [placeAt(link, 'from', regions), placeAt(link, 'to', regions)];
+    const [from, to] = [parseRegionIndex(link, 'from', regions), parseRegionIndex(link, 'to', regions)];
     const latency = parseLatency(link.get('oneWay'), link.at('oneWay'));
     (between[from] as Latency[])[to] = latency;
     if (link.get('bothWays') !== false) (between[to] as Latency[])[from] = latency;
@@ -133,7 +133,7 @@ function betweenOf(fields: Fields, regions: readonly PlanRegion[]): Latency[][] 
   return between;
 }
 
-function matrixAt(value: unknown, size: number): number[][] {
+function parseMatrix(value: unknown, size: number): number[][] {
   const exactly = { min: size, max: size };
   const rows = parseList(value, 'roundTripMs', exactly).map((row, i) =>
     parseList(row, `roundTripMs[${i}]`, exactly).map((ms, j) =>
@@ -161,10 +161,10 @@ function knownMatrix(regions: readonly PlanRegion[]): number[][] {
   return names.map((from: Region) => names.map((to) => knownRoundTripMs(from, to)));
 }
 
-function placeAt(link: Fields, field: string, regions: readonly PlanRegion[]): number {
+function parseRegionIndex(link: Fields, field: string, regions: readonly PlanRegion[]): number {
   const name = link.text(field);
-  const place = regions.findIndex((region) => region.name === name);
-  if (place >= 0) return place;
+  const index = regions.findIndex((region) => region.name === name);
+  if (index >= 0) return index;
   throw planError(
     link.at(field),
     `must be one of the regions ${regions.map((region) => region.name).join(', ')}, not ${name}`,
@@ -172,7 +172,7 @@ function placeAt(link: Fields, field: string, regions: readonly PlanRegion[]): n
 }
 
 /** A durable write is an append and a sync. Each takes half of the time. */
-function diskOf(fields: Fields): PlanSpec['disk'] {
+function parseDisk(fields: Fields): PlanSpec['disk'] {
   const given = fields.has('diskWriteMs') ? fields.get('diskWriteMs') : [0.15, 0.3];
   const [min = 0, max = 0] = parseList(given, 'diskWriteMs', { min: 2, max: 2 }).map((ms) =>
     parseNumber(ms, 'diskWriteMs', MILLISECONDS),
@@ -182,7 +182,7 @@ function diskOf(fields: Fields): PlanSpec['disk'] {
 }
 
 /** Reads the share of each level. Without any, all requests use the default level, eventual. */
-function weightsOf(fields: Fields): LevelWeights {
+function parseWeights(fields: Fields): LevelWeights {
   const given = LEVELS.some((level) => fields.has(level));
   const weight = (level: Level): number =>
     fields.number(level, { min: 0, max: 1_000_000 }, !given && level === 'eventual' ? 1 : 0);
@@ -198,20 +198,20 @@ function weightsOf(fields: Fields): LevelWeights {
 
 const FAULTS = ['memberDown', 'outageSeconds', 'regionsCut', 'cutSeconds', 'loss', 'stall', 'stallMs'];
 
-function faultsOf(fields: Fields): PlanFaults {
+function parseFaults(fields: Fields): PlanFaults {
   const seconds = { min: 0.001, max: 86_400 };
-  const rare = { min: 0, max: 0.9 };
+  const probability = { min: 0, max: 0.9 };
   return {
-    memberDownPerMillion: perMillion(fields.number('memberDown', rare, 0)),
+    memberDownPerMillion: perMillion(fields.number('memberDown', probability, 0)),
     memberOutageUs: Math.round(fields.number('outageSeconds', seconds, 10) * MILLION),
-    regionsCutPerMillion: perMillion(fields.number('regionsCut', rare, 0)),
+    regionsCutPerMillion: perMillion(fields.number('regionsCut', probability, 0)),
     cutUs: Math.round(fields.number('cutSeconds', seconds, 10) * MILLION),
-    lossPerMillion: perMillion(fields.number('loss', SHARE, 0)),
-    stallPerMillion: perMillion(fields.number('stall', SHARE, 0)),
+    lossPerMillion: perMillion(fields.number('loss', FRACTION, 0)),
+    stallPerMillion: perMillion(fields.number('stall', FRACTION, 0)),
     stallUs: toUs(fields.number('stallMs', MILLISECONDS, 200)),
   };
 }
 
-function perMillion(share: number): number {
-  return Math.round(share * MILLION);
+function perMillion(fraction: number): number {
+  return Math.round(fraction * MILLION);
 }

@@ -8,17 +8,17 @@ const KINDS = ['uniformMs', 'exponentialMs', 'paretoMs', 'samplesMs', 'mixture']
 
 /** Reads a latency: a number for a constant one, or an object for a distribution. */
 export function parseLatency(value: unknown, path: string): Latency {
-  if (typeof value === 'number') return fixed(parseNumber(value, path, MS));
+  if (typeof value === 'number') return constantLatency(parseNumber(value, path, MS));
   const fields = new Fields(value, path, KINDS);
   const given = KINDS.filter((kind) => fields.has(kind));
   const [kind] = given;
   if (kind === undefined || given.length > 1) {
     throw planError(path, `must be a number of milliseconds, or an object with one of ${KINDS.join(', ')}`);
   }
-  return ofKind(kind, fields.get(kind), fields.at(kind));
+  return parseDistribution(kind, fields.get(kind), fields.at(kind));
 }
 
-function ofKind(kind: (typeof KINDS)[number], value: unknown, path: string): Latency {
+function parseDistribution(kind: (typeof KINDS)[number], value: unknown, path: string): Latency {
   switch (kind) {
     case 'uniformMs': {
       const [min = 0, max = 0] = parseList(value, path, { min: 2, max: 2 }).map((ms) => parseMsAsUs(ms, path));
@@ -76,13 +76,13 @@ function parseMixture(value: unknown, path: string): Latency {
   return { type: 'mixture', parts };
 }
 
-export function fixed(ms: number): Latency {
+export function constantLatency(ms: number): Latency {
   const us = toUs(ms);
   return { type: 'uniform', minUs: us, maxUs: us };
 }
 
-/** The one-way latency: half of the round trip, increased by up to the fraction `jitter`. */
-export function halfOf(roundTripMs: number, jitter: number): Latency {
+/** Returns the one-way latency: half of the round trip, increased by up to the fraction `jitter`. */
+export function oneWayLatency(roundTripMs: number, jitter: number): Latency {
   const minUs = toUs(roundTripMs / 2);
   return { type: 'uniform', minUs, maxUs: minUs + Math.round(minUs * jitter) };
 }

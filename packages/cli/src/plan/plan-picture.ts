@@ -6,11 +6,11 @@ import { seenByUs } from './plan-text.ts';
 
 interface Point {
   readonly level: Level;
-  /** null for all regions together. */
+  /** The region, or null for all regions together. */
   readonly region: string | null;
   readonly p50Us: number;
   readonly p99Us: number;
-  /** From 0 at the bottom to 1. */
+  /** The vertical position, from 0 at the bottom to 1 at the top. */
   readonly height: number;
 }
 
@@ -29,7 +29,7 @@ const WIDTH_PX = 920;
 const HEIGHT_PX = 430;
 const PLOT = { topPx: 96, bottomPx: 350, widthPx: 340 };
 const LEFT_PX = [74, 524] as const;
-/** Dots that are nearer than this overlap. The lower ones are drawn larger, to stay visible. */
+/** Dots that are closer than this overlap. The ones underneath are drawn larger, to stay visible. */
 const DOT_PX = 10;
 /** These colours differ in greyscale and for colour-blind readers, too. */
 const COLOURS: Readonly<Record<Level, string>> = {
@@ -62,13 +62,13 @@ ${legend()}
 
 function readsPanel({ requests }: PlanReport): Panel {
   const reads = requests.filter(({ kind }) => kind === 'read');
-  const staleOf = (withinVersions: readonly number[] | null): number => 1 - (withinVersions?.[0] ?? 1);
-  const max = Math.max(0.001, ...reads.map(({ withinVersions }) => staleOf(withinVersions)));
-  const top = niceAbove(max);
+  const staleFraction = (withinVersions: readonly number[] | null): number => 1 - (withinVersions?.[0] ?? 1);
+  const max = Math.max(0.001, ...reads.map(({ withinVersions }) => staleFraction(withinVersions)));
+  const top = roundUpNicely(max);
   const points = reads.flatMap(({ level, region, latency, withinVersions }) =>
     latency === null
       ? []
-      : [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height: staleOf(withinVersions) / top }],
+      : [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height: staleFraction(withinVersions) / top }],
   );
   const marks = [0, 0.25, 0.5, 0.75, 1].map((height) => ({ height, text: `${round(height * top * 100)} %` }));
   return { title: 'Reads: how many did not return the newest version', points, marks };
@@ -76,14 +76,14 @@ function readsPanel({ requests }: PlanReport): Panel {
 
 function writesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
   const steps = probedUs.length;
-  const heightOf = (level: Level): number | null => {
+  const visibilityHeight = (level: Level): number | null => {
     const same = visibility.find((each) => each.written === level && each.read === level && each.writer === null);
     if (same === undefined || same.probes === 0) return null;
     const us = seenByUs(same, probedUs, 0.99);
     return us === null ? 1 : probedUs.indexOf(us) / steps;
   };
   const points = requests.flatMap(({ kind, level, region, latency }) => {
-    const height = kind === 'write' ? heightOf(level) : null;
+    const height = kind === 'write' ? visibilityHeight(level) : null;
     if (height === null || latency === null) return [];
     return [{ level, region, p50Us: latency.p50Us, p99Us: latency.p99Us, height }];
   });
@@ -97,8 +97,8 @@ function writesPanel({ requests, visibility, probedUs }: PlanReport): Panel {
 function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: number, toUs: number): string {
   const yPx = (height: number): number => round(PLOT.bottomPx - height * (PLOT.bottomPx - PLOT.topPx));
   const xPx = (us: number): number => {
-    const part = Math.log(Math.max(us, fromUs) / fromUs) / Math.log(toUs / fromUs);
-    return round(leftPx + Math.min(1, part) * PLOT.widthPx);
+    const fraction = Math.log(Math.max(us, fromUs) / fromUs) / Math.log(toUs / fromUs);
+    return round(leftPx + Math.min(1, fraction) * PLOT.widthPx);
   };
   const parts = [`<text class="t" x="${leftPx - 50}" y="${PLOT.topPx - 14}">${title}</text>`];
   for (const { height, text } of marks) {
@@ -112,14 +112,14 @@ function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: numb
   }
   for (const { level, region, p50Us, height } of points.filter((point) => point.region !== null)) {
     const title = `<title>${level}, ${escapeMarkup(region ?? '')}: median ${timeLabel(p50Us)}</title>`;
-    const look = `r="3.5" fill="#fff" stroke="${COLOURS[level]}" stroke-width="1.5"`;
-    parts.push(`<circle cx="${xPx(p50Us)}" cy="${yPx(height)}" ${look}>${title}</circle>`);
+    const attributes = `r="3.5" fill="#fff" stroke="${COLOURS[level]}" stroke-width="1.5"`;
+    parts.push(`<circle cx="${xPx(p50Us)}" cy="${yPx(height)}" ${attributes}>${title}</circle>`);
   }
-  // Drawn last, so that dots of single regions do not cover those of all regions.
+  // Drawn last, so that the dots of single regions do not cover the overall ones.
   const all = points.filter(({ region }) => region === null);
   const dots = all.map((point) => ({ ...point, x: xPx(point.p50Us), y: yPx(point.height) }));
   for (const [i, dot] of dots.entries()) {
-    const above = dots.slice(i + 1).filter((other) => hides(other, dot)).length;
+    const above = dots.slice(i + 1).filter((other) => overlaps(other, dot)).length;
     const [colour, title] = [COLOURS[dot.level], `<title>${dot.level}: median ${timeLabel(dot.p50Us)}</title>`];
     parts.push(`<path d="M${dot.x} ${dot.y}H${xPx(dot.p99Us)}" stroke="${colour}" stroke-width="${2.5 + 3 * above}"/>`);
     parts.push(`<circle cx="${dot.x}" cy="${dot.y}" r="${5.5 + 3 * above}" fill="${colour}">${title}</circle>`);
@@ -127,7 +127,7 @@ function drawPanel({ title, points, marks }: Panel, leftPx: number, fromUs: numb
   return parts.join('\n');
 }
 
-function hides(one: PixelPoint, other: PixelPoint): boolean {
+function overlaps(one: PixelPoint, other: PixelPoint): boolean {
   return Math.abs(one.x - other.x) < DOT_PX && Math.abs(one.y - other.y) < DOT_PX;
 }
 
@@ -141,9 +141,9 @@ function legend(): string {
 }
 
 /** Rounds up to 1, 2 or 5 times a power of ten, but at most to 1. */
-function niceAbove(part: number): number {
-  const power = 10 ** Math.floor(Math.log10(part));
-  const nice = [1, 2, 5, 10].map((digit) => digit * power).find((each) => each >= part) ?? 1;
+function roundUpNicely(fraction: number): number {
+  const power = 10 ** Math.floor(Math.log10(fraction));
+  const nice = [1, 2, 5, 10].map((digit) => digit * power).find((each) => each >= fraction) ?? 1;
   return Math.min(1, nice);
 }
 

@@ -36,7 +36,7 @@ async function pause(address: string): Promise<number> {
   return (await fetch(`${address}?queue=mail&do=pause`, { method: 'POST', headers, redirect: 'manual' })).status;
 }
 
-test('serves the queues below a prefix on loopback, only to those who know the address, until Ctrl-C', async () => {
+test('serves the queues under a prefix at a secret loopback URL, until Ctrl-C', async () => {
   const { printed, exitCode } = queues('--prefix', 'shop/');
   const address = await printed;
   expect(address).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/[\da-f-]{36}\/$/);

@@ -64,7 +64,8 @@ async function serve(
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<void> {
-  // Other users of this machine can reach the port. The secret is the path, because the page's links keep only that.
+  // Other users of this machine can reach the port. The secret is in the path, because the page's links preserve only
+  // the path.
   const path = Buffer.from(`/${randomUUID()}/`);
   const knowsSecret = (url = ''): boolean => {
     const given = Buffer.from(url).subarray(0, path.length);

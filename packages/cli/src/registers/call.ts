@@ -5,26 +5,26 @@ import type { LocatedCluster } from '../cluster/locate.ts';
 import { unreachableError } from '../cluster/unreachable.ts';
 import { CommandError, ExitCode } from '../exit-code.ts';
 
-/** The timeout for looking up a missing key in the other store, which only serves a hint. */
+/** The timeout for looking up a missing key in the other store, which is only needed for a hint. */
 const HINT_TIMEOUT_MS = 1_000;
 
 /** Sends a request to the first member that accepts a connection, and to no other. Throws a `CommandError`. */
-export async function askRegisters(
+export async function callRegisters(
   located: LocatedCluster,
   operation: RegisterOperation,
   request: object,
   timeoutMs: number,
 ): Promise<RegisterAnswer> {
-  let last: string | undefined;
+  let lastError: string | undefined;
   for (const { name, url } of located.members) {
     let reply: Reply<RegisterAnswer>;
     try {
       reply = await memberClientFor(url).askRegisters(operation, request, timeoutMs);
     } catch (cause) {
       if (!(cause instanceof ClientError)) throw cause;
-      last = cause.message;
+      lastError = cause.message;
       if (cause.outcome === 'notApplied') continue;
-      const text = `${name} does not answer (${last}).`;
+      const text = `${name} does not answer (${lastError}).`;
       if (operation !== 'write') throw new CommandError(ExitCode.failure, text, { cause });
       const outcome = 'The write may have been applied, or may be applied later. Read the register before retrying.';
       throw new CommandError(ExitCode.unknown, `${text} ${outcome}`, { cause });
@@ -36,7 +36,7 @@ export async function askRegisters(
       `${name}: ${code}: ${message.replaceAll('degradeTo', '--degrade-to')}`,
     );
   }
-  throw await unreachableError(located, last);
+  throw await unreachableError(located, lastError);
 }
 
 /** Whether the first member has a register with this name, for the hint that the user may mean the other store. */

@@ -11,7 +11,7 @@ import { readTextFile } from '../files/text-file.ts';
 import { integer } from '../integer-flag.ts';
 import { polderCommand, shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
-import { askRegisters } from './call.ts';
+import { callRegisters } from './call.ts';
 import { collectRegisters, registersTable } from './status.ts';
 
 const LEVELS = ['weak', 'eventual', 'causal', 'strong'];
@@ -35,17 +35,17 @@ export function addRegisters(program: Command, terminal: Terminal): void {
     .option('--siblings', 'read all concurrent values, the latest first, of a key that keeps them')
     .option('--context-file <file>', 'with --siblings: save the context here, for a write that replaces these values')
     .action(async (key: string, options: RegisterOptions) => {
-      const answer = await ask(options.siblings ? 'siblings' : 'read', { key }, options);
-      const { siblings, context } = answer;
+      const response = await sendRequest(options.siblings ? 'siblings' : 'read', { key }, options);
+      const { siblings, context } = response;
       if (options.contextFile !== undefined && context !== undefined)
         writeFileSync(options.contextFile, `${context}\n`);
-      if (options.json) return terminal.data(JSON.stringify(answer));
-      for (const each of siblings ?? [answer]) writeValue(terminal, each);
-      terminal.progress(serviceOf(answer));
+      if (options.json) return terminal.data(JSON.stringify(response));
+      for (const each of siblings ?? [response]) writeValue(terminal, each);
+      terminal.progress(describeResponse(response));
       if (siblings !== undefined && siblings.length > 0) return;
-      if (siblings === undefined && answer.value !== null) return;
+      if (siblings === undefined && response.value !== null) return;
       const hint =
-        answer.isInStore === true ? ` The key-value store has that key: ${polderCommand()} get ${shellWord(key)}` : '';
+        response.isInStore === true ? ` The key-value store has that key: ${polderCommand()} get ${shellWord(key)}` : '';
       throw new CommandError(ExitCode.failure, `Register "${key}" not found.${hint}`);
     });
   withExitCodes(registerCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
@@ -58,9 +58,9 @@ export function addRegisters(program: Command, terminal: Terminal): void {
     )
     .action(async (key: string, value: string, options: RegisterOptions) => {
       const tag = options.tag === undefined ? {} : { tag: options.tag };
-      const answer = await ask('write', { key, value, ...tag, ...contextOf(options) }, options);
-      terminal.data(options.json ? JSON.stringify(answer) : 'OK');
-      if (!options.json) terminal.progress(serviceOf(answer));
+      const response = await sendRequest('write', { key, value, ...tag, ...readContext(options) }, options);
+      terminal.data(options.json ? JSON.stringify(response) : 'OK');
+      if (!options.json) terminal.progress(describeResponse(response));
     });
   const registers = program.command('registers').description('inspect the registers');
   clusterCommand(registers, 'status')
@@ -96,20 +96,20 @@ function writeValue(terminal: Terminal, { value, valueBase64 }: Pick<RegisterAns
 }
 
 /** Returns the context for a write of siblings. It is empty if nothing was read before. */
-function contextOf({ siblings, contextFile }: RegisterOptions): { context?: string } {
+function readContext({ siblings, contextFile }: RegisterOptions): { context?: string } {
   if (siblings !== true) return {};
   return {
     context: contextFile !== undefined && existsSync(contextFile) ? readTextFile(contextFile).trim() : '',
   };
 }
 
-async function ask(operation: RegisterOperation, request: object, options: RegisterOptions): Promise<RegisterAnswer> {
+async function sendRequest(operation: RegisterOperation, request: object, options: RegisterOptions): Promise<RegisterAnswer> {
   const { level, degradeTo, tokenFile, timeoutMs } = options;
   const session = tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
-  const terms = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };
-  const answer = await askRegisters(locateTarget(options), operation, { ...request, ...terms }, timeoutMs);
-  if (tokenFile !== undefined && answer.token !== undefined) writeFileSync(tokenFile, `${answer.token}\n`);
-  return answer;
+  const consistency = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };
+  const response = await callRegisters(locateTarget(options), operation, { ...request, ...consistency }, timeoutMs);
+  if (tokenFile !== undefined && response.token !== undefined) writeFileSync(tokenFile, `${response.token}\n`);
+  return response;
 }
 
 /** The cluster, reduced to the member that the flags choose, if any. */
@@ -121,7 +121,7 @@ function locateTarget({ member, ...flags }: RegisterOptions): LocatedCluster {
   throw new CommandError(ExitCode.unknown, `There is no member "${member}". The members are ${names}.`);
 }
 
-function serviceOf({ level, reached, stalenessMs }: RegisterAnswer): string {
+function describeResponse({ level, reached, stalenessMs }: RegisterAnswer): string {
   const staleness = stalenessMs === null ? 'unknown' : `${stalenessMs} ms`;
   const members = `${reached.length === 1 ? 'member' : 'members'} ${reached.join(', ')}`;
   return `Served at level ${level} by ${members}; staleness ${staleness}.`;

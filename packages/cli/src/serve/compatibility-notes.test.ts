@@ -15,7 +15,7 @@ test('every flag of Polder has one line in test/etcd/notes.ts', () => {
   expect(listed.filter((name, index) => listed.indexOf(name) !== index)).toEqual([]);
 });
 
-test('flags that the notes call absent are absent', () => {
+test('flags that the notes list as absent do not exist', () => {
   const absent = namesIn(FLAGS.filter(([, verdict]) => verdict === 'absent'));
   expect(absent.filter((name) => flags.includes(name))).toEqual([]);
 });

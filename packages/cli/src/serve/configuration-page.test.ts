@@ -11,11 +11,11 @@ import { FLAGS } from '../../../../test/etcd/notes.ts';
 import { addMemberFlags } from './program.ts';
 import { findUnknownVariables, resolveServeConfig } from './serve-config.ts';
 import { FIELDS } from './settings.ts';
-import { variableOf } from './tls-config.ts';
+import { variableName } from './tls-config.ts';
 
 const MIB = 1024 * 1024;
 
-/** What the page says about a setting besides its help text. */
+/** What the page says about a setting, in addition to its help text. */
 interface Note {
   /** Whether all members need the same value. Default: they do not. */
   readonly same?: string;
@@ -25,7 +25,7 @@ interface Note {
   readonly meaning?: string;
 }
 
-/** Every field of the file, by the heading under which it stands. */
+/** Every field of the configuration file, grouped by heading. */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, Note>>>> = {
   'Member and cluster': {
     name: { default: 'required' },
@@ -129,14 +129,14 @@ const TIMING: Readonly<Record<keyof RaftTiming, readonly [meaning: string, byDef
 };
 
 const { options } = addMemberFlags(new Command());
-const attributeOf = (field: string): string => (field === 'dataDirectory' ? 'data' : field);
-const optionOf = (field: string) => options.find((option) => option.attributeName() === attributeOf(field));
+const attributeName = (field: string): string => (field === 'dataDirectory' ? 'data' : field);
+const findOption = (field: string) => options.find((option) => option.attributeName() === attributeName(field));
 const DEFAULT = / \(default: (.*)\)$/;
-const defaultOf = (option?: Option): string | undefined => DEFAULT.exec(option?.description ?? '')?.[1];
+const documentedDefault = (option?: Option): string | undefined => DEFAULT.exec(option?.description ?? '')?.[1];
 const fields = Object.values(SECTIONS).flatMap((section) => Object.keys(section));
 
-/** Returns the flags of etcd that do the same, from the notes of docs/ETCD.md. */
-function inEtcd(field: string, flag = field): string {
+/** Returns etcd's equivalent flags, from the notes of docs/ETCD.md. */
+function etcdEquivalent(field: string, flag = field): string {
   const replaced = FLAGS.filter(([, verdict, note]) => verdict === 'different' && note?.match(`^Use \\[?\`${flag}\``));
   if (replaced.length > 0)
     return replaced.flatMap(([names]) => names.split(' ').map((name) => `\`--${name}\``)).join('<br>');
@@ -146,35 +146,35 @@ function inEtcd(field: string, flag = field): string {
   return isShared ? 'same name' : 'none';
 }
 
-function rowOf(field: string, note: Note): string[] {
-  const option = optionOf(field);
-  const forms = option === undefined ? [field] : [option.long, `POLDER_${variableOf(attributeOf(field))}`, field];
+function buildRow(field: string, note: Note): string[] {
+  const option = findOption(field);
+  const forms = option === undefined ? [field] : [option.long, `POLDER_${variableName(attributeName(field))}`, field];
   const help = (option?.description ?? '').replace(DEFAULT, '').replace(/--[\w-]+/g, '`$&`');
   const choices = field === 'logLevel' ? `: \`${option?.argChoices?.join('`, `')}\`` : '';
   return [
     forms.map((form) => `\`${form}\``).join('<br>'),
     (note.meaning ?? help.replace(/^./, (letter) => letter.toUpperCase())) + choices,
-    note.default ?? defaultOf(option) ?? (option?.required === false ? 'off' : 'none'),
+    note.default ?? documentedDefault(option) ?? (option?.required === false ? 'off' : 'none'),
     note.same ?? 'no',
-    inEtcd(field, option?.long),
+    etcdEquivalent(field, option?.long),
   ];
 }
 
 test('every field of the file and every flag has one row', () => {
   expect(fields.toSorted()).toEqual(FIELDS.toSorted());
-  const others = options.filter((option) => !fields.some((field) => optionOf(field) === option));
+  const others = options.filter((option) => !fields.some((field) => findOption(field) === option));
   expect(others.map(({ long }) => long)).toEqual(['--config', '--experimental-watch-progress-notify-interval']);
 });
 
-test('members know the variables of the page, and no others', () => {
-  const variables = (names: string[]) => Object.fromEntries(names.map((name) => [`POLDER_${variableOf(name)}`, '1']));
-  const listed = fields.filter(optionOf).map(attributeOf);
+test('members accept exactly the environment variables that the page lists', () => {
+  const variables = (names: string[]) => Object.fromEntries(names.map((name) => [`POLDER_${variableName(name)}`, '1']));
+  const listed = fields.filter(findOption).map(attributeName);
   expect(findUnknownVariables(variables(listed))).toEqual([]);
   const others = variables(fields.filter((field) => !listed.includes(field)));
   expect(findUnknownVariables(others)).toEqual(Object.keys(others));
 });
 
-test('the defaults of the help texts are those of the members', () => {
+test('the defaults in the help texts match the members’ defaults', () => {
   const { cluster, logLevel } = resolveServeConfig({ name: 'a', data: 'a', members: 'a=1@a:1/a:2' }, {});
   const used = {
     cluster,
@@ -183,13 +183,13 @@ test('the defaults of the help texts are those of the members', () => {
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
   };
-  expect(Object.fromEntries(Object.keys(used).map((field) => [field, defaultOf(optionOf(field))]))).toEqual(used);
+  expect(Object.fromEntries(Object.keys(used).map((field) => [field, documentedDefault(findOption(field))]))).toEqual(used);
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {
   const head = ['flag<br>variable<br>field', 'meaning', 'default', 'all the same?', 'in etcd'];
   const sections = Object.entries(SECTIONS).map(([heading, notes]) => {
-    const rows = Object.entries(notes).map(([field, note]) => rowOf(field, note));
+    const rows = Object.entries(notes).map(([field, note]) => buildRow(field, note));
     return `### ${heading}\n\n${tableOf(head, rows)}`;
   });
   const timing = Object.entries(TIMING).map(([field, cells]) => [`\`${field}\``, ...cells]);

@@ -5,14 +5,14 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 
 type Addresses = MemberConfig['members'][number];
 
-const FORM = 'name=id@peerHost:peerPort/clientHost:clientPort';
+const MEMBER_SYNTAX = 'name=id@peerHost:peerPort/clientHost:clientPort';
 const FIELDS = ['name', 'id', 'peerHost', 'peerPort', 'clientHost', 'clientPort'];
 
 /** Parses `m1=1@127.0.0.1:2380/127.0.0.1:2379,...`: name, ID, address for peers, address for clients. */
 export function parseMembers(list: string): Addresses[] {
   return list.split(',').map((item) => {
     const match = /^([\w.-]+)=(\d+)@(\[[^\]]+\]|[^:/]+):(\d+)\/(\[[^\]]+\]|[^:/]+):(\d+)$/.exec(item.trim());
-    if (match === null) throw usageError(`Invalid member "${item}". Use ${FORM}, separated by commas.`);
+    if (match === null) throw usageError(`Invalid member "${item}". Use ${MEMBER_SYNTAX}, separated by commas.`);
     const [, name = '', id, peerHost = '', peerPort, clientHost = '', clientPort] = match;
     return {
       name,
@@ -42,11 +42,11 @@ export function checkMembers(members: readonly unknown[], self: string): void {
 function checkMember(member: unknown): void {
   if (typeof member !== 'object' || member === null) {
     throw usageError(
-      `members has ${JSON.stringify(member)}. Use a string, ${FORM},..., or objects with ${FIELDS.join(', ')}.`,
+      `members has ${JSON.stringify(member)}. Use a string, ${MEMBER_SYNTAX},..., or objects with ${FIELDS.join(', ')}.`,
     );
   }
   const { name, id, peerHost, peerPort, clientHost, clientPort } = member as Partial<Addresses>;
-  const port = (value: unknown): boolean => Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
+  const isPort = (value: unknown): boolean => Number.isInteger(value) && Number(value) > 0 && Number(value) <= 65_535;
   if (typeof name !== 'string' || name === '') throw usageError('A member has no name.');
   const unknown = Object.keys(member).find((field) => !FIELDS.includes(field));
   if (unknown !== undefined)
@@ -54,7 +54,7 @@ function checkMember(member: unknown): void {
   if (!Number.isInteger(id) || Number(id) < 1) throw usageError(`The ID of ${name} must be a positive integer.`);
   if (typeof peerHost !== 'string' || typeof clientHost !== 'string')
     throw usageError(`${name} has no peerHost or no clientHost.`);
-  if (!port(peerPort) || !port(clientPort)) throw usageError(`The ports of ${name} must be from 1 to 65535.`);
+  if (!isPort(peerPort) || !isPort(clientPort)) throw usageError(`The ports of ${name} must be from 1 to 65535.`);
 }
 
 export function usageError(message: string): CommandError {

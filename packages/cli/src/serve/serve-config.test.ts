@@ -10,7 +10,7 @@ const MEMBERS = [
   { name: 'm1', id: 1, peerHost: '10.0.0.1', peerPort: 2380, clientHost: '10.0.0.1', clientPort: 2379 },
   { name: 'm2', id: 2, peerHost: '::1', peerPort: 2380, clientHost: 'm2.example', clientPort: 2379 },
 ];
-const WHOLE = { name: 'm1', dataDirectory: 'x', members: MEMBERS };
+const VALID_CONFIG = { name: 'm1', dataDirectory: 'x', members: MEMBERS };
 const directory = temporaryDirectory();
 
 function fromFile(config: object, flags: object = {}, environment: NodeJS.ProcessEnv = {}) {
@@ -20,19 +20,19 @@ function fromFile(config: object, flags: object = {}, environment: NodeJS.Proces
 }
 
 test('a file has the members as a string, as on the command line, or as objects', () => {
-  expect(fromFile({ ...WHOLE, members: LIST }).members).toEqual(MEMBERS);
-  expect(fromFile(WHOLE).members).toEqual(MEMBERS);
+  expect(fromFile({ ...VALID_CONFIG, members: LIST }).members).toEqual(MEMBERS);
+  expect(fromFile(VALID_CONFIG).members).toEqual(MEMBERS);
 });
 
 test('flags override the environment, which overrides the file', () => {
-  const file = { ...WHOLE, quotaBytes: 1_000, maxTxnOps: 5, storage: 'memory' };
+  const file = { ...VALID_CONFIG, quotaBytes: 1_000, maxTxnOps: 5, storage: 'memory' };
   const config = fromFile(file, { quotaBytes: '3000' }, { POLDER_QUOTA_BYTES: '2000', POLDER_MAX_TXN_OPS: '6' });
   expect(config).toMatchObject({ quotaBytes: 3_000, maxTxnOps: 6, storage: 'memory', cluster: 'polder' });
-  expect(fromFile({ ...WHOLE, slowRequestMs: 0 }).slowRequestMs).toBeNull();
+  expect(fromFile({ ...VALID_CONFIG, slowRequestMs: 0 }).slowRequestMs).toBeNull();
   expect(config).not.toHaveProperty('maxRequestBytes');
 });
 
-test('a variable that no setting reads gets a warning, unless Kubernetes has set it', () => {
+test('warns about unknown variables, unless Kubernetes has set them', () => {
   const without = ['timing', 'leaseReads', 'registers', 'eventLogBytes', 'dataDirectory'];
   const fields = FIELDS.filter((field) => !without.includes(field));
   const settings = fields.map((field) => `POLDER_${field.replace(/[A-Z]/g, (letter) => `_${letter}`).toUpperCase()}`);
@@ -51,27 +51,27 @@ test('a variable that no setting reads gets a warning, unless Kubernetes has set
     POLDER_CLIENT_PORT: 'tcp://10.0.0.8:2379',
   };
   expect(findUnknownVariables(known)).toEqual([]);
-  const strange = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
-  expect(findUnknownVariables({ ...known, ...strange })).toEqual(Object.keys(strange));
+  const unknown = { POLDER_TRUSTED_CA: 'secret.crt', POLDER_LEASE_READS: 'true' };
+  expect(findUnknownVariables({ ...known, ...unknown })).toEqual(Object.keys(unknown));
   const warnings: string[] = [];
-  resolveServeConfig({ name: 'm1', data: 'x', members: LIST }, strange, (message) => warnings.push(message));
+  resolveServeConfig({ name: 'm1', data: 'x', members: LIST }, unknown, (message) => warnings.push(message));
   expect(warnings).toEqual([
     expect.stringContaining('Unknown environment variables: POLDER_TRUSTED_CA, POLDER_LEASE_READS.'),
   ]);
   expect(warnings.join()).not.toContain('secret');
 });
 
-test('origins are a list in text, as on the command line, or an array', () => {
+test('origins are a comma-separated string, as on the command line, or an array', () => {
   const cors = ['https://a.example', 'http://b.example:8080'];
-  expect(fromFile({ ...WHOLE, cors }).cors).toEqual(cors);
-  expect(fromFile(WHOLE, { cors: cors.join(',') }).cors).toEqual(cors);
+  expect(fromFile({ ...VALID_CONFIG, cors }).cors).toEqual(cors);
+  expect(fromFile(VALID_CONFIG, { cors: cors.join(',') }).cors).toEqual(cors);
 });
 
-test('a field of a wrong type is rejected by name', () => {
+test('rejects a field of the wrong type, and names it', () => {
   // The member itself checks these fields.
   const others = ['registers', 'autoCompactionRetention'];
   for (const field of FIELDS.filter((each) => !others.includes(each))) {
-    const wrong = { ...WHOLE, [field]: { strange: true } };
+    const wrong = { ...VALID_CONFIG, [field]: { strange: true } };
     expect(() => fromFile(wrong), field).toThrow(field);
   }
   for (const [wrong, message] of [
@@ -84,6 +84,6 @@ test('a field of a wrong type is rejected by name', () => {
     [{ members: [{ ...MEMBERS[0], peerport: 1 }] }, 'm1 has the unknown field "peerport"'],
     [{ members: 'm1' }, 'Invalid member "m1". Use name=id@'],
   ] as const) {
-    expect(() => fromFile({ ...WHOLE, ...wrong }), message).toThrow(message);
+    expect(() => fromFile({ ...VALID_CONFIG, ...wrong }), message).toThrow(message);
   }
 });

@@ -5,7 +5,7 @@ import { readTextFile } from '../files/text-file.ts';
 import { checkMembers, usageError } from './member-list.ts';
 import { FIELDS, readSetting, type Setting } from './settings.ts';
 import { signingConfig } from './signing-config.ts';
-import { type TlsField, tlsConfig, variableOf } from './tls-config.ts';
+import { type TlsField, tlsConfig, variableName } from './tls-config.ts';
 
 /** Settings that have neither a flag nor an environment variable. */
 const FILE_ONLY = ['timing', 'leaseReads', 'registers', 'eventLogBytes'] as const;
@@ -43,7 +43,7 @@ export function resolveServeConfig(
   const path = flags.config ?? variable('CONFIG');
   const file = path === undefined ? {} : readConfigFile(path);
   const given = (field: Exclude<Setting, FileOnly | 'dataDirectory'>): unknown =>
-    readSetting(field, flags[field] ?? variable(variableOf(field)) ?? file[field]);
+    readSetting(field, flags[field] ?? variable(variableName(field)) ?? file[field]);
   const keyPath = (field: 'signingKeyFile' | 'publicKeysFile') => given(field) as string | undefined;
   const inFile = (field: FileOnly): unknown => readSetting(field, file[field]);
   const slowRequestMs = given('slowRequestMs');
@@ -61,7 +61,7 @@ export function resolveServeConfig(
     breakable: given('breakable') ?? false,
     logLevel: given('logLevel') ?? 'info',
     leaseReads: inFile('leaseReads') ?? false,
-    ...tlsConfig((field) => flags[field] ?? variable(variableOf(field)) ?? file[field]),
+    ...tlsConfig((field) => flags[field] ?? variable(variableName(field)) ?? file[field]),
     ...omitUndefined({
       // 0 turns this log off.
       slowRequestMs: slowRequestMs === 0 ? null : slowRequestMs,
@@ -99,12 +99,12 @@ export function resolveServeConfig(
 /** Returns the names of POLDER_ variables that match no setting. */
 export function findUnknownVariables(environment: NodeJS.ProcessEnv): string[] {
   // The variable of dataDirectory is named after its flag.
-  const without: readonly string[] = [...FILE_ONLY, 'dataDirectory'];
-  const settings = FIELDS.filter((field) => !without.includes(field)).map(variableOf);
+  const excluded: readonly string[] = [...FILE_ONLY, 'dataDirectory'];
+  const settings = FIELDS.filter((field) => !excluded.includes(field)).map(variableName);
   const known = new Set([...settings, ...CLIENT_VARIABLES, 'CONFIG', 'DATA'].map((name) => `${PREFIX}${name}`));
   return Object.entries(environment).flatMap(([name, value = '']) => {
-    const isRead = !name.startsWith(PREFIX) || value === '' || known.has(name);
-    return isRead || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
+    const isKnown = !name.startsWith(PREFIX) || value === '' || known.has(name);
+    return isKnown || KUBERNETES_VARIABLE.test(name) || KUBERNETES_ADDRESS.test(value) ? [] : [name];
   });
 }
 
@@ -135,8 +135,8 @@ function readConfigFile(path: string): Record<string, unknown> {
   }
   if (typeof parsed !== 'object' || parsed === null || Array.isArray(parsed))
     throw usageError(`${path} must contain a JSON object.`);
-  const strange = Object.keys(parsed).find((field) => !FIELDS.includes(field));
-  if (strange !== undefined)
-    throw usageError(`${path} has the unknown field "${strange}". The fields are ${FIELDS.join(', ')}.`);
+  const unknownField = Object.keys(parsed).find((field) => !FIELDS.includes(field));
+  if (unknownField !== undefined)
+    throw usageError(`${path} has the unknown field "${unknownField}". The fields are ${FIELDS.join(', ')}.`);
   return parsed as Record<string, unknown>;
 }

@@ -4,10 +4,10 @@ import { AssertionError, PolderError } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { loopbackMembers } from '@polder/test-support/ports';
 import { expect, test } from 'vitest';
-import { failure, serve } from './serve.ts';
+import { memberError, serve } from './serve.ts';
 import { resolveServeConfig } from './serve-config.ts';
 
-test('a member that does not start names the code by which OPERATIONS says what to do', async () => {
+test('a failed start names the error code to look up in OPERATIONS', async () => {
   const directory = temporaryDirectory();
   const data = join(directory, 'file');
   writeFileSync(data, '');
@@ -31,12 +31,12 @@ test.each([
   ['(Removed): why', 4, new PolderError('Removed', 'why')],
   ['(PortInUse): why', 1, new PolderError('PortInUse', 'why', { cause: new Error('listen EADDRINUSE') })],
   [': why', 1, new Error('why')],
-])('an error ends as "%s" with exit code %i', (text, exitCode, error) => {
+])('an error is reported as "%s" with exit code %i', (text, exitCode, error) => {
   const message = text.startsWith(':') ? `m1 stopped${text}` : `m1 stopped ${text}`;
-  expect(failure('m1 stopped', error)).toMatchObject({ message, exitCode });
+  expect(memberError('m1 stopped', error)).toMatchObject({ message, exitCode });
 });
 
-test('SIGTERM ends a start that waits for admission, without an error', async () => {
+test('SIGTERM aborts a start that waits for admission, without an error', async () => {
   const members = await loopbackMembers(2);
   const lines: string[] = [];
   const before = process.listeners('SIGTERM');

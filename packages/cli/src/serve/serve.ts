@@ -35,12 +35,12 @@ async function serveUntil(stop: StopRequest, config: MemberConfig, hooks: ServeH
     if (ended === 'asked') {
       await systemd.stopping();
       await member.close();
-      if (codeOf(await member.stopped) === 'CloseTimeout') stop.killProcess();
+      if (errorCode(await member.stopped) === 'CloseTimeout') stop.killProcess();
       return;
     }
     if (ended === null) return;
     const next = optionsToRejoin(current, ended);
-    if (next === null) throw failure(`${config.name} stopped`, ended);
+    if (next === null) throw memberError(`${config.name} stopped`, ended);
     current = next;
   }
 }
@@ -51,34 +51,34 @@ async function startOrAbort(config: MemberConfig, environment: MemberEnvironment
     makeDataDirectory(config.dataDirectory);
     return await startMember(config, environment);
   } catch (error) {
-    if (environment.signal?.aborted === true && codeOf(error) === 'Stopped') return null;
+    if (environment.signal?.aborted === true && errorCode(error) === 'Stopped') return null;
     // The member may find in its log that it was removed while it was down.
-    const isRemoved = codeOf(error) === 'Removed';
-    throw failure(`${config.name} ${isRemoved ? 'stopped' : 'did not start'}`, error);
+    const isRemoved = errorCode(error) === 'Removed';
+    throw memberError(`${config.name} ${isRemoved ? 'stopped' : 'did not start'}`, error);
   }
 }
 
-/** Leaves every other problem to the member, which explains them. */
+/** Creates the directory. Errors other than ENOENT are left to the member, which explains them. */
 function makeDataDirectory(path: string): void {
   try {
     makeDirectory(path, 0o700);
   } catch (cause) {
-    if (codeOf(cause) !== 'ENOENT') return;
+    if (errorCode(cause) !== 'ENOENT') return;
     const text = `Cannot create ${path} (ENOENT). The system refuses new directories there. Choose another data directory.`;
     throw new PolderError('ReadOnlyDirectory', text, { cause });
   }
 }
 
-/** Names the code, because docs/TROUBLESHOOTING.md says for each code what to do. */
-export function failure(what: string, error: unknown): CommandError {
-  const code = codeOf(error);
+/** Creates an error that names the code, because docs/TROUBLESHOOTING.md says what to do for each code. */
+export function memberError(what: string, error: unknown): CommandError {
+  const code = errorCode(error);
   // The message of a PolderError includes its cause.
   const why = error instanceof PolderError ? error.message : messageOf(error);
   const text = `${what}${code === null ? '' : ` (${code})`}: ${why}`;
   return new CommandError(code === 'Removed' ? ExitCode.removed : ExitCode.failure, text, { cause: error });
 }
 
-function codeOf(error: unknown): string | null {
+function errorCode(error: unknown): string | null {
   if (!(error instanceof Error)) return null;
   if ('code' in error && typeof error.code === 'string') return error.code;
   return error instanceof AssertionError ? error.name : null;

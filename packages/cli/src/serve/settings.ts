@@ -6,26 +6,26 @@ import { TLS_FIELDS } from './tls-config.ts';
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 
 /** The type of a setting. `read` converts a value, and returns undefined if it is invalid. */
-interface Kind {
+interface SettingType {
   readonly wanted: string;
   readonly read: (value: unknown) => unknown;
 }
 
-const TEXT: Kind = { wanted: 'text', read: (value) => (typeof value === 'string' && value !== '' ? value : undefined) };
-const PATH: Kind = { ...TEXT, wanted: 'the path of a file' };
-const FLAG: Kind = { wanted: 'true or false', read: (value) => FLAGS.get(value) };
+const TEXT: SettingType = { wanted: 'text', read: (value) => (typeof value === 'string' && value !== '' ? value : undefined) };
+const PATH: SettingType = { ...TEXT, wanted: 'the path of a file' };
+const FLAG: SettingType = { wanted: 'true or false', read: (value) => FLAGS.get(value) };
 const FLAGS = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));
 for (const value of [false, 'false', '0']) FLAGS.set(value, false);
 /** Checked by the member itself. */
-const ANYTHING: Kind = { wanted: 'anything', read: (value) => value };
+const ANYTHING: SettingType = { wanted: 'anything', read: (value) => value };
 
-const MEMBERS: Kind = {
+const MEMBERS: SettingType = {
   wanted: 'name=id@peerHost:peerPort/clientHost:clientPort,... or an array of objects with these fields',
   read: (value) => (typeof value === 'string' ? parseMembers(value) : Array.isArray(value) ? value : undefined),
 };
 
 /** A comma-separated string, or an array of strings. The member itself validates each. */
-function list(what: string): Kind {
+function list(what: string): SettingType {
   return {
     wanted: `${what}, separated by commas, or an array of them`,
     read: (value) => (typeof value === 'string' ? value.split(',') : Array.isArray(value) ? value : undefined),
@@ -68,7 +68,7 @@ const SETTINGS = {
   registers: ANYTHING,
   eventLog: PATH,
   eventLogBytes: integer(1, 'a number of bytes'),
-} satisfies Record<string, Kind>;
+} satisfies Record<string, SettingType>;
 
 export type Setting = keyof typeof SETTINGS;
 
@@ -78,31 +78,31 @@ export const FIELDS: readonly string[] = [...Object.keys(SETTINGS), ...TLS_FIELD
 /** Returns undefined if the value was not given. Throws if it is invalid. */
 export function readSetting(setting: Setting, value: unknown): unknown {
   if (value === undefined || value === null) return undefined;
-  const { wanted, read }: Kind = SETTINGS[setting];
+  const { wanted, read }: SettingType = SETTINGS[setting];
   const found = read(value);
   if (found === undefined) throw usageError(`${setting} is ${JSON.stringify(value)}. It must be ${wanted}.`);
   return found;
 }
 
-function oneOf(words: readonly string[]): Kind {
+function oneOf(words: readonly string[]): SettingType {
   return { wanted: `one of ${words.join(', ')}`, read: (value) => words.find((word) => word === value) };
 }
 
 /** Accepts numbers, and digits from flags and the environment. */
-function integer(minimum: number, wanted: string): Kind {
-  const valueOf = (value: unknown): unknown =>
+function integer(minimum: number, wanted: string): SettingType {
+  const toNumber = (value: unknown): unknown =>
     typeof value === 'string' && /^\d{1,16}$/.test(value) ? Number(value) : value;
-  const fits = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= minimum;
-  return { wanted, read: (value) => (fits(valueOf(value)) ? valueOf(value) : undefined) };
+  const isValid = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= minimum;
+  return { wanted, read: (value) => (isValid(toNumber(value)) ? toNumber(value) : undefined) };
 }
 
-function timing(): Kind {
+function timing(): SettingType {
   const names = ['electionTimeoutUs', 'electionSpreadUs', 'heartbeatUs', 'proposalTimeoutUs'];
-  const fits = (value: unknown): boolean =>
+  const isValid = (value: unknown): boolean =>
     typeof value === 'object' &&
     Object.entries(value ?? {}).every(([name, us]) => names.includes(name) && Number.isSafeInteger(us) && us >= 0);
   return {
     wanted: `an object with these numbers of microseconds: ${names.join(', ')}`,
-    read: (value) => (fits(value) ? value : undefined),
+    read: (value) => (isValid(value) ? value : undefined),
   };
 }

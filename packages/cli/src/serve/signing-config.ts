@@ -6,7 +6,9 @@ import { usageError } from './member-list.ts';
 /** A name and a key in base64, separated by spaces. */
 const LINE = /^(\S+)\s+([A-Za-z0-9+/=]+)$/;
 
-/** `keyFile`: the member's private key. `publicKeysFile`: a line for each key, with the member's name and the key. */
+/**
+ * `keyFile` holds the member's private key. `publicKeysFile` has one line per key: a member's name and its public key.
+ */
 export function signingConfig(
   keyFile: string | undefined,
   publicKeysFile: string | undefined,

@@ -20,7 +20,7 @@ class Supervisor {
     if (bound !== 0) throw new Error(`cannot listen on ${address}`);
   }
 
-  /** Returns what it was told since the last call. */
+  /** Returns the notifications received since the last call. */
   heard(): string[] {
     const receive = this.#library.func('long recv(int, void *, size_t, int)');
     const messages: string[] = [];
@@ -51,7 +51,7 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
     supervisor.close();
   });
 
-  test('hears when a member serves and when it stops', async () => {
+  test('is notified when a member serves and when it stops', async () => {
     vi.stubEnv('NOTIFY_SOCKET', address());
     const flags = { name: 'm1', data: join(directory, 'data'), members: 'm1=1@127.0.0.1:1/127.0.0.1:2' };
     await expect(serve(resolveServeConfig({ ...flags, data: '/dev/null' }, {}), false)).rejects.toThrow('not start');
@@ -67,15 +67,15 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
     expect(supervisor.heard()).toEqual(['STOPPING=1']);
   });
 
-  test('waits longer for a member that takes long to start', async () => {
+  test('is asked to extend the timeout while a member starts slowly', async () => {
     vi.useFakeTimers();
     let start = (): void => undefined;
     const started = new Systemd(address()).whenStarted(new Promise<void>((resolve) => (start = resolve)));
     await vi.advanceTimersByTimeAsync(25_000);
-    const heard: string[] = [];
+    const received: string[] = [];
     await vi.waitFor(() => {
-      heard.push(...supervisor.heard());
-      expect(heard).toEqual(['EXTEND_TIMEOUT_USEC=60000000', 'EXTEND_TIMEOUT_USEC=60000000']);
+      received.push(...supervisor.heard());
+      expect(received).toEqual(['EXTEND_TIMEOUT_USEC=60000000', 'EXTEND_TIMEOUT_USEC=60000000']);
     });
     start();
     await started;
@@ -89,7 +89,7 @@ describe.runIf(process.platform === 'linux')('systemd', () => {
     abstract.close();
   });
 
-  test('is named in a warning if it cannot be told', async () => {
+  test('causes a warning if it cannot be notified', async () => {
     const warnings: string[] = [];
     const systemd = new Systemd(`${address()}-nobody`, (message) => warnings.push(message));
     expect(await systemd.whenStarted(Promise.resolve(1))).toBe(1);

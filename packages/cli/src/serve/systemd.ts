@@ -24,11 +24,11 @@ export class Systemd {
     this.#warn = warn;
   }
 
-  /** Sends READY=1 once `starts` has resolved, and extends the unit's start timeout until then. */
-  async whenStarted<Started>(starts: Promise<Started>): Promise<Started> {
+  /** Sends READY=1 once `starting` has resolved, and extends the unit's start timeout until then. */
+  async whenStarted<Started>(starting: Promise<Started>): Promise<Started> {
     const timer = setInterval(() => void this.#notify(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_US}`), EXTEND_EVERY_MS);
     try {
-      const started = await starts;
+      const started = await starting;
       await this.#notify('READY=1');
       return started;
     } finally {

@@ -25,7 +25,7 @@ test('reads certificates from flags and the environment, with the names of etcd'
 });
 
 test('an incomplete TLS configuration is rejected, and the error names the missing setting', () => {
-  const halves = [
+  const incompleteConfigs = [
     [{ certFile: 'c' }, 'keyFile is missing'],
     [{ keyFile: 'k' }, 'certFile is missing'],
     [{ trustedCaFile: 'ca' }, 'certFile is missing'],
@@ -39,8 +39,8 @@ test('an incomplete TLS configuration is rejected, and the error names the missi
     [{ certFile: '' }, 'certFile must be the path of a file'],
     [{ clientCertAuth: 'perhaps' }, 'clientCertAuth must be true or false'],
   ] as const;
-  for (const [half, message] of halves) {
-    expect(() => resolveServeConfig({ ...MEMBER, ...half }, {}), JSON.stringify(half)).toThrow(message);
+  for (const [incomplete, message] of incompleteConfigs) {
+    expect(() => resolveServeConfig({ ...MEMBER, ...incomplete }, {}), JSON.stringify(incomplete)).toThrow(message);
   }
 });
 

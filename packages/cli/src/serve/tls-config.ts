@@ -22,54 +22,54 @@ export const TLS_FIELDS = [
 
 export type TlsField = (typeof TLS_FIELDS)[number];
 
-type Given = (field: TlsField) => unknown;
+type SettingReader = (field: TlsField) => unknown;
 
-export function tlsConfig(given: Given): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
-  const clientTls = withRules(
+export function tlsConfig(given: SettingReader): Pick<MemberConfig, 'clientTls' | 'peerTls'> {
+  const clientTls = withRestrictions(
     given,
-    filesOf(given, ['certFile', 'keyFile', 'trustedCaFile', 'clientCrlFile', 'clientCertAuth']),
+    readTlsFiles(given, ['certFile', 'keyFile', 'trustedCaFile', 'clientCrlFile', 'clientCertAuth']),
     { allowedHostname: 'clientCertAllowedHostname' },
     'certFile',
   );
-  const peerTls = withRules(
+  const peerTls = withRestrictions(
     given,
-    filesOf(given, ['peerCertFile', 'peerKeyFile', 'peerTrustedCaFile', 'peerCrlFile', 'peerClientCertAuth']),
+    readTlsFiles(given, ['peerCertFile', 'peerKeyFile', 'peerTrustedCaFile', 'peerCrlFile', 'peerClientCertAuth']),
     { allowedCn: 'peerCertAllowedCn', allowedHostname: 'peerCertAllowedHostname' },
     'peerCertFile',
   );
   if (clientTls === null && peerTls === null && given('cipherSuites') !== undefined) {
-    throw missing('certFile', 'cipherSuites are for TLS');
+    throw missingSettingError('certFile', 'cipherSuites are for TLS');
   }
   if (peerTls === null) return clientTls === null ? {} : { clientTls };
   const { trustedCaFile, clientCertAuth: _, ...files } = peerTls;
   if (trustedCaFile === undefined)
-    throw missing('peerTrustedCaFile', 'members verify each other with certificates of one CA');
+    throw missingSettingError('peerTrustedCaFile', 'members verify each other with certificates of one CA');
   return { ...(clientTls === null ? {} : { clientTls }), peerTls: { ...files, trustedCaFile } };
 }
 
-function filesOf(given: Given, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
-  const [certFile, keyFile, trustedCaFile, crlFile] = fields.slice(0, 4).map((field) => pathOf(field, given(field)));
-  const asks = isTrue(fields[4], given(fields[4]));
-  if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !asks) return null;
-  if (certFile === undefined) throw missing(fields[0], 'TLS needs a certificate');
-  if (keyFile === undefined) throw missing(fields[1], 'the certificate needs its private key');
+function readTlsFiles(given: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
+  const [certFile, keyFile, trustedCaFile, crlFile] = fields.slice(0, 4).map((field) => parsePath(field, given(field)));
+  const requiresClientCert = parseBoolean(fields[4], given(fields[4]));
+  if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !requiresClientCert) return null;
+  if (certFile === undefined) throw missingSettingError(fields[0], 'TLS needs a certificate');
+  if (keyFile === undefined) throw missingSettingError(fields[1], 'the certificate needs its private key');
   // As in etcd, a trusted CA alone also requires client certificates.
-  if (asks && trustedCaFile === undefined) throw missing(fields[2], 'client certificates are verified with it');
+  if (requiresClientCert && trustedCaFile === undefined) throw missingSettingError(fields[2], 'client certificates are verified with it');
   if (crlFile !== undefined && trustedCaFile === undefined) {
-    throw missing(fields[2], 'revocation lists are for certificates of the CAs in it');
+    throw missingSettingError(fields[2], 'revocation lists are for certificates of the CAs in it');
   }
   return {
     certFile,
     keyFile,
     ...(trustedCaFile === undefined ? {} : { trustedCaFile }),
     ...(crlFile === undefined ? {} : { crlFile }),
-    ...(asks ? { clientCertAuth: true } : {}),
+    ...(requiresClientCert ? { clientCertAuth: true } : {}),
   };
 }
 
 /** Adds restrictions on the other side's certificate, and the cipher suites, which are the same for both ports. */
-function withRules<Files extends object>(
-  given: Given,
+function withRestrictions<Files extends object>(
+  given: SettingReader,
   files: Files | null,
   fields: Readonly<Record<string, TlsField>>,
   certificate: TlsField,
@@ -83,7 +83,7 @@ function withRules<Files extends object>(
     return [[name, value]];
   });
   if (files === null) {
-    if (rules.length > 0) throw missing(certificate, 'this name is for TLS');
+    if (rules.length > 0) throw missingSettingError(certificate, 'this name is for TLS');
     return null;
   }
   const suites = given('cipherSuites');
@@ -95,26 +95,26 @@ function withRules<Files extends object>(
   return { ...files, ...Object.fromEntries(rules), cipherSuites };
 }
 
-function pathOf(field: TlsField, value: unknown): string | undefined {
+function parsePath(field: TlsField, value: unknown): string | undefined {
   if (value === undefined || (typeof value === 'string' && value !== '')) return value;
   throw new CommandError(ExitCode.unknown, `${field} must be the path of a file.`);
 }
 
-function isTrue(field: TlsField, value: unknown): boolean {
+function parseBoolean(field: TlsField, value: unknown): boolean {
   if (value === undefined || value === false || value === 'false' || value === '0') return false;
   if (value === true || value === 'true' || value === '1') return true;
   throw new CommandError(ExitCode.unknown, `${field} must be true or false.`);
 }
 
-function missing(field: TlsField, why: string): CommandError {
-  return new CommandError(ExitCode.unknown, `${field} is missing: ${why}. Set --${dashed(field, '-')}.`);
+function missingSettingError(field: TlsField, why: string): CommandError {
+  return new CommandError(ExitCode.unknown, `${field} is missing: ${why}. Set --${joinWords(field, '-')}.`);
 }
 
 /** The environment variable of a setting, without the prefix POLDER_. */
-export function variableOf(field: string): string {
-  return dashed(field, '_').toUpperCase();
+export function variableName(field: string): string {
+  return joinWords(field, '_').toUpperCase();
 }
 
-function dashed(field: string, dash: string): string {
+function joinWords(field: string, dash: string): string {
   return field.replace(/[A-Z]/g, (letter) => `${dash}${letter.toLowerCase()}`);
 }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { history, type Sketch } from '../history.test-support.ts';
+import { history, type PartialOperation } from '../history.test-support.ts';
 import { checkCounter } from './counter.ts';
 import { checkEcho } from './echo.ts';
-import { checkLinearizableKeyValue, registerHistory } from './lin-kv.ts';
+import { checkLinearizableKeyValue, toRegisterHistory } from './lin-kv.ts';
 import { checkGrowOnlySet } from './sets.ts';
 import { checkUniqueIds } from './unique-ids.ts';
 import type { Operation } from './workload.ts';
@@ -29,7 +29,7 @@ test('unique IDs: a repeated compound ID is a duplicate, an ID in a failed respo
 describe('grow-only sets and broadcast', () => {
   const add = (value: unknown, more: Partial<Operation> = {}) => ({ f: 'add', value, ...more });
   const read = (result: unknown[], more: Partial<Operation> = {}) => ({ f: 'read', value: null, result, ...more });
-  const check = (...sketches: Sketch[]) => checkGrowOnlySet(history(...sketches), 'add');
+  const check = (...operations: PartialOperation[]) => checkGrowOnlySet(history(...operations), 'add');
 
   test('an acknowledged element that a final read misses is lost', () => {
     const found = check(
@@ -44,10 +44,10 @@ describe('grow-only sets and broadcast', () => {
   });
 
   test('an unacknowledged element may be missing, unless a read has returned it', () => {
-    const doubtful = add(1, { outcome: 'info' });
-    expect(check(add(0), doubtful, read([0], { final: true })).result).toBe('valid');
-    expect(check(add(0), doubtful, read([1, 0], { final: true })).result).toBe('valid');
-    expect(check(add(0), doubtful, read([0, 1]), read([0], { final: true })).result).toBe('invalid');
+    const indeterminate = add(1, { outcome: 'info' });
+    expect(check(add(0), indeterminate, read([0], { final: true })).result).toBe('valid');
+    expect(check(add(0), indeterminate, read([1, 0], { final: true })).result).toBe('valid');
+    expect(check(add(0), indeterminate, read([0, 1]), read([0], { final: true })).result).toBe('invalid');
   });
 
   test('unknown and repeated elements in a read are violations', () => {
@@ -55,12 +55,12 @@ describe('grow-only sets and broadcast', () => {
     expect(check(add(1), read([1, 1], { final: true })).result).toBe('invalid');
   });
 
-  test('the stable latency is the time from the first knowledge of an element to the last read that misses it', () => {
+  test('stable latency is the time from when an element is first known to the last read that misses it', () => {
     // The element is known at 10 ms, and reads at 20, 40 and 60 ms miss it. It is stale, which is allowed.
     const found = check(add(1), read([]), read([]), read([]), read([1], { final: true }));
     expect(found).toMatchObject({ result: 'valid', figures: { stale: 1, stableLatencyMs: { median: 50, max: 50 } } });
-    const prompt = check(add(1), read([1]), read([1], { final: true }));
-    expect(prompt).toMatchObject({ figures: { stale: 0, stableLatencyMs: { max: 0 } } });
+    const immediate = check(add(1), read([1]), read([1], { final: true }));
+    expect(immediate).toMatchObject({ figures: { stale: 0, stableLatencyMs: { max: 0 } } });
   });
 
   test('ignores reads that began before the element was known', () => {
@@ -69,10 +69,10 @@ describe('grow-only sets and broadcast', () => {
   });
 
   test('of two concurrent final reads, one may show an element that was unknown before', () => {
-    const doubtful = add(1, { outcome: 'info' });
+    const indeterminate = add(1, { outcome: 'info' });
     const [first, second] = [read([0], { final: true }), read([0, 1], { final: true, invokedMs: 45, completedMs: 55 })];
-    expect(check(add(0), doubtful, first, second).result).toBe('valid');
-    expect(check(add(0), doubtful, second, read([0], { final: true })).result).toBe('invalid');
+    expect(check(add(0), indeterminate, first, second).result).toBe('valid');
+    expect(check(add(0), indeterminate, second, read([0], { final: true })).result).toBe('invalid');
   });
 
   test('is undecided without a final read', () => {
@@ -84,7 +84,7 @@ describe('grow-only sets and broadcast', () => {
 describe('counters', () => {
   const add = (value: number, outcome: Operation['outcome'] = 'ok') => ({ f: 'add', value, outcome });
   const final = (result: number) => ({ f: 'read', value: null, result, final: true });
-  const check = (...sketches: Sketch[]) => checkCounter(history(...sketches)).result;
+  const check = (...operations: PartialOperation[]) => checkCounter(history(...operations)).result;
 
   test('the final reads must return the sum of the acknowledged deltas', () => {
     expect(check(add(3), { f: 'read', value: null, result: 99 }, add(-1), final(2))).toBe('valid');
@@ -121,10 +121,10 @@ describe('lin-kv', () => {
   });
 
   test('an operation without an outcome stays open, and a failed write has no effect', () => {
-    const doubtful = { ...write(2), outcome: 'info' as const, process: 7 };
-    expect(checkLinearizableKeyValue(history(write(1), doubtful, read(1), read(2))).result).toBe('valid');
+    const indeterminate = { ...write(2), outcome: 'info' as const, process: 7 };
+    expect(checkLinearizableKeyValue(history(write(1), indeterminate, read(1), read(2))).result).toBe('valid');
     const failed = { ...write(2), outcome: 'fail' as const };
     expect(checkLinearizableKeyValue(history(write(1), failed, read(2))).result).toBe('invalid');
-    expect(registerHistory(history(doubtful)).map(({ type }) => type)).toEqual(['invoke']);
+    expect(toRegisterHistory(history(indeterminate)).map(({ type }) => type)).toEqual(['invoke']);
   });
 });

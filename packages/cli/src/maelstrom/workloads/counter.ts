@@ -1,8 +1,8 @@
 import {
-  examples,
+  formatExamples,
   type Findings,
-  field,
-  findings,
+  readField,
+  toFindings,
   isInteger,
   type Operation,
   type Workload,
@@ -14,7 +14,7 @@ export function counterWorkload({ stream }: WorkloadOptions, lowest: 0 | -5): Wo
   return {
     session: (call) => ({
       perform: async ({ f, value }) => {
-        if (f === 'read') return field(await call({ type: 'read' }), 'value', isInteger, 'an integer');
+        if (f === 'read') return readField(await call({ type: 'read' }), 'value', isInteger, 'an integer');
         await call({ type: 'add', delta: value });
         return null;
       },
@@ -42,9 +42,9 @@ export function checkCounter(history: readonly Operation[]): Findings {
     ({ node, result }) => `${node} reads ${String(result)} in the end; expected ${expected}`,
   );
   const doubts = finalReads.length === 0 ? ['no final read succeeded, so the final sum is unknown'] : [];
-  return findings([...new Set(violations)].slice(0, 5), doubts, {
+  return toFindings([...new Set(violations)].slice(0, 5), doubts, {
     acknowledgedSum: acknowledged,
     possibleSums: sums.size,
-    finalReads: examples(finalReads.map(({ node, result }) => `${node}=${String(result)}`)),
+    finalReads: formatExamples(finalReads.map(({ node, result }) => `${node}=${String(result)}`)),
   });
 }

@@ -1,8 +1,8 @@
-import { canonical } from '../protocol.ts';
+import { canonicalJson } from '../protocol.ts';
 import {
   type Findings,
-  field,
-  findings,
+  readField,
+  toFindings,
   isPresent,
   type Operation,
   type Workload,
@@ -12,7 +12,7 @@ import {
 export function echoWorkload({ stream }: WorkloadOptions): Workload {
   return {
     session: (call) => ({
-      perform: async ({ value }) => field(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
+      perform: async ({ value }) => readField(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
     }),
     next: () => ({ f: 'echo', value: `Please echo ${stream.below(1_000_000)}` }),
     check: checkEcho,
@@ -20,10 +20,10 @@ export function echoWorkload({ stream }: WorkloadOptions): Workload {
 }
 
 export function checkEcho(history: readonly Operation[]): Findings {
-  const answered = history.filter((operation) => operation.outcome === 'ok');
-  const changed = answered.filter(({ value, result }) => canonical(value) !== canonical(result));
+  const successful = history.filter((operation) => operation.outcome === 'ok');
+  const changed = successful.filter(({ value, result }) => canonicalJson(value) !== canonicalJson(result));
   const violations = changed
     .slice(0, 3)
     .map(({ node, value, result }) => `${node} was sent ${JSON.stringify(value)} and echoed ${JSON.stringify(result)}`);
-  return findings(violations, [], { echoed: answered.length, changed: changed.length });
+  return toFindings(violations, [], { echoed: successful.length, changed: changed.length });
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { history, type Sketch } from '../history.test-support.ts';
+import { history, type PartialOperation } from '../history.test-support.ts';
 import { checkLog, type OffsetMessage } from './kafka-checker.ts';
 import type { Operation } from './workload.ts';
 
@@ -17,8 +17,8 @@ const poll = (from: number, pairs: OffsetMessage[], more: Partial<Operation> = {
 });
 const drain = (...pairs: OffsetMessage[]) => ({ ...poll(0, pairs, { final: true }), f: 'drain' });
 
-function anomalies(...sketches: Sketch[]): Record<string, number> {
-  return checkLog(history(...sketches)).figures['anomalies'] as Record<string, number>;
+function anomalies(...operations: PartialOperation[]): Record<string, number> {
+  return checkLog(history(...operations)).figures['anomalies'] as Record<string, number>;
 }
 
 test('a log that all clients read in order is valid, also with gaps between offsets', () => {
@@ -78,9 +78,9 @@ test('finds committed offsets without a commit, unless a commit has an unknown o
 });
 
 test('a message with an unknown outcome may be missing', () => {
-  const doubtful = send(2, 0, { outcome: 'info', result: null });
-  expect(anomalies(send(1, 0), doubtful, drain([0, 1]))).toEqual({});
-  expect(anomalies(send(1, 0), doubtful, drain([0, 1], [1, 2]))).toEqual({});
+  const indeterminate = send(2, 0, { outcome: 'info', result: null });
+  expect(anomalies(send(1, 0), indeterminate, drain([0, 1]))).toEqual({});
+  expect(anomalies(send(1, 0), indeterminate, drain([0, 1], [1, 2]))).toEqual({});
 });
 
 test('is undecided without a complete final read, and then counts no message as unseen', () => {

@@ -1,5 +1,5 @@
-import { canonical } from '../protocol.ts';
-import { examples, type Findings, findings, type Operation } from './workload.ts';
+import { canonicalJson } from '../protocol.ts';
+import { formatExamples, type Findings, toFindings, type Operation } from './workload.ts';
 
 export type OffsetMessage = [offset: number, message: unknown];
 
@@ -9,7 +9,7 @@ export interface Batch {
   readonly messages: Readonly<Record<string, readonly OffsetMessage[]>>;
 }
 
-interface LogOfKey {
+interface KeyLog {
   /** The messages that clients saw at an offset. More than one is a violation. */
   readonly at: Map<number, Set<string>>;
   readonly polled: Set<number>;
@@ -52,25 +52,25 @@ const MEANING: Readonly<Record<Anomaly, string>> = {
 /** Finds the anomalies of append-only logs. Offsets may have gaps, so only offsets that a client saw are known to exist. */
 export function checkLog(history: readonly Operation[]): Findings {
   const found = new Map<Anomaly, string[]>();
-  const note = (anomaly: Anomaly, key: string, detail: string): void => {
+  const report = (anomaly: Anomaly, key: string, detail: string): void => {
     const list = found.get(anomaly) ?? [];
     list.push(`key ${key}: ${detail}`);
     found.set(anomaly, list);
   };
-  const logs = collect(history);
-  for (const [key, log] of logs) checkContents(key, log, note);
-  checkPolls(history, logs, note);
-  checkSends(history, note);
-  checkOrigins(history, logs, note);
-  checkCommits(history, note);
-  const drained = history.some(({ final, outcome }) => final && outcome === 'ok');
-  if (!drained) found.delete('unseen');
+  const logs = collectLogs(history);
+  for (const [key, log] of logs) checkContents(key, log, report);
+  checkPolls(history, logs, report);
+  checkSends(history, report);
+  checkOrigins(history, logs, report);
+  checkCommits(history, report);
+  const isDrained = history.some(({ final, outcome }) => final && outcome === 'ok');
+  if (!isDrained) found.delete('unseen');
   const violations = [...found].map(
-    ([anomaly, list]) => `${anomaly} (${MEANING[anomaly]}), ${list.length} times: ${examples(list.slice(0, 3))}`,
+    ([anomaly, list]) => `${anomaly} (${MEANING[anomaly]}), ${list.length} times: ${formatExamples(list.slice(0, 3))}`,
   );
-  const doubts = drained ? [] : ['no final read of the logs succeeded, so lost messages cannot be detected'];
+  const doubts = isDrained ? [] : ['no final read of the logs succeeded, so lost messages cannot be detected'];
   const sends = history.filter(({ f }) => f === 'send');
-  return findings(violations, doubts, {
+  return toFindings(violations, doubts, {
     keys: logs.size,
     sent: sends.length,
     acknowledged: sends.filter(({ outcome }) => outcome === 'ok').length,
@@ -78,21 +78,21 @@ export function checkLog(history: readonly Operation[]): Findings {
   });
 }
 
-type Note = (anomaly: Anomaly, key: string, detail: string) => void;
+type ReportAnomaly = (anomaly: Anomaly, key: string, detail: string) => void;
 
-function batchesOf({ f, outcome, result }: Operation): readonly Batch[] {
+function polledBatches({ f, outcome, result }: Operation): readonly Batch[] {
   return outcome === 'ok' && (f === 'poll' || f === 'drain') ? (result as Batch[]) : [];
 }
 
-function sendOf(operation: Operation): { key: string; message: string } | null {
+function asSend(operation: Operation): { key: string; message: string } | null {
   if (operation.f !== 'send') return null;
   const { key, message } = operation.value as { key: string; message: unknown };
-  return { key, message: canonical(message) };
+  return { key, message: canonicalJson(message) };
 }
 
-function collect(history: readonly Operation[]): Map<string, LogOfKey> {
-  const logs = new Map<string, LogOfKey>();
-  const see = (key: string, offset: number, message: string): LogOfKey => {
+function collectLogs(history: readonly Operation[]): Map<string, KeyLog> {
+  const logs = new Map<string, KeyLog>();
+  const observe = (key: string, offset: number, message: string): KeyLog => {
     let log = logs.get(key);
     if (log === undefined) {
       log = { at: new Map(), polled: new Set(), acknowledged: new Set(), offsetsOf: new Map(), order: [] };
@@ -103,14 +103,14 @@ function collect(history: readonly Operation[]): Map<string, LogOfKey> {
     return log;
   };
   for (const operation of history) {
-    const send = sendOf(operation);
+    const send = asSend(operation);
     if (send !== null && operation.outcome === 'ok') {
       const offset = operation.result as number;
-      see(send.key, offset, send.message).acknowledged.add(offset);
+      observe(send.key, offset, send.message).acknowledged.add(offset);
     }
-    for (const { messages } of batchesOf(operation)) {
+    for (const { messages } of polledBatches(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
-        for (const [offset, message] of pairs) see(key, offset, canonical(message)).polled.add(offset);
+        for (const [offset, message] of pairs) observe(key, offset, canonicalJson(message)).polled.add(offset);
       }
     }
   }
@@ -118,31 +118,31 @@ function collect(history: readonly Operation[]): Map<string, LogOfKey> {
   return logs;
 }
 
-function checkContents(key: string, log: LogOfKey, note: Note): void {
+function checkContents(key: string, log: KeyLog, report: ReportAnomaly): void {
   const highestPolled = log.order.findLast((offset) => log.polled.has(offset)) ?? Number.NEGATIVE_INFINITY;
   for (const offset of log.order) {
     const messages = log.at.get(offset) ?? new Set();
-    if (messages.size > 1) note('inconsistent-offsets', key, `offset ${offset} is ${[...messages].join(' and ')}`);
+    if (messages.size > 1) report('inconsistent-offsets', key, `offset ${offset} is ${[...messages].join(' and ')}`);
     if (log.polled.has(offset)) continue;
     const detail = `offset ${offset}, message ${[...messages].join(', ')}`;
-    note(offset < highestPolled ? 'lost-write' : 'unseen', key, detail);
+    report(offset < highestPolled ? 'lost-write' : 'unseen', key, detail);
   }
   for (const [message, offsets] of log.offsetsOf) {
-    if (offsets.size > 1) note('duplicate', key, `message ${message} at offsets ${[...offsets].join(' and ')}`);
+    if (offsets.size > 1) report('duplicate', key, `message ${message} at offsets ${[...offsets].join(' and ')}`);
   }
 }
 
-function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, LogOfKey>, note: Note): void {
+function checkPolls(history: readonly Operation[], logs: ReadonlyMap<string, KeyLog>, report: ReportAnomaly): void {
   for (const operation of history) {
-    for (const { from, messages } of batchesOf(operation)) {
+    for (const { from, messages } of polledBatches(operation)) {
       for (const [key, pairs] of Object.entries(messages)) {
         const order = logs.get(key)?.order ?? [];
         let expected = from[key] ?? 0;
         for (const [index, [offset]] of pairs.entries()) {
           const where = `process ${operation.process} expected offset ${expected} or the next, got ${offset}`;
-          const within = index > 0;
-          if (offset < expected) note(within ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, where);
-          if (existsBetween(order, expected, offset)) note(within ? 'int-poll-skip' : 'poll-skip', key, where);
+          const isWithinPoll = index > 0;
+          if (offset < expected) report(isWithinPoll ? 'int-nonmonotonic-poll' : 'nonmonotonic-poll', key, where);
+          if (existsBetween(order, expected, offset)) report(isWithinPoll ? 'int-poll-skip' : 'poll-skip', key, where);
           expected = offset + 1;
         }
       }
@@ -162,38 +162,38 @@ function existsBetween(order: readonly number[], from: number, to: number): bool
   return (order[low] ?? Number.POSITIVE_INFINITY) < to;
 }
 
-function checkSends(history: readonly Operation[], note: Note): void {
+function checkSends(history: readonly Operation[], report: ReportAnomaly): void {
   const last = new Map<string, number>();
   for (const operation of [...history].sort((a, b) => a.invokedAt - b.invokedAt)) {
-    const send = sendOf(operation);
+    const send = asSend(operation);
     if (send === null || operation.outcome !== 'ok') continue;
-    const who = `${operation.process} ${send.key}`;
-    const [offset, before] = [operation.result as number, last.get(who)];
+    const processAndKey = `${operation.process} ${send.key}`;
+    const [offset, before] = [operation.result as number, last.get(processAndKey)];
     if (before !== undefined && offset <= before) {
-      note('nonmonotonic-send', send.key, `process ${operation.process} got offset ${offset} after ${before}`);
+      report('nonmonotonic-send', send.key, `process ${operation.process} got offset ${offset} after ${before}`);
     }
-    last.set(who, offset);
+    last.set(processAndKey, offset);
   }
 }
 
-function checkOrigins(history: readonly Operation[], logs: ReadonlyMap<string, LogOfKey>, note: Note): void {
+function checkOrigins(history: readonly Operation[], logs: ReadonlyMap<string, KeyLog>, report: ReportAnomaly): void {
   const outcomes = new Map<string, Operation['outcome']>();
   for (const operation of history) {
-    const send = sendOf(operation);
+    const send = asSend(operation);
     if (send !== null) outcomes.set(`${send.key} ${send.message}`, operation.outcome);
   }
   for (const [key, log] of logs) {
     for (const offset of log.polled) {
       for (const message of log.at.get(offset) ?? []) {
         const outcome = outcomes.get(`${key} ${message}`);
-        if (outcome === 'fail') note('aborted-read', key, `message ${message} at offset ${offset}`);
-        if (outcome === undefined) note('invented-message', key, `message ${message} at offset ${offset}`);
+        if (outcome === 'fail') report('aborted-read', key, `message ${message} at offset ${offset}`);
+        if (outcome === undefined) report('invented-message', key, `message ${message} at offset ${offset}`);
       }
     }
   }
 }
 
-function checkCommits(history: readonly Operation[], note: Note): void {
+function checkCommits(history: readonly Operation[], report: ReportAnomaly): void {
   // A commit with an unknown outcome may explain any committed offset, so no violation is certain.
   if (history.some(({ f, outcome }) => f === 'commit' && outcome !== 'ok')) return;
   const committed = new Map<string, number>();
@@ -208,7 +208,7 @@ function checkCommits(history: readonly Operation[], note: Note): void {
     for (const [key, offset] of Object.entries(result as Record<string, number>)) {
       const highest = committed.get(key) ?? -1;
       if (offset > highest)
-        note('invented-commit', key, `${node} listed ${offset}, the highest committed is ${highest}`);
+        report('invented-commit', key, `${node} listed ${offset}, the highest committed is ${highest}`);
     }
   }
 }

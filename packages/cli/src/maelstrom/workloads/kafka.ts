@@ -2,7 +2,7 @@ import type { Body } from '../protocol.ts';
 import { type Batch, checkLog, type OffsetMessage } from './kafka-checker.ts';
 import {
   type Call,
-  field,
+  readField,
   type Invocation,
   isArray,
   isInteger,
@@ -23,24 +23,24 @@ const MAX_POLLS_IN_DRAIN = 10_000;
  */
 export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptions): Workload {
   const slots = Array.from({ length: keyCount ?? DEFAULT_KEYS }, (_, key) => ({ key: `${key}`, used: 0 }));
-  const everyKey = slots.map(({ key }) => key);
+  const allKeys = slots.map(({ key }) => key);
   let nextMessage = 0;
   const send = (): Invocation => {
     const slot = stream.pick(slots);
     if (slot.used++ >= (maxWritesPerKey ?? DEFAULT_WRITES_PER_KEY)) {
-      slot.key = `${everyKey.length}`;
+      slot.key = `${allKeys.length}`;
       slot.used = 1;
-      everyKey.push(slot.key);
+      allKeys.push(slot.key);
     }
     return { f: 'send', value: { key: slot.key, message: nextMessage++ } };
   };
   return {
-    session: (call) => new LogSession(call, everyKey),
+    session: (call) => new LogSession(call, allKeys),
     next: () => {
-      const chance = stream.below(16);
-      if (chance < 8) return send();
-      if (chance < 14) return { f: 'poll', value: null };
-      if (chance < 15) return { f: 'commit', value: null };
+      const roll = stream.below(16);
+      if (roll < 8) return send();
+      if (roll < 14) return { f: 'poll', value: null };
+      if (roll < 15) return { f: 'commit', value: null };
       const keys = slots.map(({ key }) => key).filter(() => stream.below(2) === 0);
       return { f: 'assign', value: keys.length === 0 ? [stream.pick(slots).key] : keys };
     },
@@ -51,15 +51,15 @@ export function logWorkload({ stream, keyCount, maxWritesPerKey }: WorkloadOptio
 
 class LogSession implements Session {
   readonly #call: Call;
-  readonly #everyKey: readonly string[];
+  readonly #allKeys: readonly string[];
   /** The next offset to read, for each assigned key. */
   #next: Record<string, number>;
   readonly #seen = new Map<string, number>();
 
-  constructor(call: Call, everyKey: readonly string[]) {
+  constructor(call: Call, allKeys: readonly string[]) {
     this.#call = call;
-    this.#everyKey = everyKey;
-    this.#next = fromTheStart(everyKey);
+    this.#allKeys = allKeys;
+    this.#next = startOffsets(allKeys);
   }
 
   async perform({ f, value }: Invocation): Promise<unknown> {
@@ -67,7 +67,7 @@ class LogSession implements Session {
       case 'send': {
         const { key, message } = value as { key: string; message: unknown };
         const reply = await this.#call({ type: 'send', key, msg: message });
-        return field(reply, 'offset', isInteger, 'an integer');
+        return readField(reply, 'offset', isInteger, 'an integer');
       }
       case 'poll':
         return [await this.#poll()];
@@ -82,7 +82,7 @@ class LogSession implements Session {
 
   async #poll(): Promise<Batch> {
     const from = { ...this.#next };
-    const messages = messagesOf(await this.#call({ type: 'poll', offsets: from }), from);
+    const messages = parseMessages(await this.#call({ type: 'poll', offsets: from }), from);
     for (const [key, pairs] of Object.entries(messages)) {
       if (pairs.length === 0) continue;
       const highest = pairs.reduce((max, [offset]) => Math.max(max, offset), 0);
@@ -100,13 +100,13 @@ class LogSession implements Session {
 
   async #assign(keys: readonly string[]): Promise<unknown> {
     const reply = await this.#call({ type: 'list_committed_offsets', keys });
-    const offsets = field(reply, 'offsets', isOffsets, 'an object of integers by key');
+    const offsets = readField(reply, 'offsets', isOffsets, 'an object of integers by key');
     this.#next = Object.fromEntries(keys.map((key) => [key, (offsets[key] ?? -1) + 1]));
     return offsets;
   }
 
   async #drain(): Promise<Batch[]> {
-    this.#next = fromTheStart(this.#everyKey);
+    this.#next = startOffsets(this.#allKeys);
     const batches: Batch[] = [];
     while (batches.length < MAX_POLLS_IN_DRAIN) {
       const batch = await this.#poll();
@@ -117,15 +117,15 @@ class LogSession implements Session {
   }
 }
 
-function fromTheStart(keys: readonly string[]): Record<string, number> {
+function startOffsets(keys: readonly string[]): Record<string, number> {
   return Object.fromEntries(keys.map((key) => [key, 0]));
 }
 
-function messagesOf(reply: Body, asked: Readonly<Record<string, number>>): Record<string, OffsetMessage[]> {
-  const messages = field(reply, 'msgs', isMessages, 'an object of [offset, message] pairs by key');
-  const unasked = Object.keys(messages).find((key) => asked[key] === undefined);
-  if (unasked === undefined) return messages;
-  throw new WrongReply(`answered a poll of ${Object.keys(asked).join(', ')} with messages of key ${unasked}`);
+function parseMessages(reply: Body, requested: Readonly<Record<string, number>>): Record<string, OffsetMessage[]> {
+  const messages = readField(reply, 'msgs', isMessages, 'an object of [offset, message] pairs by key');
+  const unrequested = Object.keys(messages).find((key) => requested[key] === undefined);
+  if (unrequested === undefined) return messages;
+  throw new WrongReply(`answered a poll of ${Object.keys(requested).join(', ')} with messages of key ${unrequested}`);
 }
 
 function isOffsets(value: unknown): value is Record<string, number> {

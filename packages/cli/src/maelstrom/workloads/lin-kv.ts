@@ -3,8 +3,8 @@ import { RpcError } from '@polder/testing/maelstrom';
 import {
   type Call,
   type Findings,
-  field,
-  findings,
+  readField,
+  toFindings,
   isPresent,
   type Operation,
   type Workload,
@@ -61,23 +61,23 @@ async function perform(call: Call, f: string, { key, value }: Argument): Promise
     return null;
   }
   try {
-    return field(await call({ type: 'read', key }), 'value', isPresent, 'the value');
+    return readField(await call({ type: 'read', key }), 'value', isPresent, 'the value');
   } catch (error) {
-    // The error "no such key" is a read of null, and must fit into the order, too.
+    // The error "no such key" counts as a read of null, which must be linearizable too.
     if (error instanceof RpcError && error.code === KEY_DOES_NOT_EXIST) return null;
     throw error;
   }
 }
 
 export function checkLinearizableKeyValue(history: readonly Operation[]): Findings {
-  const verdict = checkLinearizable(registerHistory(history));
+  const verdict = checkLinearizable(toRegisterHistory(history));
   const reasons = verdict.violation !== undefined ? [verdict.violation.sentence] : [];
   const doubts = verdict.reason !== null ? [verdict.reason] : [];
-  return findings(reasons, doubts, { keys: verdict.keys, operations: verdict.operations, states: verdict.states });
+  return toFindings(reasons, doubts, { keys: verdict.keys, operations: verdict.operations, states: verdict.states });
 }
 
 /** Converts the history for the checker: invocations and completions, in order. */
-export function registerHistory(history: readonly Operation[]): HistoryEvent[] {
+export function toRegisterHistory(history: readonly Operation[]): HistoryEvent[] {
   const events: { at: number; event: Omit<HistoryEvent, 'index'> }[] = [];
   for (const { process, f, value, outcome, result, invokedAt, completedAt, invokedMs, completedMs } of history) {
     const argument = value as Argument;
@@ -85,8 +85,8 @@ export function registerHistory(history: readonly Operation[]): HistoryEvent[] {
     events.push({ at: invokedAt, event: { ...shared, type: 'invoke', value: argument.value, time: invokedMs } });
     // The checker treats an operation without a completion as `info`.
     if (outcome === 'info') continue;
-    const answer = f === 'read' ? result : argument.value;
-    events.push({ at: completedAt, event: { ...shared, type: outcome, value: answer, time: completedMs } });
+    const completionValue = f === 'read' ? result : argument.value;
+    events.push({ at: completedAt, event: { ...shared, type: outcome, value: completionValue, time: completedMs } });
   }
   return events.sort((a, b) => a.at - b.at).map(({ event }, index) => ({ index, ...event }));
 }

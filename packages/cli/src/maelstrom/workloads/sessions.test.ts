@@ -17,19 +17,19 @@ function workload(name: WorkloadName, seed = 1): Workload {
 }
 
 /** Records the requests of a session, and answers them with the test's responses in order. */
-function scripted(name: WorkloadName, ...replies: Body[]) {
-  const asked: Body[] = [];
+function scriptedSession(name: WorkloadName, ...replies: Body[]) {
+  const requests: Body[] = [];
   const session = workload(name).session((request) => {
-    asked.push(request);
+    requests.push(request);
     return Promise.resolve(replies.shift() ?? { type: 'nothing' });
   });
-  return { asked, perform: (f: string, value: unknown = null) => session.perform({ f, value }) };
+  return { asked: requests, perform: (f: string, value: unknown = null) => session.perform({ f, value }) };
 }
 
-test.each(WORKLOAD_NAMES)('%s: the same seed makes the same operations', (name) => {
+test.each(WORKLOAD_NAMES)('%s: the same seed generates the same operations', (name) => {
   const operations = (seed: number): unknown[] => {
-    const made = workload(name, seed);
-    return Array.from({ length: 50 }, (_, index) => made.next(index % 2));
+    const instance = workload(name, seed);
+    return Array.from({ length: 50 }, (_, index) => instance.next(index % 2));
   };
   expect(operations(1)).toEqual(operations(1));
 });
@@ -45,27 +45,27 @@ test.each([
   ['kafka', 'poll', null],
   ['kafka', 'assign', ['1']],
   ['txn-rw-register', 'txn', [['r', 1, null]]],
-] as const)('%s: an answer to %s without what it must hold is rejected', async (name, f, value) => {
-  const { perform } = scripted(name, { type: `${f}_ok` });
+] as const)('%s: rejects a response to %s that lacks a required field', async (name, f, value) => {
+  const { perform } = scriptedSession(name, { type: `${f}_ok` });
   await expect(perform(f, value)).rejects.toThrow(WrongReply);
 });
 
 test('broadcast first sends the topology to every node', async () => {
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   const call = (request: Body): Promise<Body> => {
-    asked.push(request['topology']);
+    requests.push(request['topology']);
     return Promise.resolve({ type: 'topology_ok' });
   };
   await workload('broadcast').setup?.(new Map(['n1', 'n2', 'n3'].map((id) => [id, call])));
-  expect(asked).toEqual(Array(3).fill({ n1: ['n2'], n2: ['n1', 'n3'], n3: ['n2'] }));
+  expect(requests).toEqual(Array(3).fill({ n1: ['n2'], n2: ['n1', 'n3'], n3: ['n2'] }));
 });
 
 describe('transactions', () => {
   test('transactions write unique values, and respect the limit of writes per key', () => {
-    const made = workload('txn-rw-register');
+    const instance = workload('txn-rw-register');
     const writes = new Map<unknown, unknown[]>();
     for (let i = 0; i < 300; i++) {
-      const operations = made.next(0).value as [string, unknown, unknown][];
+      const operations = instance.next(0).value as [string, unknown, unknown][];
       expect(operations.length).toBeLessThanOrEqual(3);
       for (const [f, key, value] of operations) if (f === 'w') writes.set(key, [...(writes.get(key) ?? []), value]);
     }
@@ -74,13 +74,13 @@ describe('transactions', () => {
   });
 
   test('rejects a response that omits or changes an operation', async () => {
-    const asked = [
+    const requests = [
       ['r', 1, null],
       ['w', 1, 2],
     ];
-    const answer = (txn: unknown) => scripted('txn-rw-register', { type: 'txn_ok', txn }).perform('txn', asked);
+    const performWithResponse = (txn: unknown) => scriptedSession('txn-rw-register', { type: 'txn_ok', txn }).perform('txn', requests);
     expect(
-      await answer([
+      await performWithResponse([
         ['r', 1, 7],
         ['w', 1, 2],
       ]),
@@ -98,16 +98,16 @@ describe('transactions', () => {
         ['w', 1, 2],
         ['r', 1, 7],
       ],
-      [...asked, ...asked],
+      [...requests, ...requests],
     ]) {
-      await expect(answer(wrong)).rejects.toThrow('expected the same operations in the same order');
+      await expect(performWithResponse(wrong)).rejects.toThrow('expected the same operations in the same order');
     }
   });
 });
 
 describe('kafka', () => {
   test('a client polls from its position, commits it, and continues from the committed offset after an assignment', async () => {
-    const { asked, perform } = scripted(
+    const { asked: requests, perform } = scriptedSession(
       'kafka',
       {
         type: 'poll_ok',
@@ -128,7 +128,7 @@ describe('kafka', () => {
     expect(await perform('commit')).toEqual({ '0': 3 });
     await perform('assign', ['0', '1']);
     await perform('poll');
-    expect(asked.map((request) => request['offsets'] ?? request['keys'])).toEqual([
+    expect(requests.map((request) => request['offsets'] ?? request['keys'])).toEqual([
       { '0': 0, '1': 0 },
       { '0': 4, '1': 0 },
       { '0': 3 },
@@ -138,18 +138,18 @@ describe('kafka', () => {
   });
 
   test('the final read polls from the start until nothing more is returned', async () => {
-    const { asked, perform } = scripted(
+    const { asked: requests, perform } = scriptedSession(
       'kafka',
       { type: 'poll_ok', msgs: { '1': [[0, 'a']] } },
       { type: 'poll_ok', msgs: { '1': [[1, 'b']] } },
       { type: 'poll_ok', msgs: { '0': [] } },
     );
     expect(await perform('drain')).toHaveLength(2);
-    expect(asked.map((request) => (request['offsets'] as Record<string, number>)['1'])).toEqual([0, 1, 2]);
+    expect(requests.map((request) => (request['offsets'] as Record<string, number>)['1'])).toEqual([0, 1, 2]);
   });
 
   test('rejects messages of a key that was not requested', async () => {
-    const { perform } = scripted('kafka', { type: 'poll_ok', msgs: { '9': [[0, 'a']] } });
+    const { perform } = scriptedSession('kafka', { type: 'poll_ok', msgs: { '9': [[0, 'a']] } });
     await expect(perform('poll')).rejects.toThrow('with messages of key 9');
   });
 });

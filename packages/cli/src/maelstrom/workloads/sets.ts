@@ -1,11 +1,11 @@
 /** The workloads `broadcast` and `g-set`: every element that was added must reach every node. */
 
-import { canonical } from '../protocol.ts';
+import { canonicalJson } from '../protocol.ts';
 import {
-  examples,
+  formatExamples,
   type Findings,
-  field,
-  findings,
+  readField,
+  toFindings,
   isArray,
   type Operation,
   percentiles,
@@ -22,7 +22,7 @@ export function broadcastWorkload({ stream, topology: name }: WorkloadOptions): 
     },
     session: (call) => ({
       perform: async ({ f, value }) => {
-        if (f === 'read') return field(await call({ type: 'read' }), 'messages', isArray, 'an array');
+        if (f === 'read') return readField(await call({ type: 'read' }), 'messages', isArray, 'an array');
         await call({ type: 'broadcast', message: value });
         return null;
       },
@@ -38,7 +38,7 @@ export function growOnlySetWorkload({ stream }: WorkloadOptions): Workload {
   return {
     session: (call) => ({
       perform: async ({ f, value }) => {
-        if (f === 'read') return field(await call({ type: 'read' }), 'value', isArray, 'an array');
+        if (f === 'read') return readField(await call({ type: 'read' }), 'value', isArray, 'an array');
         await call({ type: 'add', element: value });
         return null;
       },
@@ -58,7 +58,7 @@ interface Element {
   /** When the element was first known to be in the set: at its acknowledgement, or at the first read that returned it. */
   knownMs: number;
   observed: boolean;
-  /** When the last read began that missed the element after it was known. */
+  /** The start of the last read that missed the element after it was known. */
   missedMs: number;
   missingAtTheEnd: string[];
   duplicated: boolean;
@@ -74,14 +74,14 @@ export function checkGrowOnlySet(history: readonly Operation[], add: string): Fi
   const reads = history
     .filter(({ f, outcome, result }) => f === 'read' && outcome === 'ok' && Array.isArray(result))
     .sort((a, b) => a.completedMs - b.completedMs);
-  for (const operation of history) if (operation.f === add) noteAdd(elements, operation);
-  for (const read of reads) noteSeen(elements, read);
-  for (const read of reads) noteMissed(elements, read);
-  return judge([...elements.values()], reads);
+  for (const operation of history) if (operation.f === add) recordAdd(elements, operation);
+  for (const read of reads) recordSeen(elements, read);
+  for (const read of reads) recordMissed(elements, read);
+  return summarize([...elements.values()], reads);
 }
 
-function elementOf(elements: Map<unknown, Element>, value: unknown): Element {
-  const key = typeof value === 'number' ? value : canonical(value);
+function getOrAddElement(elements: Map<unknown, Element>, value: unknown): Element {
+  const key = typeof value === 'number' ? value : canonicalJson(value);
   let element = elements.get(key);
   if (element === undefined) {
     element = {
@@ -99,18 +99,18 @@ function elementOf(elements: Map<unknown, Element>, value: unknown): Element {
   return element;
 }
 
-function noteAdd(elements: Map<unknown, Element>, { value, outcome, completedMs }: Operation): void {
-  const element = elementOf(elements, value);
+function recordAdd(elements: Map<unknown, Element>, { value, outcome, completedMs }: Operation): void {
+  const element = getOrAddElement(elements, value);
   element.attempted = true;
   if (outcome !== 'ok') return;
   element.acknowledged = true;
   element.knownMs = Math.min(element.knownMs, completedMs);
 }
 
-function noteSeen(elements: Map<unknown, Element>, read: Operation): void {
+function recordSeen(elements: Map<unknown, Element>, read: Operation): void {
   const inThisRead = new Set<Element>();
   for (const value of read.result as unknown[]) {
-    const element = elementOf(elements, value);
+    const element = getOrAddElement(elements, value);
     if (inThisRead.has(element)) element.duplicated = true;
     inThisRead.add(element);
     element.observed = true;
@@ -118,8 +118,8 @@ function noteSeen(elements: Map<unknown, Element>, read: Operation): void {
   }
 }
 
-function noteMissed(elements: Map<unknown, Element>, read: Operation): void {
-  const shown = new Set((read.result as unknown[]).map((value) => elementOf(elements, value)));
+function recordMissed(elements: Map<unknown, Element>, read: Operation): void {
+  const shown = new Set((read.result as unknown[]).map((value) => getOrAddElement(elements, value)));
   for (const element of elements.values()) {
     if (shown.has(element) || element.knownMs > read.invokedMs) continue;
     element.missedMs = Math.max(element.missedMs, read.invokedMs);
@@ -127,7 +127,7 @@ function noteMissed(elements: Map<unknown, Element>, read: Operation): void {
   }
 }
 
-function judge(elements: readonly Element[], reads: readonly Operation[]): Findings {
+function summarize(elements: readonly Element[], reads: readonly Operation[]): Findings {
   const known = elements.filter((element) => element.acknowledged || element.observed);
   const lost = known.filter((element) => element.missingAtTheEnd.length > 0);
   const invented = elements.filter((element) => !element.attempted);
@@ -136,17 +136,17 @@ function judge(elements: readonly Element[], reads: readonly Operation[]): Findi
   const stable = known.filter((element) => element.missingAtTheEnd.length === 0 && finalReads.length > 0);
   const latencies = stable.map((element) => Math.max(0, element.missedMs - element.knownMs));
   const violations: string[] = [];
-  if (lost.length > 0) violations.push(sentenceOfLost(lost));
+  if (lost.length > 0) violations.push(describeLost(lost));
   if (invented.length > 0) {
-    violations.push(`nobody added ${examples(invented.map(({ value }) => value))}, but reads show it`);
+    violations.push(`nobody added ${formatExamples(invented.map(({ value }) => value))}, but reads show it`);
   }
   if (duplicated.length > 0) {
-    violations.push(`one read shows the same element twice: ${examples(duplicated.map(({ value }) => value))}`);
+    violations.push(`one read shows the same element twice: ${formatExamples(duplicated.map(({ value }) => value))}`);
   }
   const doubts: string[] = [];
   if (finalReads.length === 0) doubts.push('no final read succeeded, so lost elements cannot be detected');
   else if (known.length === 0) doubts.push('no element was ever added');
-  return findings(violations, doubts, {
+  return toFindings(violations, doubts, {
     attempted: elements.length - invented.length,
     acknowledged: elements.filter((element) => element.acknowledged).length,
     stable: stable.length,
@@ -156,9 +156,9 @@ function judge(elements: readonly Element[], reads: readonly Operation[]): Findi
   });
 }
 
-function sentenceOfLost(lost: readonly Element[]): string {
+function describeLost(lost: readonly Element[]): string {
   const nodes = [...new Set(lost.flatMap((element) => element.missingAtTheEnd))].sort();
-  const what = examples(lost.map(({ value }) => value));
+  const what = formatExamples(lost.map(({ value }) => value));
   return `${lost.length} known elements are lost, missing from the final reads of ${nodes.join(', ')}: ${what}`;
 }
 
@@ -169,14 +169,14 @@ export type TopologyName = (typeof TOPOLOGIES)[number];
 
 /** The neighbours of each node, which the broadcast workload suggests. The graph is connected and symmetric. */
 export function topology(name: TopologyName, nodes: readonly string[]): Record<string, string[]> {
-  const linked = linkOf(name, nodes.length);
+  const linked = adjacency(name, nodes.length);
   return Object.fromEntries(
     nodes.map((id, i) => [id, nodes.filter((_, j) => i !== j && linked(Math.min(i, j), Math.max(i, j)))]),
   );
 }
 
-/** Whether nodes i < j are neighbours. */
-function linkOf(name: TopologyName, count: number): (i: number, j: number) => boolean {
+/** Returns a function that says whether nodes i < j are neighbours. */
+function adjacency(name: TopologyName, count: number): (i: number, j: number) => boolean {
   switch (name) {
     case 'line':
       return (i, j) => j === i + 1;
@@ -185,16 +185,16 @@ function linkOf(name: TopologyName, count: number): (i: number, j: number) => bo
       return (i, j) => j === i + side || (j === i + 1 && j % side !== 0);
     }
     case 'tree2':
-      return parent(2);
+      return treeAdjacency(2);
     case 'tree3':
-      return parent(3);
+      return treeAdjacency(3);
     case 'tree4':
-      return parent(4);
+      return treeAdjacency(4);
     case 'total':
       return () => true;
   }
 }
 
-function parent(branches: number): (i: number, j: number) => boolean {
+function treeAdjacency(branches: number): (i: number, j: number) => boolean {
   return (i, j) => i === Math.floor((j - 1) / branches);
 }

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { judgeTransactions, type MicroOperation } from './transactions.ts';
+import { checkTxnHistory, type MicroOperation } from './transactions.ts';
 import type { ConsistencyModel, Operation } from './workload.ts';
 
 type Transaction = Pick<Operation, 'process' | 'outcome' | 'value' | 'result'>;
@@ -11,11 +11,11 @@ const committed = (...operations: MicroOperation[]): Transaction => transaction(
 const failed = (...operations: MicroOperation[]): Transaction => transaction(1, 'fail', operations);
 const unknown = (...operations: MicroOperation[]): Transaction => transaction(2, 'info', operations);
 
-function names(model: ConsistencyModel, ...transactions: Transaction[]): string[] {
+function findAnomalies(model: ConsistencyModel, ...transactions: Transaction[]): string[] {
   const history = transactions.map((each, i) => ({ ...each, invokedAt: 2 * i, completedAt: 2 * i + 1 }) as Operation);
-  return Object.keys(judgeTransactions(history, model).figures['anomalies'] as object);
+  return Object.keys(checkTxnHistory(history, model).figures['anomalies'] as object);
 }
-const registers = (...transactions: Transaction[]): string[] => names('read-committed', ...transactions);
+const registers = (...transactions: Transaction[]): string[] => findAnomalies('read-committed', ...transactions);
 const lists = registers;
 
 describe('registers', () => {
@@ -58,9 +58,9 @@ describe('registers', () => {
 
   test('read-uncommitted allows all of G1, but no internal anomalies', () => {
     const dirty = [failed(['w', 1, 1]), committed(['w', 2, 1], ['w', 2, 2]), committed(['r', 1, 1], ['r', 2, 1])];
-    expect(names('read-uncommitted', ...dirty)).toEqual([]);
+    expect(findAnomalies('read-uncommitted', ...dirty)).toEqual([]);
     expect(registers(...dirty)).toEqual(['G1a', 'G1b']);
-    expect(names('read-uncommitted', committed(['w', 1, 1], ['r', 1, null]))).toEqual(['internal']);
+    expect(findAnomalies('read-uncommitted', committed(['w', 1, 1], ['r', 1, null]))).toEqual(['internal']);
   });
 });
 

@@ -1,11 +1,11 @@
 import { checkTransactions } from '@polder/core/checkers';
-import { canonical } from '../protocol.ts';
+import { canonicalJson } from '../protocol.ts';
 import {
   type Call,
   type ConsistencyModel,
   type Findings,
-  field,
-  findings,
+  readField,
+  toFindings,
   type Invocation,
   isArray,
   type Operation,
@@ -39,25 +39,25 @@ export function transactionWorkload(options: WorkloadOptions, write: 'w' | 'appe
   return {
     session: (call) => ({ perform: ({ value }) => perform(call, value as MicroOperation[]) }),
     next,
-    check: (history) => judgeTransactions(history, consistencyModel),
+    check: (history) => checkTxnHistory(history, consistencyModel),
   };
 }
 
-async function perform(call: Call, asked: readonly MicroOperation[]): Promise<MicroOperation[]> {
-  const reply = await call({ type: 'txn', txn: asked });
-  const done = field(reply, 'txn', isArray, 'an array');
-  const wrong = asked.findIndex((operation, index) => !completes(operation, done[index]));
-  if (wrong < 0 && done.length === asked.length) return done as MicroOperation[];
+async function perform(call: Call, requested: readonly MicroOperation[]): Promise<MicroOperation[]> {
+  const reply = await call({ type: 'txn', txn: requested });
+  const completed = readField(reply, 'txn', isArray, 'an array');
+  const wrong = requested.findIndex((operation, index) => !isCompletionOf(operation, completed[index]));
+  if (wrong < 0 && completed.length === requested.length) return completed as MicroOperation[];
   throw new WrongReply(
-    `answered the transaction ${canonical(asked)} with ${canonical(done)}; expected the same operations in the same ` +
+    `answered the transaction ${canonicalJson(requested)} with ${canonicalJson(completed)}; expected the same operations in the same ` +
       'order, reads with their values, writes unchanged',
   );
 }
 
-function completes(asked: MicroOperation, done: unknown): boolean {
-  if (!isArray(done) || done.length !== 3 || done[0] !== asked[0]) return false;
-  if (canonical(done[1]) !== canonical(asked[1])) return false;
-  return asked[0] === 'r' || canonical(done[2]) === canonical(asked[2]);
+function isCompletionOf(requested: MicroOperation, completed: unknown): boolean {
+  if (!isArray(completed) || completed.length !== 3 || completed[0] !== requested[0]) return false;
+  if (canonicalJson(completed[1]) !== canonicalJson(requested[1])) return false;
+  return requested[0] === 'r' || canonicalJson(completed[2]) === canonicalJson(requested[2]);
 }
 
 // ── the checker ──────────────────────────────────────────────────────────────────────────────────────────────────
@@ -65,12 +65,12 @@ function completes(asked: MicroOperation, done: unknown): boolean {
 export type MicroOperation = readonly [f: 'r' | 'w' | 'append', key: unknown, value: unknown];
 
 const SHOWN_ANOMALIES = 5;
-/** No isolation level excuses a transaction that does not see its own writes, or sees them too early. */
+/** No isolation level allows a transaction to miss its own writes, or to see them too early. */
 const NEVER_ALLOWED = ['internal', 'future-read'];
-/** Anomalies that the report calls otherwise than the checker does. */
-const NAMES: Readonly<Record<string, string>> = { 'future-read': 'internal', 'thin-air-read': 'invented-value' };
+/** Anomalies whose name in the report differs from the checker's. */
+const REPORT_NAMES: Readonly<Record<string, string>> = { 'future-read': 'internal', 'thin-air-read': 'invented-value' };
 
-export function judgeTransactions(history: readonly Operation[], model: ConsistencyModel): Findings {
+export function checkTxnHistory(history: readonly Operation[], model: ConsistencyModel): Findings {
   const transactions = history.map(({ process, outcome, value, result, invokedAt, completedAt }) => {
     return { process, outcome, f: 'txn', key: '', value: outcome === 'ok' ? result : value, invokedAt, completedAt };
   });
@@ -78,12 +78,12 @@ export function judgeTransactions(history: readonly Operation[], model: Consiste
   const broken = [...violations, ...tolerated.filter(({ anomaly }) => NEVER_ALLOWED.includes(anomaly))];
   const counts: Record<string, number> = {};
   for (const anomaly of new Set(broken.map((each) => each.anomaly))) {
-    counts[nameOf(anomaly)] = (counts[nameOf(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
+    counts[reportName(anomaly)] = (counts[reportName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
   }
-  const reasons = broken.slice(0, SHOWN_ANOMALIES).map(({ anomaly, sentence }) => `${nameOf(anomaly)}: ${sentence}`);
-  return findings(reasons, reason === null ? [] : [reason], { judgedAs: model, anomalies: counts });
+  const reasons = broken.slice(0, SHOWN_ANOMALIES).map(({ anomaly, sentence }) => `${reportName(anomaly)}: ${sentence}`);
+  return toFindings(reasons, reason === null ? [] : [reason], { judgedAs: model, anomalies: counts });
 }
 
-function nameOf(anomaly: string): string {
-  return NAMES[anomaly] ?? anomaly;
+function reportName(anomaly: string): string {
+  return REPORT_NAMES[anomaly] ?? anomaly;
 }

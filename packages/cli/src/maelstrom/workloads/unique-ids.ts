@@ -1,10 +1,10 @@
-import { canonical } from '../protocol.ts';
-import { type Findings, field, findings, isPresent, type Operation, type Workload } from './workload.ts';
+import { canonicalJson } from '../protocol.ts';
+import { type Findings, readField, toFindings, isPresent, type Operation, type Workload } from './workload.ts';
 
 export function uniqueIdsWorkload(): Workload {
   return {
     session: (call) => ({
-      perform: async () => field(await call({ type: 'generate' }), 'id', isPresent, 'any value'),
+      perform: async () => readField(await call({ type: 'generate' }), 'id', isPresent, 'any value'),
     }),
     next: () => ({ f: 'generate', value: null }),
     check: checkUniqueIds,
@@ -13,14 +13,14 @@ export function uniqueIdsWorkload(): Workload {
 
 export function checkUniqueIds(history: readonly Operation[]): Findings {
   const acknowledged = history.filter((operation) => operation.outcome === 'ok');
-  const givenBy = new Map<string, string[]>();
+  const nodesById = new Map<string, string[]>();
   for (const { result, node } of acknowledged) {
-    const id = canonical(result);
-    const nodes = givenBy.get(id);
-    if (nodes === undefined) givenBy.set(id, [node]);
+    const id = canonicalJson(result);
+    const nodes = nodesById.get(id);
+    if (nodes === undefined) nodesById.set(id, [node]);
     else nodes.push(node);
   }
-  const duplicated = [...givenBy].filter(([, nodes]) => nodes.length > 1);
+  const duplicated = [...nodesById].filter(([, nodes]) => nodes.length > 1);
   const violations = duplicated
     .slice(0, 3)
     .map(([id, nodes]) => `the id ${id} was given ${nodes.length} times, by ${[...new Set(nodes)].join(', ')}`);
@@ -29,5 +29,5 @@ export function checkUniqueIds(history: readonly Operation[]): Findings {
     acknowledged: acknowledged.length,
     duplicated: duplicated.length,
   };
-  return findings(violations, [], figures);
+  return toFindings(violations, [], figures);
 }

@@ -1,4 +1,4 @@
-/** What a workload is, and what all workloads use to read answers and to judge a history. */
+/** The interface of a workload, and helpers to parse responses and report findings. */
 import type { SeededStream } from '../../chaos/seeded-stream.ts';
 import { type Body, isObject } from '../protocol.ts';
 import type { TopologyName } from './sets.ts';
@@ -50,9 +50,9 @@ export class WrongReply extends Error {
 }
 
 /** Reads a field of a response, and throws if it has the wrong form. */
-export function field<T>(reply: Body, name: string, isRight: (value: unknown) => value is T, expected: string): T {
+export function readField<T>(reply: Body, name: string, isValid: (value: unknown) => value is T, expected: string): T {
   const value = reply[name];
-  if (isRight(value)) return value;
+  if (isValid(value)) return value;
   throw new WrongReply(`answered ${JSON.stringify(reply)}; expected "${name}" to be ${expected}`);
 }
 
@@ -62,7 +62,7 @@ export const isPresent = (value: unknown): value is unknown => value !== undefin
 export const isRecord = isObject;
 
 /** Returns the verdict: invalid with violations, or else undecided if observations are missing. */
-export function findings(
+export function toFindings(
   violations: readonly string[],
   doubts: readonly string[],
   figures: Readonly<Record<string, unknown>>,
@@ -74,8 +74,8 @@ export function findings(
 
 const SHOWN_EXAMPLES = 5;
 
-/** Returns "3 things: a, b, c", with at most five items. */
-export function examples(items: readonly unknown[]): string {
+/** Formats a list such as "a, b, c, d, e, and 3 more", with at most five items. */
+export function formatExamples(items: readonly unknown[]): string {
   const shown = items.slice(0, SHOWN_EXAMPLES).map((item) => (typeof item === 'string' ? item : JSON.stringify(item)));
   return `${shown.join(', ')}${items.length > SHOWN_EXAMPLES ? `, and ${items.length - SHOWN_EXAMPLES} more` : ''}`;
 }
