@@ -3,7 +3,7 @@ import { withExitCodes } from '../command-help.ts';
 import { addDeprecatedAlias } from '../deprecated-flag.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
-import { duration } from '../simulate/duration.ts';
+import { parseDurationFlag } from '../simulate/duration.ts';
 import { interruptible } from '../simulate/interruption.ts';
 import type { Terminal } from '../terminal.ts';
 import { visibleTerminal } from '../visible-text.ts';
@@ -17,7 +17,7 @@ const MAX_SLOWDOWN = 1_000;
 const MAX_HOURS = 12;
 
 function parseRunDuration(text: string): number {
-  const ms = duration(text);
+  const ms = parseDurationFlag(text);
   if (ms <= MAX_HOURS * 3_600_000) return ms;
   throw new InvalidArgumentError(`It must be at most ${MAX_HOURS}h. Start several runs instead.`);
 }

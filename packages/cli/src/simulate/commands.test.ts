@@ -24,7 +24,7 @@ async function run(...args: string[]): Promise<{ code: number; out: string; prog
   return { code, out, progress };
 }
 
-function file(name: string, content: string): string {
+function writeFile(name: string, content: string): string {
   const path = join(directory, name);
   writeFileSync(path, content);
   return path;
@@ -32,9 +32,9 @@ function file(name: string, content: string): string {
 
 test('wrong usage exits with 2, explains on stderr what to do and prints no data', async () => {
   const trace = { polder: 'trace', version: 1, scenario: 'mine', seed: 1, members: 3, troubleUs: 1 };
-  const mine = file('mine.trace.json', JSON.stringify({ ...trace, script: [], frames: [], hashes: [] }));
-  const garbage = file('garbage.json', '{"polder":"something else"}');
-  for (const [args, said] of [
+  const mine = writeFile('mine.trace.json', JSON.stringify({ ...trace, script: [], frames: [], hashes: [] }));
+  const garbage = writeFile('garbage.json', '{"polder":"something else"}');
+  for (const [args, message] of [
     [['hunt'], 'Set one, such as --seeds 1000 or --for 10m'],
     [['hunt', '--seeds', '0'], 'integer from 1'],
     [['hunt', '--for', '10'], 'such as 30s, 10m or 2h'],
@@ -54,19 +54,19 @@ test('wrong usage exits with 2, explains on stderr what to do and prints no data
     [['zoo', '--trials', 'many'], 'integer from 1 to'],
   ] as const) {
     const { code, out, progress } = await run(...args);
-    expect(progress, args.join(' ')).toContain(said);
+    expect(progress, args.join(' ')).toContain(message);
     expect(code, args.join(' ')).toBe(2);
     expect(out, args.join(' ')).toBe('');
   }
 });
 
 test('rejects an export that is not a scenario, and lists those that are', async () => {
-  const path = file(
+  const path = writeFile(
     'mine.mjs',
     'export default 1; export const one = { spec: 1, run: 1, record: 1, replay: 1, shrink: 1 };',
   );
   await expect(loadScenario({ type: 'file', path, exported: 'default' })).rejects.toThrow('--export could name one');
-  const broken = file('broken.mjs', 'throw new Error("out of order")');
+  const broken = writeFile('broken.mjs', 'throw new Error("out of order")');
   await expect(loadScenario({ type: 'file', path: broken, exported: 'default' })).rejects.toThrow('out of order');
 });
 

@@ -5,10 +5,10 @@ import { addDeprecatedAlias } from '../deprecated-flag.ts';
 import type { ExitCode } from '../exit-code.ts';
 import { integer } from '../integer-flag.ts';
 import type { Terminal } from '../terminal.ts';
-import { duration } from './duration.ts';
+import { parseDurationFlag } from './duration.ts';
 import { type HuntFlags, hunt } from './hunt/hunt.ts';
 import { mergeParts } from './hunt/merge.ts';
-import { partFlag } from './hunt/part.ts';
+import { parsePartFlag } from './hunt/part.ts';
 import { type InitFlags, init } from './init/init.ts';
 import { interruptible } from './interruption.ts';
 import { type ReplayFlags, replay } from './replay/replay.ts';
@@ -28,7 +28,7 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
     .option('--members <n>', 'number of members', integer(1, MAX_SIMULATED_MEMBERS), 5)
     .addOption(
       new Option('--for <duration>', 'simulated time during which faults occur')
-        .argParser(duration)
+        .argParser(parseDurationFlag)
         .default(30_000, '30s'),
     )
     .option('--seed <n>', 'seed of the run; the same seed gives the same run (default: random)', integer(0, MAX_SEED))
@@ -46,7 +46,7 @@ export function addSimulate(program: Command, terminal: Terminal, setExit: (code
     .option('--bug <id>', 'test only this bug, and explain the run that catches it')
     .addOption(
       new Option('--shrink-for <duration>', 'time limit for shrinking that run')
-        .argParser(duration)
+        .argParser(parseDurationFlag)
         .default(10_000, '10s'),
     )
     .option('--seeds <n>', 'maximum number of seeds for each bug', integer(1, MAX_SEEDS), 1_000)
@@ -68,21 +68,21 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
   const command = program
     .command('hunt')
     .description('simulate many runs on all cores; shrink each violation to a minimal trace, and save it');
-  scenarioFlags(command)
+  addScenarioFlags(command)
     .addOption(new Option('--protocol <name>', 'built-in scenario (default: raft)').choices(BUILT_INS))
     .option('--seeds <n>', 'number of seeds to run', integer(1, MAX_SEEDS))
-    .option('--for <duration>', 'wall-clock time to run; with --seeds, whichever limit comes first', duration)
+    .option('--for <duration>', 'wall-clock time to run; with --seeds, whichever limit comes first', parseDurationFlag)
     .option('--from <n>', 'first seed', integer(0, MAX_SEED), 1)
     .option('--threads <n>', 'number of worker threads (default: one for each core)', integer(1, MAX_THREADS))
     .option('--out <dir>', 'directory for the traces of violations', 'polder-traces')
     .option('--keep-going', 'continue after the first violation')
     .addOption(
       new Option('--shrink-for <duration>', 'time limit for shrinking one trace')
-        .argParser(duration)
+        .argParser(parseDurationFlag)
         .default(60_000, '1m'),
     )
     .option('--resume <file>', 'save the progress in this file, and continue from it')
-    .option('--part <i/n>', 'run only this shard of the seeds, such as 3/16, and save its result in --out', partFlag)
+    .option('--part <i/n>', 'run only this shard of the seeds, such as 3/16, and save its result in --out', parsePartFlag)
     .option('--json', 'print the summary as JSON')
     .addOption(
       new Option(
@@ -130,7 +130,7 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
 
 function addReplay(program: Command, terminal: Terminal, setExit: (code: ExitCode) => void): void {
   const command = program.command('replay <trace>').description('replay a saved trace, and check for its violation');
-  scenarioFlags(command)
+  addScenarioFlags(command)
     .option('--shrink', 'remove the steps that the violation does not need')
     .option('--out <file>', 'file for the shrunk trace (default: next to the trace)')
     .option('--json', 'print JSON')
@@ -144,7 +144,7 @@ function addReplay(program: Command, terminal: Terminal, setExit: (code: ExitCod
   });
 }
 
-function scenarioFlags(command: Command): Command {
+function addScenarioFlags(command: Command): Command {
   return command
     .option('--scenario <file>', 'your own module (.ts or .js) that exports a scenario')
     .option('--export <name>', 'name of the export (default: default)');

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { duration, formatDuration, grouped } from './duration.ts';
+import { parseDurationFlag, formatDuration, grouped } from './duration.ts';
 
 test('parses durations with units, and formats them so that they parse again', () => {
   for (const [text, ms] of [
@@ -11,14 +11,14 @@ test('parses durations with units, and formats them so that they parse again', (
     ['1h30m', 5_400_000],
     ['1d', 86_400_000],
   ] as const) {
-    expect(duration(text)).toBe(ms);
-    expect(duration(formatDuration(ms))).toBe(ms);
+    expect(parseDurationFlag(text)).toBe(ms);
+    expect(parseDurationFlag(formatDuration(ms))).toBe(ms);
   }
 });
 
 test('rejects durations without a unit, and negative, zero and very long ones', () => {
   for (const text of ['10', '', '-1s', '0s', '31d', '9000h', '1e3s', ' 1s', 'm']) {
-    expect(() => duration(text), text).toThrow('such as 30s, 10m or 2h');
+    expect(() => parseDurationFlag(text), text).toThrow('such as 30s, 10m or 2h');
   }
 });
 

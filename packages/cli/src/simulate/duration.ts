@@ -5,13 +5,13 @@ import { InvalidArgumentError } from 'commander';
 const MAX_MS = 30 * 24 * 3_600_000;
 
 /** Parses `500ms`, `30s`, `1h30m` or `1d` to milliseconds. */
-export function duration(text: string): number {
+export function parseDurationFlag(text: string): number {
   const ms = Math.round(parseDuration(text));
   if (ms >= 1 && ms <= MAX_MS) return ms;
   throw new InvalidArgumentError('It must be a duration from 1ms to 30d, such as 30s, 10m or 2h.');
 }
 
-/** Returns the shortest text that `duration` parses to the same value. */
+/** Returns the shortest string that parses back to the same duration. */
 export function formatDuration(ms: number): string {
   for (const unit of ['h', 'm', 's']) {
     const size = parseDuration(`1${unit}`);

@@ -1,16 +1,16 @@
-/** Finds how long each fault lasts: a crash until the restart, a partition until the links work again. */
+/** Computes how long each fault lasts: a crash until the restart, a partition until it heals. */
 import type { FaultSpan } from '@polder/core/checkers';
 import { describeFault, FAULTS, type Fault, isRepair, membersOf, type RunReport } from '@polder/core/simulation';
 
-type Open = FaultSpan & { readonly until: string };
+type OpenSpan = FaultSpan & { readonly until: string };
 
-/** Returns the spans by start time. Faults that nothing ends last until the end of the run. */
+/** Returns the spans, sorted by start time. A fault that is never repaired lasts until the end of the run. */
 export function faultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
   const spans: FaultSpan[] = [];
-  let open: Open[] = [];
+  let open: OpenSpan[] = [];
   for (const { atUs, fault } of faultTimes) {
-    const isOver = (span: Open): boolean => endsFault(fault, span.until, span.members);
-    for (const span of open) if (isOver(span)) spans.push(closed(span, atUs));
+    const isOver = (span: OpenSpan): boolean => endsFault(fault, span.until, span.members);
+    for (const span of open) if (isOver(span)) spans.push(closeSpan(span, atUs));
     open = open.filter((span) => !isOver(span));
     if (isRepair(fault)) continue;
     const { kind, until } = FAULTS[fault.type];
@@ -18,7 +18,7 @@ export function faultSpans(faultTimes: RunReport['faultTimes']): FaultSpan[] {
     if (until === undefined) spans.push({ ...span, toUs: atUs });
     else open.push({ ...span, until });
   }
-  return [...spans, ...open.map((span) => closed(span, null))].sort((a, b) => a.fromUs - b.fromUs);
+  return [...spans, ...open.map((span) => closeSpan(span, null))].sort((a, b) => a.fromUs - b.fromUs);
 }
 
 /** Whether `fault` ends an earlier fault on `members` that lasts until a fault of type `until`. */
@@ -27,11 +27,11 @@ export function endsFault(fault: Fault, until: string, members: readonly number[
   return ends.includes(until) && (!('member' in fault) || members.includes(fault.member));
 }
 
-function closed({ label, fromUs, members, kind }: Open, toUs: number | null): FaultSpan {
+function closeSpan({ label, fromUs, members, kind }: OpenSpan, toUs: number | null): FaultSpan {
   return { label, fromUs, toUs, members, kind };
 }
 
-/** The mark of an event: a fault, or a repair. */
-export function markOf(fault: Fault): '✗' | '✓' {
+/** Returns the symbol for a fault or for a repair. */
+export function faultSymbol(fault: Fault): '✗' | '✓' {
   return isRepair(fault) ? '✓' : '✗';
 }

@@ -1,4 +1,4 @@
-/** Turns the first Ctrl-C into an abort signal, so that the work can end properly. A second Ctrl-C kills the process. */
+/** Turns the first Ctrl-C into an abort signal, for a graceful shutdown. A second Ctrl-C kills the process. */
 export async function interruptible<T>(body: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const onSignal = (): void => controller.abort();

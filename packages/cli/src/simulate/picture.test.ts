@@ -1,8 +1,8 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import { type Fault, NORMAL_NETWORK, type StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { faultSpans, markOf } from './fault-spans.ts';
-import { frameLines, picture } from './picture.ts';
+import { faultSpans, faultSymbol } from './fault-spans.ts';
+import { frameLines, drawRun } from './picture.ts';
 
 const event = (process: number, type: HistoryEvent['type'], time: number, f = 'write', value: unknown = 1) =>
   ({ index: 0, process, type, f, key: 'k', value, time }) as HistoryEvent;
@@ -19,7 +19,7 @@ const violation = { rule: 'Linearizability', sentence: 'an acknowledged write is
 const faultTimes = [{ atUs: 2_500, fault: { type: 'crash', member: 1, power: true } as const }];
 
 test('draws a line for each operation, and marks the one that violates linearizability', () => {
-  const lines = picture({ history, faultTimes, violation }).split('\n');
+  const lines = drawRun({ history, faultTimes, violation }).split('\n');
   expect(lines.find((line) => line.startsWith('→'))).toContain('p2 read k → nothing');
   expect(lines.some((line) => line.includes('p1 write k 1'))).toBe(true);
   expect(lines.some((line) => line.includes('cas k 1→2 ? unknown'))).toBe(true);
@@ -29,13 +29,13 @@ test('draws a line for each operation, and marks the one that violates lineariza
 
 test('also draws other violations, and histories with unknown operations', () => {
   const other = { ...violation, rule: 'Election Safety' };
-  expect(picture({ history, faultTimes, violation: other })).not.toContain('→ p2');
+  expect(drawRun({ history, faultTimes, violation: other })).not.toContain('→ p2');
   const own = history.map((each) => ({ ...each, f: 'push' }) as unknown as HistoryEvent);
-  expect(picture({ history: own, faultTimes: [], violation })).toContain('p1 push k 1');
-  expect(picture({ history: [], faultTimes: [], violation: null })).toContain('no operations');
+  expect(drawRun({ history: own, faultTimes: [], violation })).toContain('p1 push k 1');
+  expect(drawRun({ history: [], faultTimes: [], violation: null })).toContain('no operations');
 });
 
-test('with a story, tells it first, and draws only its operations, with the members that were asked', () => {
+test('with a story, prints it first, and draws only its operations, with their target members', () => {
   const step = (id: number, atUs: number, member: number, event: StoryStep['event']): StoryStep => {
     return { id, atUs, member, causes: [], asked: -1, event };
   };
@@ -44,8 +44,8 @@ test('with a story, tells it first, and draws only its operations, with the memb
     step(0, 3_000, 3, { type: 'asked', client: 2, operation: read }),
     step(1, 4_000, 3, { type: 'answered', client: 2, operation: read, completion: 'ok', value: '<b>\u001b' }),
   ];
-  const told = { history, faultTimes, violation, members: 3, story };
-  const text = picture(told);
+  const report = { history, faultTimes, violation, members: 3, story };
+  const text = drawRun(report);
   expect(text).toContain('Client p2 asks member 3: read k');
   expect(text).toMatch(/^→ p2 read k at m3 → nothing/m);
   expect(text).not.toContain('p1 write');
@@ -53,12 +53,12 @@ test('with a story, tells it first, and draws only its operations, with the memb
 });
 
 test('a fault lasts until its repair, or until the end of the run', () => {
-  const times = (atUs: number, fault: Fault) => ({ atUs, fault });
+  const timed = (atUs: number, fault: Fault) => ({ atUs, fault });
   const spans = faultSpans([
-    times(1, { type: 'crash', member: 1, power: false }),
-    times(2, { type: 'crash', member: 2, power: true }),
-    times(3, { type: 'restart', member: 1 }),
-    times(4, {
+    timed(1, { type: 'crash', member: 1, power: false }),
+    timed(2, { type: 'crash', member: 2, power: true }),
+    timed(3, { type: 'restart', member: 1 }),
+    timed(4, {
       type: 'partition',
       shape: 'split',
       links: [
@@ -66,12 +66,12 @@ test('a fault lasts until its repair, or until the end of the run', () => {
         [2, 1],
       ],
     }),
-    times(5, { type: 'partition', shape: 'one-way', links: [[3, 1]] }),
-    times(6, { type: 'heal' }),
-    times(7, { type: 'rot', member: 3, file: 'f', offset: 1, bit: 1 }),
-    times(8, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 10_000 } }),
-    times(9, { type: 'weather', weather: NORMAL_NETWORK }),
-    times(10, { type: 'restartAll', how: 'stop' }),
+    timed(5, { type: 'partition', shape: 'one-way', links: [[3, 1]] }),
+    timed(6, { type: 'heal' }),
+    timed(7, { type: 'rot', member: 3, file: 'f', offset: 1, bit: 1 }),
+    timed(8, { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 10_000 } }),
+    timed(9, { type: 'weather', weather: NORMAL_NETWORK }),
+    timed(10, { type: 'restartAll', how: 'stop' }),
   ]);
   expect(spans.map(({ kind, members, fromUs, toUs }) => [kind, members, fromUs, toUs])).toEqual([
     ['down', [1], 1, 3],
@@ -84,21 +84,21 @@ test('a fault lasts until its repair, or until the end of the run', () => {
   ]);
 });
 
-test('faults and repairs have different marks', () => {
-  const mended: Fault[] = [
+test('faults and repairs have different symbols', () => {
+  const repairs: Fault[] = [
     { type: 'heal' },
     { type: 'restart', member: 1 },
     { type: 'diskSlow', member: 1, times: 1 },
     { type: 'diskFull', member: 1, full: false },
     { type: 'weather', weather: NORMAL_NETWORK },
   ];
-  const broken: Fault[] = [
+  const faults: Fault[] = [
     { type: 'pause', member: 1 },
     { type: 'diskFull', member: 1, full: true },
     { type: 'weather', weather: { ...NORMAL_NETWORK, lossPerMillion: 5_000 } },
   ];
-  expect(mended.map(markOf).join('')).toBe('✓✓✓✓✓');
-  expect(broken.map(markOf).join('')).toBe('✗✗✗');
+  expect(repairs.map(faultSymbol).join('')).toBe('✓✓✓✓✓');
+  expect(faults.map(faultSymbol).join('')).toBe('✗✗✗');
 });
 
 test('describes frames by link, kind and number', () => {

@@ -19,27 +19,27 @@ const MAX_FRAMES = 20;
 const WIDTH_COLUMNS = 120;
 const REGISTER_OPERATIONS: readonly string[] = ['read', 'write', 'cas'];
 
-export interface Drawable extends Pick<RunReport, 'history' | 'faultTimes' | 'violation'> {
+export interface DrawableRun extends Pick<RunReport, 'history' | 'faultTimes' | 'violation'> {
   readonly members?: number;
   /** Maximum number of events in the explanation. Default: that of `formatStory`. */
   readonly maxMoments?: number;
-  /** What the violation depends on. Without it, only the clients' history is drawn. */
+  /** The events on which the violation depends. Without them, only the clients' history is drawn. */
   readonly story?: readonly StoryStep[];
 }
 
 /** Formats the events that led to the violation, and draws the clients' history. */
-export function picture(report: Drawable): string {
+export function drawRun(report: DrawableRun): string {
   const { story = [], members = 1, maxMoments } = report;
-  const history = historyOf(report);
+  const history = toHistoryDrawing(report);
   const drawn = drawText({ ...history, widthColumns: WIDTH_COLUMNS }).trimEnd();
   if (story.length === 0) return drawn;
-  const told = formatStory(story, {
+  const storyText = formatStory(story, {
     members,
     widthColumns: WIDTH_COLUMNS,
     ...(maxMoments === undefined ? {} : { maxMoments }),
   });
-  const seen = history.operations.length === 0 ? [] : ['', 'What the clients saw:', '', drawn];
-  return ['What happened, as far as the violation depends on it:', '', told, ...seen].join('\n');
+  const historySection = history.operations.length === 0 ? [] : ['', 'What the clients saw:', '', drawn];
+  return ['What happened, as far as the violation depends on it:', '', storyText, ...historySection].join('\n');
 }
 
 /**
@@ -49,18 +49,18 @@ export function frameLines(frames: readonly TracedFrame[], story: readonly Story
   if (hasProgramActions(story)) return [];
   const lines = frames.slice(0, MAX_FRAMES).map(({ from, to, kind, sinceUs = 0, nth, delaysUs }) => {
     const arrivals = delaysUs.map((delayUs) => `${delayUs / 1_000} ms`).join(' and ');
-    const fate = delaysUs.length === 0 ? 'is lost' : `arrives after ${arrivals}`;
+    const outcome = delaysUs.length === 0 ? 'is lost' : `arrives after ${arrivals}`;
     const since = sinceUs === 0 ? '' : ` after ${sinceUs / 1_000} ms`;
-    return `${kind} number ${nth + 1}${since} from member ${from} to ${to} ${fate}`;
+    return `${kind} number ${nth + 1}${since} from member ${from} to ${to} ${outcome}`;
   });
   const more = frames.length - lines.length;
   return more > 0 ? [...lines, `and ${more} more frames`] : lines;
 }
 
-function historyOf(report: Drawable): HistoryDrawing {
+function toHistoryDrawing(report: DrawableRun): HistoryDrawing {
   const { history, faultTimes, story = [] } = report;
-  const operations = withMembers(operationsOf(history), history, story);
-  const violation = violationOf(report, operations);
+  const operations = withMembers(pairOperations(history), history, story);
+  const violation = findViolation(report, operations);
   const timesUs = history.map(({ time }) => time);
   return { operations, violation, timesUs, faults: faultSpans(faultTimes) };
 }
@@ -72,28 +72,28 @@ function withMembers(
   story: readonly StoryStep[],
 ): readonly DrawnOperation[] {
   if (story.length === 0) return operations;
-  const asked = new Map<string, number>();
-  for (const { atUs, member, event } of story) if (event.type === 'asked') asked.set(`${event.client} ${atUs}`, member);
+  const targetMembers = new Map<string, number>();
+  for (const { atUs, member, event } of story) if (event.type === 'asked') targetMembers.set(`${event.client} ${atUs}`, member);
   return operations.flatMap((operation) => {
-    const member = asked.get(`${operation.process} ${history[operation.invokedAt]?.time}`);
+    const member = targetMembers.get(`${operation.process} ${history[operation.invokedAt]?.time}`);
     return member === undefined ? [] : [{ ...operation, member }];
   });
 }
 
-/** Finds the operation that violates linearizability. Other violations belong to no operation. */
-function violationOf(
-  { history, violation }: Drawable,
+/** Finds the operation that violates linearizability. Other kinds of violation have no such operation. */
+function findViolation(
+  { history, violation }: DrawableRun,
   operations: readonly DrawnOperation[],
 ): HistoryDrawing['violation'] {
-  const judged = violation?.rule === 'Linearizability' && history.every(({ f }) => REGISTER_OPERATIONS.includes(f));
-  if (!judged) return undefined;
-  const placed = checkLinearizable(history).violation?.operation;
-  const operation = operations.find(({ invokedAt }) => invokedAt === placed?.invokedAt);
+  const isCheckable = violation?.rule === 'Linearizability' && history.every(({ f }) => REGISTER_OPERATIONS.includes(f));
+  if (!isCheckable) return undefined;
+  const offending = checkLinearizable(history).violation?.operation;
+  const operation = operations.find(({ invokedAt }) => invokedAt === offending?.invokedAt);
   return operation === undefined ? undefined : { operation, sentence: violation.sentence };
 }
 
 /** Pairs the events of a history. Works for any operations, because scenarios may define their own. */
-function operationsOf(history: readonly HistoryEvent[]): DrawnOperation[] {
+function pairOperations(history: readonly HistoryEvent[]): DrawnOperation[] {
   const operations: DrawnOperation[] = [];
   const open = new Map<number, number>();
   for (const [position, { process, type, f, key, value }] of history.entries()) {
@@ -104,12 +104,12 @@ function operationsOf(history: readonly HistoryEvent[]): DrawnOperation[] {
       continue;
     }
     const slot = open.get(process);
-    const begun = slot === undefined ? undefined : operations[slot];
-    if (slot === undefined || begun === undefined) continue;
+    const invocation = slot === undefined ? undefined : operations[slot];
+    if (slot === undefined || invocation === undefined) continue;
     open.delete(process);
     const completedAt = type === 'info' ? Number.POSITIVE_INFINITY : position;
     // The value of a read is in its response, that of a write in its request.
-    operations[slot] = { ...begun, outcome: type, value: type === 'ok' ? value : begun.value, completedAt };
+    operations[slot] = { ...invocation, outcome: type, value: type === 'ok' ? value : invocation.value, completedAt };
   }
   return operations;
 }

@@ -36,17 +36,14 @@ export function sourceOf({ protocol, scenario, export: exported }: ScenarioFlags
   return { type: 'file', path, exported: exported ?? 'default' };
 }
 
-/** Returns the flags that choose this scenario, for a command that repeats the run. */
-export function flagsOf(source: ScenarioSource): string[] {
+/** Returns the flags that select this scenario, for a command that reproduces the run. */
+export function toScenarioFlags(source: ScenarioSource): string[] {
   if (source.type === 'builtIn') return ['--protocol', source.name];
   const { path, exported } = source;
   return ['--scenario', path, ...(exported === 'default' ? [] : ['--export', exported])];
 }
 
-/**
- * Splits the result of `flagsOf` after it was joined with spaces, as resume files store it. The path may contain
- * spaces.
- */
+/** Splits scenario flags that were joined with spaces, as resume files store them. The path may contain spaces. */
 export function splitFlags(text: string): string[] {
   const [, flag = '--scenario', value = text, exported] =
     /^(--protocol|--scenario) (.*?)(?: --export (\S+))?$/s.exec(text) ?? [];

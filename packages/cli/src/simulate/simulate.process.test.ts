@@ -14,16 +14,18 @@ const COMMAND = fileURLToPath(new URL('../../bin/polder.js', import.meta.url));
 
 let directory: string;
 
-const quotedUrlOf = (name: string) => JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)));
+const quotedModuleUrl = (name: string) => JSON.stringify(pathToFileURL(createRequire(import.meta.url).resolve(name)));
 
-/** A module of a user. Its absolute imports work in any directory. */
+/** The header of a user's module. Its absolute imports work in any directory. */
 const MODULE = `
-  import { RAFT_RULES } from ${quotedUrlOf('@polder/core')};
-  import { generalRaft, raftSteady, Scenario } from ${quotedUrlOf('@polder/core/simulation')};
+  import { RAFT_RULES } from ${quotedModuleUrl('@polder/core')};
+  import { generalRaft, raftSteady, Scenario } from ${quotedModuleUrl('@polder/core/simulation')};
   const during = (troubleUs, { spec }) => new Scenario({ ...spec, options: { ...spec.options, troubleUs } });
 `;
 
-/** The general campaign with a short time of faults, so that the tests are quick. The module has the same one. */
+/**
+ * The general campaign with a short fault phase, so that the tests are quick. The user's module defines the same one.
+ */
 const QUICK_US = 400_000;
 const { spec } = generalRaft();
 const quick = new Scenario({ ...spec, options: { ...spec.options, faultPhaseUs: QUICK_US } });
@@ -68,13 +70,13 @@ export default scenario({
 
 const QUICK = ['--scenario', 'own.mjs', '--export', 'quick'] as const;
 
-interface Ran {
+interface CommandResult {
   readonly code: number | string;
   readonly out: string;
   readonly progress: string;
 }
 
-function polder(...words: string[]): Promise<Ran> {
+function polder(...words: string[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     const options = { cwd: directory, env: { ...process.env, NO_COLOR: '1' } };
     execFile(process.execPath, [COMMAND, ...words], options, (error, out, progress) => {
@@ -83,19 +85,19 @@ function polder(...words: string[]): Promise<Ran> {
   });
 }
 
-/** The fields that do not depend on threads and time. */
-function sums(report: CampaignReport): Partial<CampaignReport> {
+/** Returns the fields that do not depend on threads or timing. */
+function deterministicFields(report: CampaignReport): Partial<CampaignReport> {
   const { scenario, seeds, violations, undecided, events, counts, faults, operations, frames, stopped, sometimes } =
     report;
   return { scenario, seeds, violations, undecided, events, counts, faults, operations, frames, stopped, sometimes };
 }
 
-test('a hunt on two threads has the same results as a run of its seeds here', async () => {
+test('a hunt on two threads has the same results as its seeds have in this process', async () => {
   const { code, out } = await polder('hunt', ...QUICK, '--seeds', '4', '--from', '11', '--threads', '2', '--json');
   const json = JSON.parse(out);
-  const here = quick.run({ from: 11, seeds: 4 });
-  expect(sums(json)).toEqual(sums(here));
-  expect(json.simulatedSeconds).toBeCloseTo(here.simulatedUs / 1_000_000, 6);
+  const inProcess = quick.run({ from: 11, seeds: 4 });
+  expect(deterministicFields(json)).toEqual(deterministicFields(inProcess));
+  expect(json.simulatedSeconds).toBeCloseTo(inProcess.simulatedUs / 1_000_000, 6);
   expect(json).toMatchObject({ threads: 2, interrupted: false, traces: [] });
   expect(json.eventsPerSecond).toBeGreaterThan(0);
   expect(code).toBe(0);
@@ -108,7 +110,7 @@ test('the parts of a campaign together have the same results as the whole', asyn
   }
   const files = readdirSync(join(directory, 'parts')).map((name) => join('parts', name));
   const { code, out } = await polder('hunt', 'merge', ...files, '--json');
-  expect(sums(JSON.parse(out))).toEqual(sums(generalRaft().run({ from: 11, seeds: 3 })));
+  expect(deterministicFields(JSON.parse(out))).toEqual(deterministicFields(generalRaft().run({ from: 11, seeds: 3 })));
   expect(code).toBe(0);
   expect(await polder('hunt', 'merge', ...files.slice(1))).toMatchObject({ code: 2 });
 });
@@ -134,15 +136,15 @@ test('finds a violation in the scenario of a file, shrinks it, saves it and repl
   expect(again.out).toContain(`${file} still violates "${trace.violation?.rule}"`);
   expect(again.out).toContain(trace.violation?.sentence);
 
-  const sound = await polder('replay', file, '--json');
-  expect(sound.code).toBe(0);
-  expect(JSON.parse(sound.out)).toMatchObject({ outcome: 'none', violation: null, recorded: trace.violation });
+  const fixed = await polder('replay', file, '--json');
+  expect(fixed.code).toBe(0);
+  expect(JSON.parse(fixed.out)).toMatchObject({ outcome: 'none', violation: null, recorded: trace.violation });
 
   const renamed = { ...trace, frames: [{ from: 1, to: 2, kind: 'ballot', nth: 0, delaysUs: [] }] };
   writeFileSync(join(directory, 'renamed.json'), formatTrace(renamed));
-  const blind = await polder('replay', 'renamed.json');
-  expect(blind.code).toBe(2);
-  expect(blind.out).toContain('The protocol has no message "ballot". It has ');
+  const unreplayable = await polder('replay', 'renamed.json');
+  expect(unreplayable.code).toBe(2);
+  expect(unreplayable.out).toContain('The protocol has no message "ballot". It has ');
 
   const shrunk = await polder(...command.split(' '), '--shrink', '--out', 'smaller.json');
   expect(shrunk.code).toBe(1);
@@ -152,14 +154,14 @@ test('finds a violation in the scenario of a file, shrinks it, saves it and repl
 });
 
 test('finds the lowest seed with any number of threads', async () => {
-  const seedOf = async (threads: string): Promise<number> => {
+  const findSeed = async (threads: string): Promise<number> => {
     const words = ['--scenario', 'own.mjs', '--export', 'calm', '--seeds', '40', '--threads', threads, '--json'];
     const { out } = await polder('hunt', ...words);
     return JSON.parse(out).traces[0].seed;
   };
-  const alone = await seedOf('1');
-  expect(alone, 'there are lower ones that are sound').toBeGreaterThan(1);
-  expect(await seedOf('2')).toBe(alone);
+  const singleThreadSeed = await findSeed('1');
+  expect(singleThreadSeed, 'there are lower ones that are sound').toBeGreaterThan(1);
+  expect(await findSeed('2')).toBe(singleThreadSeed);
 });
 
 test('Ctrl-C ends a hunt with a summary', async () => {
@@ -177,19 +179,19 @@ test('Ctrl-C ends a hunt with a summary', async () => {
   expect(out).toContain('events');
 });
 
-test('a continued campaign has the same results as one without a break', async () => {
+test('a resumed campaign has the same results as an uninterrupted one', async () => {
   const first = await polder('hunt', ...QUICK, '--seeds', '3', '--resume', 'campaign.json', '--json');
   expect(first.code).toBe(0);
   expect(JSON.parse(readFileSync(join(directory, 'campaign.json'), 'utf8')).done).toEqual([[1, 3]]);
   const second = await polder('hunt', ...QUICK, '--seeds', '6', '--resume', 'campaign.json', '--json');
-  expect(sums(JSON.parse(second.out))).toEqual(sums(quick.run({ seeds: 6 })));
+  expect(deterministicFields(JSON.parse(second.out))).toEqual(deterministicFields(quick.run({ seeds: 6 })));
   expect(JSON.parse(second.out).realSeconds).toBeGreaterThan(JSON.parse(first.out).realSeconds);
   const other = await polder('hunt', '--scenario', 'broken.ts', '--seeds', '6', '--resume', 'campaign.json');
   expect(other).toMatchObject({ code: 2, out: '' });
   expect(other.progress).toContain('it belongs to another campaign, with --scenario ');
 });
 
-test('a continued campaign reports that an earlier violation no longer occurs, and finishes', async () => {
+test('a resumed campaign reports that an earlier violation no longer occurs, and finishes', async () => {
   const words = ['hunt', ...QUICK, '--keep-going', '--resume', 'repaired.json'] as const;
   await polder(...words, '--seeds', '1');
   const path = join(directory, 'repaired.json');
@@ -218,7 +220,7 @@ test('a callback that never returns ends the hunt, which names the seed, the cal
   );
 });
 
-test('so does asynchronous code that awaits forever without letting time go on', async () => {
+test('asynchronous code that awaits forever without advancing time also ends the hunt', async () => {
   const url = (path: string): string => JSON.stringify(new URL(`../../../${path}/index.ts`, import.meta.url).href);
   const scenario = `
     import { direct, scenario } from ${url('core/src/verification')};

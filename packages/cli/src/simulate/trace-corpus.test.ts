@@ -7,14 +7,14 @@ import { BUILT_INS, loadScenario } from './scenarios.ts';
 const FOLDER = 'test/traces/';
 const traces = walk().filter((path) => path.startsWith(FOLDER) && path.endsWith('.trace.json'));
 
-describe('the corpus of traces', () => {
-  test('has traces, or its README says that there is none yet', () => {
+describe('the trace corpus', () => {
+  test('has traces, unless its README says that there are none yet', () => {
     const saysNone = text(`${FOLDER}README.md`).includes('There is none yet');
     expect(saysNone, 'the README says "There is none yet" exactly when that is so').toBe(traces.length === 0);
   });
 
   for (const path of traces) {
-    test(`${path} breaks no rule any more`, async () => {
+    test(`${path} no longer violates any invariant`, async () => {
       const trace = parseTrace(text(path));
       expect(trace.violation, 'a trace of the corpus names the rule that it once broke').not.toBeNull();
       const name = BUILT_INS.find((known) => known === trace.scenario);

@@ -19,32 +19,32 @@ export interface CompareFlags {
 }
 
 export async function compare(flags: CompareFlags, terminal: Terminal, signal: AbortSignal): Promise<ExitCode> {
-  const own = flags.with === undefined ? [] : [await load(flags.with)];
-  let doing = '';
-  const progress = new ProgressLine(terminal, () => doing);
-  const all: Compared[] = [];
+  const own = flags.with === undefined ? [] : [await loadContestant(flags.with)];
+  let currentStep = '';
+  const progress = new ProgressLine(terminal, () => currentStep);
+  const results: Compared[] = [];
   try {
     for (const contestant of [...CONTESTANTS, ...own]) {
       const steps = comparing(contestant);
       let step = steps.next();
       while (step.done !== true) {
-        doing = `${contestant.name}: ${step.value}`;
+        currentStep = `${contestant.name}: ${step.value}`;
         // Yields to the event loop, for Ctrl-C and the progress line.
         await setImmediate();
         if (signal.aborted) return ExitCode.ok;
         step = steps.next();
       }
-      all.push(step.value);
+      results.push(step.value);
     }
   } finally {
     progress.end();
   }
-  if (flags.svg !== undefined) await writeFile(flags.svg, growthPicture(all));
-  terminal.data(flags.json === true ? JSON.stringify(all) : comparisonTable(all, flags.markdown === true));
+  if (flags.svg !== undefined) await writeFile(flags.svg, growthPicture(results));
+  terminal.data(flags.json === true ? JSON.stringify(results) : comparisonTable(results, flags.markdown === true));
   return ExitCode.ok;
 }
 
-async function load(file: string): Promise<Contestant> {
+async function loadContestant(file: string): Promise<Contestant> {
   const path = resolve(file);
   if (!existsSync(path)) throw usageError(`${file} does not exist. Use a module that exports a \`contestant\`.`);
   let module: { readonly contestant?: Partial<Contestant> };
@@ -54,11 +54,11 @@ async function load(file: string): Promise<Contestant> {
     throw usageError(`Cannot load ${file}: ${messageOf(cause)}`, cause);
   }
   const { contestant } = module;
-  const isOne =
+  const isContestant =
     typeof contestant?.protocol === 'function' &&
     typeof contestant.write === 'function' &&
     Array.isArray(contestant.sizes);
-  if (isOne && contestant.sizes?.length !== 0) return contestant as Contestant;
+  if (isContestant && contestant.sizes?.length !== 0) return contestant as Contestant;
   throw usageError(`${file} must export a \`contestant\` with name, protocol, write and sizes (docs/BENCHMARKS.md).`);
 }
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { growthPicture } from './picture.ts';
 
-test('the name of a protocol stays text in the picture', () => {
+test('escapes the name of a protocol in the SVG', () => {
   const compared = { name: '<script>&', growth: [{ members: 3, messages: 4 }] };
   const svg = growthPicture([compared as unknown as Parameters<typeof growthPicture>[0][number]]);
   expect(svg).toContain('&lt;script&gt;&amp;');

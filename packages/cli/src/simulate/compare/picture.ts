@@ -42,7 +42,7 @@ ${[...grid, ...axis, ...lines, ...labels(all, x, y)].join('\n')}
 `;
 }
 
-/** Names at the ends of the lines, moved apart where they would overlap. */
+/** Returns the labels at the ends of the lines, moved apart where they would overlap. */
 function labels(all: readonly Compared[], x: (members: number) => number, y: (messages: number) => number): string[] {
   const ends = all.map(({ name, growth }, i) => {
     const { members = 31, messages = 1 } = growth.at(-1) ?? {};

@@ -10,7 +10,7 @@ export interface CampaignOptions {
   readonly from: number;
   /** Infinity if only `forMs` limits the campaign. */
   readonly seeds: number;
-  /** Time after which no seed starts. */
+  /** The time limit after which no new seed starts. */
   readonly forMs: number;
   /** Whether to continue after the first violation. */
   readonly keepGoing: boolean;
@@ -21,7 +21,7 @@ export interface CampaignOptions {
   readonly onViolation: (violation: FoundViolation, thread: WorkerThread) => Promise<void>;
 }
 
-/** The duration of a chunk of seeds: long enough for little overhead, short enough to stop soon. */
+/** The target duration of a chunk of seeds: long enough to keep the overhead low, short enough to stop promptly. */
 const CHUNK_MS = 300;
 const CHUNK_SEEDS_MAX = 250;
 
@@ -30,7 +30,7 @@ export class Campaign {
   readonly #ledger: SeedLedger;
   readonly #startedMs = performance.now();
   #report: CampaignReport;
-  #found = false;
+  #hasFoundViolation = false;
   #interrupted = false;
   #failure: Error | null = null;
 
@@ -44,7 +44,7 @@ export class Campaign {
     return this.#interrupted;
   }
 
-  /** Why the search ended early, for example because a seed could not run. What it had found is still in `progress`. */
+  /** Why the search ended early, for example because a seed could not run. Earlier results are still in `progress`. */
   get failure(): Error | null {
     return this.#failure;
   }
@@ -65,10 +65,10 @@ export class Campaign {
     this.#report = { ...this.#report, violations };
   }
 
-  async #runThread(thread: WorkerThread, lanes: number): Promise<void> {
+  async #runThread(thread: WorkerThread, threadCount: number): Promise<void> {
     const { source, keepGoing, onChunk, onViolation } = this.#options;
     let msPerSeed = CHUNK_MS;
-    let chunk = this.#next(msPerSeed, lanes);
+    let chunk = this.#claimChunk(msPerSeed, threadCount);
     while (chunk !== null) {
       const startedMs = performance.now();
       const report = await thread.run<'seeds'>({ type: 'seeds', source, ...chunk });
@@ -76,20 +76,20 @@ export class Campaign {
       this.#report = addReports(this.#report, report);
       this.#ledger.finish(chunk.from, report.seeds);
       // Other threads finish their chunks, so the lowest seed is found with any number of threads.
-      if (report.violations.length > 0 && !keepGoing) this.#found = true;
+      if (report.violations.length > 0 && !keepGoing) this.#hasFoundViolation = true;
       onChunk(this.progress);
       for (const violation of traceable(report)) await onViolation(violation, thread);
       // A job returns at each violation, so that a crash in a later seed cannot lose it.
       const rest = { from: chunk.from + report.seeds, seeds: chunk.seeds - report.seeds };
-      chunk = keepGoing && rest.seeds > 0 ? rest : this.#next(msPerSeed, lanes);
+      chunk = keepGoing && rest.seeds > 0 ? rest : this.#claimChunk(msPerSeed, threadCount);
     }
   }
 
-  #next(msPerSeed: number, lanes: number): { readonly from: number; readonly seeds: number } | null {
-    if (this.#found || this.#failure !== null || this.#elapsedMs() >= this.#options.forMs) return null;
+  #claimChunk(msPerSeed: number, threadCount: number): { readonly from: number; readonly seeds: number } | null {
+    if (this.#hasFoundViolation || this.#failure !== null || this.#elapsedMs() >= this.#options.forMs) return null;
     // Chunks get smaller towards the end, so that all threads finish at about the same time.
-    const fair = Math.ceil(this.#ledger.left / (2 * lanes));
-    return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fair, CHUNK_SEEDS_MAX));
+    const fairShare = Math.ceil(this.#ledger.left / (2 * threadCount));
+    return this.#ledger.claim(Math.min(Math.round(CHUNK_MS / msPerSeed), fairShare, CHUNK_SEEDS_MAX));
   }
 
   #elapsedMs(): number {

@@ -17,29 +17,29 @@ function report(
   return { evidence, violations } as Partial<CampaignReport> as CampaignReport;
 }
 
-test('names what was checked, and nothing for a report of an earlier version', () => {
+test('lists what was checked, and nothing for a report from an earlier version', () => {
   expect(evidenceLines(report({}))).toEqual(['  checked     Unique']);
   expect(evidenceLines(report({ judged: [] }))).toEqual(['  checked     nothing']);
   const { evidence: _, ...earlier } = report({});
   expect([evidenceLines(earlier), evidenceJson(earlier)]).toEqual([[], {}]);
 });
 
-test('says what the simulation cannot find', () => {
+test('lists the simulation’s blind spots', () => {
   const blind = report({ blindSpots: ['No deadlocks.'] });
   expect(evidenceLines(blind).at(-1)).toBe('No deadlocks.');
   expect(evidenceJson(blind)).toMatchObject({ evidence: { blindSpots: ['No deadlocks.'], doubts: [] } });
 });
 
-test('says whether the last seeds still showed something new', () => {
-  const of = (seeds: readonly number[]): string | undefined =>
+test('reports whether the last seeds still added coverage', () => {
+  const coverageLine = (seeds: readonly number[]): string | undefined =>
     evidenceLines(report({ orders: seeds.map((seed, hash) => [hash, seed]) }))[1];
-  expect(of([1, 1, 2, 60])).toMatch(
+  expect(coverageLine([1, 1, 2, 60])).toMatch(
     /coverage +4 distinct sequences .* 25 % of them new .*, so more seeds will show more$/,
   );
-  expect(of([1, 1, 2, 50])).toMatch(/none of them new in the last half of the seeds$/);
+  expect(coverageLine([1, 1, 2, 50])).toMatch(/none of them new in the last half of the seeds$/);
 });
 
-test('says what is wrong with the scenario, and doubts checks that accept everything', () => {
+test('reports bugs in the scenario, and warns about checks that accept everything', () => {
   expect(evidenceLines(report({}, ['it checks nothing'])).at(-1)).toBe(
     'Seed 1 shows a bug in the scenario itself: it checks nothing',
   );

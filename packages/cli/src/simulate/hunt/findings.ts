@@ -23,7 +23,7 @@ import { reportPage } from './report-page.ts';
 export interface WrittenFinding extends Omit<Finding, 'report' | 'size'> {
   readonly violation: FoundViolation;
   readonly file: string;
-  /** The report of a run of the trace. null if that run was interrupted or has failed. */
+  /** The report of a run of the trace, or null if that run was interrupted or failed. */
   readonly report: RunReport | null;
   readonly size: Finding['size'] | 'interrupted';
 }
@@ -33,7 +33,7 @@ export interface FindingsOptions {
   readonly directory: string;
   /** Whether each rule gets a trace. Otherwise only the lowest seed does. */
   readonly perRule: boolean;
-  /** Real time for shrinking one trace. */
+  /** The wall-clock time limit for shrinking one trace. */
   readonly shrinkForMs: number;
   readonly terminal: Terminal;
   readonly signal: AbortSignal;
@@ -52,18 +52,18 @@ export class Findings {
   }
 
   fileOf(violation: FoundViolation): string {
-    return join(this.#options.directory, fileNameOf(violation));
+    return join(this.#options.directory, traceFileName(violation));
   }
 
-  /** Prints a violation and saves its trace, unless a lower seed has shown the same. */
-  async record(violation: FoundViolation, thread: WorkerThread, say: (line: string) => void): Promise<void> {
+  /** Prints a violation and saves its trace, unless a lower seed has already shown the same violation. */
+  async record(violation: FoundViolation, thread: WorkerThread, print: (line: string) => void): Promise<void> {
     const { seed, rule, sentence } = violation;
     const name = this.#keyOf(violation);
     if ((this.#lowest.get(name) ?? Number.POSITIVE_INFINITY) <= seed) return;
     this.#lowest.set(name, seed);
-    say(`${describeViolation(rule, seed)}: ${sentence}`);
+    print(`${describeViolation(rule, seed)}: ${sentence}`);
     const { source } = this.#options;
-    const trace = await this.#withThread(thread, (free) => free.run<'record'>({ type: 'record', source, seed }));
+    const trace = await this.#withThread(thread, (liveThread) => liveThread.run<'record'>({ type: 'record', source, seed }));
     const before = this.#saved.get(name);
     if (trace === null || (before !== undefined && before.violation.seed < seed)) return;
     this.#save(violation, trace);
@@ -100,19 +100,19 @@ export class Findings {
 
   async #shrink(
     violation: FoundViolation,
-    whole: Trace,
+    original: Trace,
     thread: WorkerThread,
   ): Promise<Omit<WrittenFinding, 'violation' | 'file'>> {
     const { source, shrinkForMs, terminal, signal } = this.#options;
-    let [trace, runs, progress] = [whole, 0, ''];
+    let [trace, runs, progress] = [original, 0, ''];
     const line = new ProgressLine(terminal, () => progress);
     try {
       // A smaller trace may make the scenario crash or hang. The second pass then explains the best trace so far.
       for (const forMs of [shrinkForMs, 0]) {
         try {
-          const found = await this.#withThread(thread, (free) =>
-            free.run<'shrink'>({ type: 'shrink', source, trace, forMs }, (update) => {
-              [trace, runs, progress] = [update.best, update.runs, shrinkingText(update)];
+          const found = await this.#withThread(thread, (liveThread) =>
+            liveThread.run<'shrink'>({ type: 'shrink', source, trace, forMs }, (update) => {
+              [trace, runs, progress] = [update.best, update.runs, formatShrinkProgress(update)];
               this.#save(violation, trace);
             }),
           );
@@ -150,7 +150,7 @@ export class Findings {
   }
 }
 
-export function shrinkingText({ runs, operations, faults, frames }: ShrinkSize): string {
+export function formatShrinkProgress({ runs, operations, faults, frames }: ShrinkSize): string {
   return `shrinking: ${runs} runs; ${operations} operations, ${faults} faults and ${frames} frames remain`;
 }
 
@@ -164,7 +164,7 @@ export function firstPerRule(violations: readonly FoundViolation[]): FoundViolat
 }
 
 /** Returns `election-safety-6.trace.json` for the rule `Election Safety` and the seed 6. */
-export function fileNameOf({ rule, seed }: FoundViolation): string {
+export function traceFileName({ rule, seed }: FoundViolation): string {
   const slug = rule
     .toLowerCase()
     .replace(/[^a-z0-9]+/g, '-')
@@ -172,7 +172,7 @@ export function fileNameOf({ rule, seed }: FoundViolation): string {
   return `${slug === '' ? 'violation' : slug}-${seed}.trace.json`;
 }
 
-export function reportPathOf(traceFile: string): string {
+export function reportPath(traceFile: string): string {
   return traceFile.replace(/\.trace\.json$/, '.html');
 }
 
@@ -184,7 +184,7 @@ export function writePage({ file, report, steps, trace }: WrittenFinding, comman
   const hints = [...frameLines(trace.frames), ...commands];
   const page = reportPage({ trace, report, steps, hints });
   if (page === null) return null;
-  const path = reportPathOf(file);
+  const path = reportPath(file);
   write(path, page);
   return path;
 }

@@ -1,6 +1,6 @@
 import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { fileNameOf, firstPerRule } from './findings.ts';
+import { traceFileName, firstPerRule } from './findings.ts';
 import {
   findingText,
   formatProgress,
@@ -58,7 +58,7 @@ test('the summary has the result, the speed and the counts', () => {
   expect(huntSummary(result({ undecided: 2 }))).toContain('2 histories could not be checked');
 });
 
-test('a campaign of 100 seeds fails if an expected event never occurred, a smaller one only reports it (D5)', () => {
+test('a missing expected event fails a campaign of 100 seeds, and is only reported in a smaller one (D5)', () => {
   const never = { sometimes: { 'the leader changes': 0, 'a snapshot is installed': 3 } };
   expect(missedExpectations({ ...REPORT, ...never })).toEqual(['the leader changes']);
   expect(huntSummary(result(never))).toContain('Never seen: the leader changes. The campaign fails');
@@ -67,12 +67,12 @@ test('a campaign of 100 seeds fails if an expected event never occurred, a small
   expect(missedExpectations(REPORT)).toEqual([]);
 });
 
-test('explains the lowest seed of each violated invariant, in a file with the name of both', () => {
+test('explains the lowest seed of each violated invariant, in a file named after both', () => {
   const violations = [violation('Log Matching', 9), violation('Election Safety', 5), violation('Log Matching', 2)];
   expect(firstPerRule(violations)).toEqual([violation('Log Matching', 2), violation('Election Safety', 5)]);
-  expect(fileNameOf(violation('Election Safety', 5))).toBe('election-safety-5.trace.json');
-  expect(fileNameOf(violation('../../etc', 5))).toBe('etc-5.trace.json');
-  expect(fileNameOf(violation('平衡', 5))).toBe('violation-5.trace.json');
+  expect(traceFileName(violation('Election Safety', 5))).toBe('election-safety-5.trace.json');
+  expect(traceFileName(violation('../../etc', 5))).toBe('etc-5.trace.json');
+  expect(traceFileName(violation('平衡', 5))).toBe('violation-5.trace.json');
   expect(huntSummary(result({ violations }))).toContain(
     '3 violations: Log Matching (seeds 9, 2); Election Safety (seed 5)',
   );

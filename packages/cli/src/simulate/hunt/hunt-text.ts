@@ -7,14 +7,14 @@ import {
   unseen,
 } from '@polder/core/simulation';
 import { grouped, plural } from '../duration.ts';
-import { frameLines, picture } from '../picture.ts';
+import { frameLines, drawRun } from '../picture.ts';
 import { evidenceJson, evidenceLines } from './evidence-text.ts';
 import type { WrittenFinding } from './findings.ts';
 
 export interface HuntResult {
   readonly report: CampaignReport;
   readonly realSeconds: number;
-  /** null for parts that ran elsewhere. */
+  /** The number of threads, or null for merged parts that ran elsewhere. */
   readonly threads: number | null;
   readonly interrupted: boolean;
   readonly findings: readonly WrittenFinding[];
@@ -86,15 +86,15 @@ export function huntSummary(result: HuntResult): string {
 /** Formats a violation: its explanation, and the commands that reproduce it. */
 export function findingText(
   finding: WrittenFinding,
-  again: { readonly page: string | null; readonly replay: string; readonly lab: string | null },
+  commands: { readonly page: string | null; readonly replay: string; readonly lab: string | null },
 ): string {
   return [
     storyText(finding, finding.trace.violation ?? finding.violation, finding.violation.seed),
     '',
-    ...(again.page === null ? [] : [`HTML report: ${again.page}`]),
+    ...(commands.page === null ? [] : [`HTML report: ${commands.page}`]),
     `The trace is ${finding.file}. Replay it with:`,
-    `  ${again.replay}`,
-    ...(again.lab === null ? [] : ['Watch it in the lab, and change what happens:', `  ${again.lab}`]),
+    `  ${commands.replay}`,
+    ...(commands.lab === null ? [] : ['Watch it in the lab, and change what happens:', `  ${commands.lab}`]),
     '',
   ].join('\n');
 }
@@ -105,18 +105,18 @@ export function storyText(
   violation: Pick<FoundViolation, 'rule' | 'sentence'>,
   seed: number,
 ): string {
-  const of = (kind: 'operation' | 'fault'): number => trace.script.filter((step) => step.do === kind).length;
-  const left = [
+  const countSteps = (kind: 'operation' | 'fault'): number => trace.script.filter((step) => step.do === kind).length;
+  const remaining = [
     plural(trace.members, 'member'),
-    plural(of('operation'), 'operation'),
-    plural(of('fault'), 'fault'),
+    plural(countSteps('operation'), 'operation'),
+    plural(countSteps('fault'), 'fault'),
     `${plural(trace.frames.length, 'frame')} lost, delayed or duplicated`,
   ].join(', ');
   const drawn =
     report === null
       ? []
-      : ['', picture({ ...report, story }), ...frameLines(trace.frames, story).map((line) => `  ${line}`)];
-  return [violationHeading(violation, seed), `  ${sizeText(size, runs)}: ${left}`, ...drawn].join('\n');
+      : ['', drawRun({ ...report, story }), ...frameLines(trace.frames, story).map((line) => `  ${line}`)];
+  return [violationHeading(violation, seed), `  ${sizeText(size, runs)}: ${remaining}`, ...drawn].join('\n');
 }
 
 export function violationHeading({ rule, sentence }: Pick<FoundViolation, 'rule' | 'sentence'>, seed: number): string {
@@ -150,14 +150,14 @@ export interface HuntProgress {
 /** Returns a line such as `[██░░] 412 seeds  38.0 seeds/s  512,000 events/s  320x real time  seen 5/6  no violation`. */
 export function formatProgress({ report, session, sessionMs, fraction }: HuntProgress, bar: boolean): string {
   const seconds = Math.max(sessionMs, 1) / 1_000;
-  const wanted = Object.keys(report.sometimes).length;
+  const expectedEvents = Object.keys(report.sometimes).length;
   const filled = Math.round(Math.min(1, Math.max(0, fraction)) * 20);
   const parts = [
     plural(report.seeds, 'seed'),
     `${(session.seeds / seconds).toFixed(1)} seeds/s`,
     `${grouped(session.events / seconds)} events/s`,
     `${grouped(session.simulatedUs / 1_000_000 / seconds)}x real time`,
-    ...(wanted === 0 ? [] : [`seen ${wanted - unseen(report).length}/${wanted}`]),
+    ...(expectedEvents === 0 ? [] : [`seen ${expectedEvents - unseen(report).length}/${expectedEvents}`]),
     report.violations.length === 0 ? 'no violation' : plural(report.violations.length, 'violation'),
   ];
   const done = bar ? `[${'█'.repeat(filled)}${'░'.repeat(20 - filled)}] ` : `${Math.floor(fraction * 100)} %  `;
@@ -209,11 +209,11 @@ function sometimesLines(report: CampaignReport): string[] {
   });
   const missing = unseen(report);
   if (missing.length === 0) return ['seen:', ...lines];
-  const held =
+  const consequence =
     report.seeds >= MIN_SEEDS_FOR_COVERAGE
       ? 'The campaign fails, because it did not cover these cases'
       : `This fails a campaign only with ${MIN_SEEDS_FOR_COVERAGE} or more seeds`;
-  return ['seen:', ...lines, `Never seen: ${missing.join('; ')}. ${held}.`];
+  return ['seen:', ...lines, `Never seen: ${missing.join('; ')}. ${consequence}.`];
 }
 
 function speedText(simulatedSeconds: number, realSeconds: number): string {

@@ -1,4 +1,4 @@
-/** Runs the built command in a project of a user, in which things go wrong after a violation was found. */
+/** Runs the built command in a user's project, where things go wrong after a violation was found. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -66,7 +66,7 @@ function saved(): Trace {
   return parseTrace(readFileSync(join(folder, 'polder-traces/never-1.trace.json'), 'utf8'));
 }
 
-test('says what broke and saves the trace before it shrinks, so that even a killed hunt leaves both', async () => {
+test('prints the violation and saves the trace before shrinking, so both survive a kill', async () => {
   const { progress } = await hunt('spinsWhenShort', '', 'SIGKILL');
   expect(progress).toContain('Seed 1 violates the invariant "Never": it is wrong\n');
   expect(saved().violation?.rule).toBe('Never');
@@ -82,35 +82,35 @@ test.each([
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
-test('explains the run on a new thread if a smaller trace ends the first', async () => {
+test('explains the run on a new thread if a smaller trace kills the first thread', async () => {
   const { code, out, progress } = await hunt('exitsWhenShort');
   expect(progress).toContain('Shrinking stopped early');
   expect(out).toContain('This violates the invariant "Never".');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
-test('prints the violation if a check never returns, neither while it shrinks nor while it explains the run', async () => {
+test('prints the violation even if a check hangs during both shrinking and explaining', async () => {
   const { code, out, progress } = await hunt('spinsWhenShort');
   expect(progress).toMatch(/Shrinking stopped early: Seed 1 hangs.*Cannot explain the run: .* at own\.mjs/s);
   expect(out).toContain('Seed 1 violates the invariant "Never":');
   expect([code, saved().seed]).toEqual([1, 1]);
 });
 
-test('leaves out smaller traces with which the scenario throws', async () => {
+test('skips smaller traces that make the scenario throw', async () => {
   const { code, out } = await hunt('throwsWhenShort');
   expect(out).toMatch(/shrunk to a minimal trace.* 6 operations/);
   expect(out).toContain('This violates the invariant "Never".');
   expect(code).toBe(1);
 });
 
-test('a later seed that cannot run does not take an earlier violation with it', async () => {
+test('keeps an earlier violation when a later seed cannot run', async () => {
   const { code, out } = await hunt('throwsLater', '--keep-going --json');
   expect(JSON.parse(out)).toMatchObject({ traces: [{ seed: 1, size: 'minimal' }], seeds: 2 });
   expect(JSON.parse(out).failure).toContain('Seed 3 could not run');
   expect(code).toBe(1);
 });
 
-test('shrinking has a limit of time, and `replay --shrink` goes on from there', async () => {
+test('shrinking has a time limit, and `replay --shrink` continues from there', async () => {
   const { out } = await hunt('plain', '--shrink-for 1ms');
   expect(out).toContain('not yet minimal');
   const again = await polder('replay polder-traces/never-1.trace.json --scenario own.mjs --export plain --shrink');
@@ -122,7 +122,7 @@ test('several threads leave only the files of the lowest seed', async () => {
   expect(readdirSync(join(folder, 'polder-traces')).filter((name) => !name.startsWith('never-1.'))).toEqual([]);
 });
 
-test('a history that is too hard is undecided, and no function of the user is blamed', async () => {
+test('a history that is too hard to check is undecided, and is not reported as a hang', async () => {
   const { code, out } = await hunt('hard', '--seeds 1');
   expect(out).toMatch(
     /undecided +1 history could not be checked\n +seed 1: Linearizability: key "x": no answer within/,
@@ -130,11 +130,11 @@ test('a history that is too hard is undecided, and no function of the user is bl
   expect(code).toBe(0);
 });
 
-test('names the faults that never happened', async () => {
+test('lists the faults that were never injected', async () => {
   expect((await hunt('idle')).out).toMatch(/These faults were never injected.*: leader churn\./);
 });
 
-test('the scenario of --init runs, and a busy loop of its program is named by its own line', async () => {
+test('the scenario from --init runs, and a busy loop is reported with its line in the program', async () => {
   const service = (loop: string): string => `require('./long.cjs');
     require('node:http').createServer((request, response) => {
       ${loop}

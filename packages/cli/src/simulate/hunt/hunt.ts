@@ -7,11 +7,11 @@ import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { flagsOf, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
+import { toScenarioFlags, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
 import type { Result } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
-import { Findings, firstPerRule, reportPathOf, type WrittenFinding, writePage } from './findings.ts';
+import { Findings, firstPerRule, reportPath, type WrittenFinding, writePage } from './findings.ts';
 import {
   findingText,
   formatProgress,
@@ -21,7 +21,7 @@ import {
   huntSummary,
   missedExpectations,
 } from './hunt-text.ts';
-import { mergeAdvice, type Part, type PartOfAll, partOf, pathOf } from './part.ts';
+import { mergeAdvice, type Part, type PartSelector, resolvePart, partResultPath } from './part.ts';
 import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeFile } from './resume-file.ts';
 
 export interface HuntFlags extends ScenarioFlags {
@@ -31,10 +31,10 @@ export interface HuntFlags extends ScenarioFlags {
   readonly threads?: number;
   readonly out: string;
   readonly keepGoing?: boolean;
-  /** Real time for shrinking one trace, in milliseconds. */
+  /** The wall-clock time limit for shrinking one trace, in milliseconds. */
   readonly shrinkFor: number;
   readonly resume?: string;
-  readonly part?: PartOfAll;
+  readonly part?: PartSelector;
   readonly json?: boolean;
 }
 
@@ -44,7 +44,7 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
     throw new CommandError(ExitCode.unknown, 'The hunt has no limit. Set one, such as --seeds 1000 or --for 10m.');
   }
   const source = sourceOf(flags);
-  const part = flags.part === undefined ? undefined : partOf(flags.part, flags);
+  const part = flags.part === undefined ? undefined : resolvePart(flags.part, flags);
   const { seeds = Number.POSITIVE_INFINITY } = part ?? flags;
   const count = Math.min(flags.threads ?? availableParallelism(), seeds);
   const result = await withThreads(count, signal, (threads) =>
@@ -53,8 +53,8 @@ export async function hunt(flags: HuntFlags, terminal: Terminal, signal: AbortSi
   terminal.data(flags.json === true ? huntJson(result) : huntSummary(result));
   if (part !== undefined) terminal.progress(mergeAdvice(part, flags));
   // A single part may miss expected events that other parts reach.
-  const blamed = part === undefined ? missedExpectations(result.report) : [];
-  return result.report.violations.length > 0 || blamed.length > 0 ? ExitCode.failure : ExitCode.ok;
+  const missed = part === undefined ? missedExpectations(result.report) : [];
+  return result.report.violations.length > 0 || missed.length > 0 ? ExitCode.failure : ExitCode.ok;
 }
 
 class Hunt {
@@ -84,7 +84,7 @@ class Hunt {
 
   async run(threads: readonly WorkerThread[]): Promise<HuntResult> {
     const [first] = threads;
-    const { before, save } = await this.#begin(first as WorkerThread);
+    const { before, save } = await this.#loadProgress(first as WorkerThread);
     const { from, seeds = Number.POSITIVE_INFINITY } = this.#part ?? this.#flags;
     const campaign = new Campaign({
       source: this.#source,
@@ -110,7 +110,7 @@ class Hunt {
     else if (report.violations.length === 0) throw failure;
     else this.#terminal.progress(`The search stopped early: ${messageOf(failure)}`);
     const known = new Set(before.report.violations.map(({ seed }) => seed));
-    const findings = await this.#write(this.#toExplain(report, known), known, first as WorkerThread);
+    const findings = await this.#explainAll(this.#selectViolations(report, known), known, first as WorkerThread);
     return {
       report,
       realSeconds: realMs / 1_000,
@@ -122,46 +122,46 @@ class Hunt {
   }
 
   /** Returns the progress from the --resume file, and a function that saves new progress. */
-  async #begin(
+  async #loadProgress(
     thread: WorkerThread,
   ): Promise<{ before: CampaignProgress; save: (progress: CampaignProgress) => void }> {
     const { resume, from } = this.#flags;
     const part = this.#part;
     const saved = resume === undefined ? null : readResumeFile(resume);
-    const path = resume ?? (part === undefined ? undefined : pathOf(part, this.#flags.out));
+    const path = resume ?? (part === undefined ? undefined : partResultPath(part, this.#flags.out));
     const hashOfSeed = saved?.hashOfSeed ?? from;
-    let described: Result<'describe'>;
+    let description: Result<'describe'>;
     try {
-      const wanted = path === undefined ? null : hashOfSeed;
-      described = await thread.run<'describe'>({ type: 'describe', source: this.#source, hashOfSeed: wanted });
+      const seedToHash = path === undefined ? null : hashOfSeed;
+      description = await thread.run<'describe'>({ type: 'describe', source: this.#source, hashOfSeed: seedToHash });
     } catch (error) {
       if (error instanceof Interrupted) throw new CommandError(ExitCode.failure, 'Interrupted before the first seed.');
       throw error;
     }
-    const { empty, hash, isInLab } = described;
+    const { empty, hash, isInLab } = description;
     this.#isInLab = isInLab;
     const fresh: CampaignProgress = { done: [], report: empty, realMs: 0 };
     if (path === undefined) return { before: fresh, save: () => {} };
-    const identity = { scenario: flagsOf(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
+    const identity = { scenario: toScenarioFlags(this.#source).join(' '), hash, hashOfSeed, ...(part && { part }) };
     if (saved !== null) assertSameCampaign(path, saved, identity);
     const before = saved === null ? fresh : { ...saved, report: addReports(empty, saved.report) };
     return { before, save: (progress) => writeResumeFile(path, identity, progress) };
   }
 
   /** Chooses the violations to shrink: one for each rule with --keep-going, else one. Skips those of earlier sessions. */
-  #toExplain(report: CampaignReport, known: ReadonlySet<number>): readonly FoundViolation[] {
+  #selectViolations(report: CampaignReport, known: ReadonlySet<number>): readonly FoundViolation[] {
     const violations = traceable(report);
     // An earlier session may have ended before it had shrunk a trace. The page is written last.
-    const open = (violation: FoundViolation): boolean => {
+    const isUnexplained = (violation: FoundViolation): boolean => {
       const file = this.#findings.fileOf(violation);
-      return !known.has(violation.seed) || !existsSync(file) || !existsSync(reportPathOf(file));
+      return !known.has(violation.seed) || !existsSync(file) || !existsSync(reportPath(file));
     };
-    if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(open);
+    if (this.#flags.keepGoing === true) return firstPerRule(violations).filter(isUnexplained);
     const fresh = violations.filter(({ seed }) => !known.has(seed));
-    return [...fresh, ...violations.filter(open)].slice(0, 1);
+    return [...fresh, ...violations.filter(isUnexplained)].slice(0, 1);
   }
 
-  async #write(
+  async #explainAll(
     violations: readonly FoundViolation[],
     known: ReadonlySet<number>,
     thread: WorkerThread,
@@ -198,7 +198,7 @@ class Hunt {
 
   #commandFor(command: 'replay' | 'lab', file: string): string {
     const { type } = this.#source;
-    const words = [command, file, ...(type === 'file' ? flagsOf(this.#source) : [])];
+    const words = [command, file, ...(type === 'file' ? toScenarioFlags(this.#source) : [])];
     return `${polderCommand()} ${words.map(quotePath).join(' ')}`;
   }
 }
@@ -220,7 +220,7 @@ function measureProgress(
 
 /** Shortens a path relative to the working directory, and quotes it for a shell. */
 function quotePath(word: string): string {
-  const near = isAbsolute(word) ? relative('.', word) : word;
-  const short = near.length < word.length ? near : word;
+  const relativePath = isAbsolute(word) ? relative('.', word) : word;
+  const short = relativePath.length < word.length ? relativePath : word;
   return shellWord(short);
 }

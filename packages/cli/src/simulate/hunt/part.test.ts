@@ -4,7 +4,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import fc from 'fast-check';
 import { beforeEach, expect, test } from 'vitest';
 import { mergeParts } from './merge.ts';
-import { type Part, partFlag, partOf } from './part.ts';
+import { type Part, parsePartFlag, resolvePart } from './part.ts';
 import { writeResumeFile } from './resume-file.ts';
 
 let directory: string;
@@ -13,11 +13,11 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-test('the parts of a campaign have each of its seeds once', () => {
+test('the parts of a campaign cover each of its seeds exactly once', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 50 }), fc.integer({ min: 1, max: 40 }), fc.nat(200), (from, count, more) => {
       const seeds = count + more;
-      const parts = Array.from({ length: count }, (_, i) => partOf({ index: i + 1, count }, { from, seeds }));
+      const parts = Array.from({ length: count }, (_, i) => resolvePart({ index: i + 1, count }, { from, seeds }));
       const run = parts.flatMap((part) => Array.from({ length: part.seeds }, (_, i) => part.from + i));
       expect(run).toEqual(Array.from({ length: seeds }, (_, i) => from + i));
       expect(parts.every((part) => part.seeds > 0)).toBe(true);
@@ -26,18 +26,18 @@ test('the parts of a campaign have each of its seeds once', () => {
 });
 
 test('rejects parts that do not exist, and campaigns without a number of seeds', () => {
-  expect(partFlag('3/16')).toEqual({ index: 3, count: 16 });
+  expect(parsePartFlag('3/16')).toEqual({ index: 3, count: 16 });
   for (const text of ['0/4', '5/4', '3', '3/', '1/4/2', '-1/4', '1/99999']) {
-    expect(() => partFlag(text), text).toThrow('such as 3/16');
+    expect(() => parsePartFlag(text), text).toThrow('such as 3/16');
   }
-  expect(() => partOf({ index: 1, count: 4 }, { from: 1 })).toThrow('needs --seeds');
-  expect(() => partOf({ index: 1, count: 4 }, { from: 1, seeds: 3 })).toThrow('at least 4 seeds');
+  expect(() => resolvePart({ index: 1, count: 4 }, { from: 1 })).toThrow('needs --seeds');
+  expect(() => resolvePart({ index: 1, count: 4 }, { from: 1, seeds: 3 })).toThrow('at least 4 seeds');
 });
 
 const WHOLE = { from: 1, seeds: 40 };
 const EMPTY: CampaignReport = { ...emptyReport(generalRaft().spec), sometimes: {} };
 
-interface Written {
+interface PartOptions {
   readonly index: number;
   readonly name?: string;
   readonly hash?: string;
@@ -49,16 +49,16 @@ interface Written {
 }
 
 /** Writes the result of one of four parts, and returns its path. */
-function result({
+function writePart({
   index,
   name = String(index),
   hash = 'abc',
   whole = WHOLE,
   violations = [],
   ...more
-}: Written): string {
+}: PartOptions): string {
   const path = join(directory, `part-${name}.json`);
-  const part = partOf({ index, count: 4 }, whole);
+  const part = resolvePart({ index, count: 4 }, whole);
   const { seeds = part.seeds, scenario = 'raft', source = 'a.ts' } = more;
   const report = { ...EMPTY, scenario, seeds, events: 100 * seeds, violations };
   const done = [[part.from, part.from + seeds - 1]] as const;
@@ -67,33 +67,33 @@ function result({
   return path;
 }
 
-function merged(...paths: string[]): { code: number; report: Record<string, unknown>; said: string } {
-  const [out, said]: string[][] = [[], []];
+function merge(...paths: string[]): { code: number; report: Record<string, unknown>; said: string } {
+  const [out, stderr]: string[][] = [[], []];
   const terminal = {
     data: (text: string) => void out?.push(text),
     bytes: () => {},
-    progress: (text: string) => void said?.push(text),
+    progress: (text: string) => void stderr?.push(text),
     style: (_: unknown, text: string) => text,
   };
   const code = mergeParts(paths, { json: true }, terminal);
-  return { code, report: JSON.parse(out?.join('') ?? ''), said: said?.join('\n') ?? '' };
+  return { code, report: JSON.parse(out?.join('') ?? ''), said: stderr?.join('\n') ?? '' };
 }
 
-test('joins the results of all parts, wherever their machines keep the scenario', () => {
-  const { code, report, said } = merged(
-    ...[3, 1, 4, 2].map((index) => result({ index, source: `/machine-${index}/a.ts` })),
+test('merges the results of all parts, even if the scenario’s path differs', () => {
+  const { code, report, said: stderr } = merge(
+    ...[3, 1, 4, 2].map((index) => writePart({ index, source: `/machine-${index}/a.ts` })),
   );
   expect(report).toMatchObject({ seeds: 40, events: 4_000, violations: [], missing: [], foreign: [] });
-  expect([code, said]).toEqual([0, '']);
+  expect([code, stderr]).toEqual([0, '']);
 });
 
-test('names missing, unfinished and foreign parts, and does not call such a campaign clean', () => {
-  expect(merged(result({ index: 1 }), result({ index: 3 }))).toMatchObject({
+test('lists missing, unfinished and foreign parts, and exits with 2', () => {
+  expect(merge(writePart({ index: 1 }), writePart({ index: 3 }))).toMatchObject({
     code: 2,
     said: 'Missing: part 2, 4 of 4.',
   });
-  const all = [1, 2, 3].map((index) => result({ index }));
-  expect(merged(...all, result({ index: 4, seeds: 7 }))).toMatchObject({
+  const all = [1, 2, 3].map((index) => writePart({ index }));
+  expect(merge(...all, writePart({ index: 4, seeds: 7 }))).toMatchObject({
     code: 2,
     said: 'Not finished: part 4 ran 7 of 10 seeds.',
   });
@@ -105,48 +105,48 @@ test('names missing, unfinished and foreign parts, and does not call such a camp
       'it is one of 4 parts of --from 41 --seeds 40, not one of 4 parts of --from 1',
     ],
   ] as const) {
-    const { code, report, said } = merged(result({ index: 4, ...other }), ...all);
+    const { code, report, said: stderr } = merge(writePart({ index: 4, ...other }), ...all);
     expect(report).toMatchObject({ seeds: 30, missing: [4] });
-    expect(said).toContain(why);
+    expect(stderr).toContain(why);
     expect(code).toBe(2);
   }
 });
 
-test('counts a part once that ran twice', () => {
-  const again = result({ index: 2, name: '2-again', seeds: 4 });
-  const { code, report, said } = merged(again, ...[1, 2, 3, 4].map((index) => result({ index })));
+test('counts a part that ran twice only once', () => {
+  const again = writePart({ index: 2, name: '2-again', seeds: 4 });
+  const { code, report, said: stderr } = merge(again, ...[1, 2, 3, 4].map((index) => writePart({ index })));
   expect(report).toMatchObject({ seeds: 40, repeated: [again] });
-  expect(said).toContain('another file has the same part');
+  expect(stderr).toContain('another file has the same part');
   expect(code).toBe(0);
 });
 
-test('a violation decides, also when the part that found it ended there, and when others are missing', () => {
+test('a violation exits with 1, even if its part ended early and other parts are missing', () => {
   const violation = (seed: number): FoundViolation => ({
     seed,
     rule: 'Election Safety',
     sentence: 'two leaders',
     atUs: 1,
   });
-  const found = result({ index: 3, seeds: 5, violations: [violation(25)] });
-  const { code, report, said } = merged(found, result({ index: 2, violations: [violation(12)] }));
+  const found = writePart({ index: 3, seeds: 5, violations: [violation(25)] });
+  const { code, report, said: stderr } = merge(found, writePart({ index: 2, violations: [violation(12)] }));
   expect(report).toMatchObject({ violations: [{ seed: 12 }, { seed: 25 }], unfinished: [] });
-  expect(said).toContain('polder hunt --scenario a.ts --seeds 1 --from 12');
+  expect(stderr).toContain('polder hunt --scenario a.ts --seeds 1 --from 12');
   expect(code).toBe(1);
 });
 
-test('quotes what a file says about its scenario in the command that reproduces a seed', () => {
+test('shell-quotes the scenario flags in the command that reproduces a seed', () => {
   const violations = [{ seed: 3, rule: 'Election Safety', sentence: 'two leaders', atUs: 1 }];
-  const { said } = merged(result({ index: 1, source: 'my dir/$(id).ts --export two', violations }));
-  expect(said).toContain("polder hunt --scenario 'my dir/$(id).ts' --export two --seeds 1 --from 3");
+  const { said: stderr } = merge(writePart({ index: 1, source: 'my dir/$(id).ts --export two', violations }));
+  expect(stderr).toContain("polder hunt --scenario 'my dir/$(id).ts' --export two --seeds 1 --from 3");
 });
 
-test('rejects files that no part wrote', () => {
-  expect(() => merged(join(directory, 'nowhere.json'))).toThrow('it does not exist');
+test('rejects files that are not the result of a part', () => {
+  expect(() => merge(join(directory, 'nowhere.json'))).toThrow('it does not exist');
   const whole = join(directory, 'whole.json');
   writeResumeFile(
     whole,
     { scenario: '--protocol raft', hash: 'abc', hashOfSeed: 1 },
     { done: [], report: EMPTY, realMs: 1 },
   );
-  expect(() => merged(whole)).toThrow('it is the progress of a whole campaign');
+  expect(() => merge(whole)).toThrow('it is the progress of a whole campaign');
 });

@@ -12,20 +12,20 @@ interface Seeds {
   readonly seeds: number;
 }
 
-export interface PartOfAll {
-  /** 1-based. */
+export interface PartSelector {
+  /** The 1-based index of the part. */
   readonly index: number;
   readonly count: number;
 }
 
 /** A part with its seeds. */
-export interface Part extends PartOfAll, Seeds {
+export interface Part extends PartSelector, Seeds {
   /** The seeds of all parts. */
   readonly whole: Seeds;
 }
 
 /** Parses `3/16`. */
-export function partFlag(text: string): PartOfAll {
+export function parsePartFlag(text: string): PartSelector {
   const [, index, count] = (/^(\d{1,5})\/(\d{1,5})$/.exec(text) ?? []).map(Number);
   if (index !== undefined && count !== undefined && index >= 1 && index <= count && count <= MAX_PARTS) {
     return { index, count };
@@ -36,7 +36,7 @@ export function partFlag(text: string): PartOfAll {
 }
 
 /** Throws a `CommandError` if the campaign cannot be split like this. */
-export function partOf({ index, count }: PartOfAll, { from, seeds }: Partial<Seeds> & Pick<Seeds, 'from'>): Part {
+export function resolvePart({ index, count }: PartSelector, { from, seeds }: Partial<Seeds> & Pick<Seeds, 'from'>): Part {
   const name = `--part ${index}/${count}`;
   if (seeds === undefined) {
     throw usageError(
@@ -50,7 +50,7 @@ export function partOf({ index, count }: PartOfAll, { from, seeds }: Partial<See
 }
 
 /** Returns the file for the result of a part, and creates its directory. */
-export function pathOf({ index, count }: PartOfAll, directory: string): string {
+export function partResultPath({ index, count }: PartSelector, directory: string): string {
   try {
     makeDirectory(directory);
   } catch (cause) {
@@ -63,10 +63,10 @@ export function pathOf({ index, count }: PartOfAll, directory: string): string {
 
 /** Returns the hint that tells users how to merge the parts. */
 export function mergeAdvice(
-  part: PartOfAll,
+  part: PartSelector,
   { resume, out }: { readonly resume?: string; readonly out: string },
 ): string {
-  const file = resume ?? pathOf(part, out);
+  const file = resume ?? partResultPath(part, out);
   return `The result of part ${part.index} of ${part.count} is ${file}. When all are done: ${polderCommand()} hunt merge ${shellWord(out)}/part-*.json`;
 }
 

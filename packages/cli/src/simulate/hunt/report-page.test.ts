@@ -3,7 +3,7 @@ import type { RunReport, Trace } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { reportPage } from './report-page.ts';
 
-test('the page of a run embeds it encoded, so that no user text becomes markup', () => {
+test('the report page embeds the run encoded, so that user text cannot become markup', () => {
   const value = '</script><img src=x onerror=alert(1)>$&';
   const violation = { rule: value, sentence: value, atUs: 1 };
   const trace = { scenario: value, seed: 1, violation } as Trace;

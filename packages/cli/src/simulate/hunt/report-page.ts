@@ -5,7 +5,7 @@ import { deflateSync } from 'node:zlib';
 import type { RunReport, StoryStep, Trace } from '@polder/core/simulation';
 import { labDistDirectory } from '../../lab/built-page.ts';
 
-export interface Reported {
+export interface ReportedRun {
   readonly trace: Trace;
   readonly report: RunReport;
   readonly steps: readonly StoryStep[];
@@ -17,8 +17,8 @@ export interface Reported {
 const PLACEHOLDER = 'NOTHING</script>';
 
 /** Returns null if the lab's page is not built. */
-export function reportPage({ trace, report, steps, hints }: Reported): string | null {
-  const template = templateOf(join(labDistDirectory(), 'report.html'));
+export function reportPage({ trace, report, steps, hints }: ReportedRun): string | null {
+  const template = readTemplate(join(labDistDirectory(), 'report.html'));
   if (template === null) return null;
   const { members, history, violation } = report;
   const name = `${trace.scenario}, seed ${trace.seed}`;
@@ -28,7 +28,7 @@ export function reportPage({ trace, report, steps, hints }: Reported): string | 
   return template.replace(PLACEHOLDER, () => `${deflateSync(content).toString('base64')}</script>`);
 }
 
-function templateOf(path: string): string | null {
+function readTemplate(path: string): string | null {
   try {
     return readFileSync(path, 'utf8');
   } catch {

@@ -36,7 +36,7 @@ test('rejects the progress of another scenario or of changed code', () => {
 });
 
 test('rejects an incomplete file, and files of other versions and programs', () => {
-  for (const [content, said] of [
+  for (const [content, message] of [
     ['{"polder":"hunt","versi', 'Cannot resume'],
     ['{"polder":"hunt","version":9}', 'version 9, not 1'],
     ['{"polder":"hunt","version":1}', 'parts of it are missing'],
@@ -44,6 +44,6 @@ test('rejects an incomplete file, and files of other versions and programs', () 
     ['null', 'not written by'],
   ] as const) {
     writeFileSync(path, content);
-    expect(() => readResumeFile(path), content).toThrow(said);
+    expect(() => readResumeFile(path), content).toThrow(message);
   }
 });

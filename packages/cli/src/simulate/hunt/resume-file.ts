@@ -19,7 +19,7 @@ export interface CampaignIdentity {
 }
 
 /** `part` is absent for a whole campaign. */
-type Identified = CampaignIdentity & { readonly part?: Part };
+type PartIdentity = CampaignIdentity & { readonly part?: Part };
 
 export interface CampaignProgress {
   readonly done: readonly SeedRange[];
@@ -27,10 +27,10 @@ export interface CampaignProgress {
   readonly realMs: number;
 }
 
-export type ResumeFile = Identified & CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
+export type ResumeFile = PartIdentity & CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
 
 /** Returns null if there is no file yet. If the file is invalid, throws the error that `createError` returns. */
-export function readResumeFile(path: string, createError = unusable): ResumeFile | null {
+export function readResumeFile(path: string, createError = resumeError): ResumeFile | null {
   if (!existsSync(path)) return null;
   let saved: Partial<ResumeFile>;
   try {
@@ -40,23 +40,23 @@ export function readResumeFile(path: string, createError = unusable): ResumeFile
   }
   if (saved?.polder !== 'hunt') throw createError(path, 'it was not written by "polder hunt --resume" or "--part"');
   if (saved.version !== VERSION) throw createError(path, `it has version ${String(saved.version)}, not ${VERSION}`);
-  const whole = Array.isArray(saved.done) && typeof saved.report === 'object' && Number.isFinite(saved.realMs);
-  if (!whole || typeof saved.hash !== 'string') throw createError(path, 'parts of it are missing');
+  const isComplete = Array.isArray(saved.done) && typeof saved.report === 'object' && Number.isFinite(saved.realMs);
+  if (!isComplete || typeof saved.hash !== 'string') throw createError(path, 'parts of it are missing');
   return saved as ResumeFile;
 }
 
 /** Throws a `CommandError` if the file belongs to another campaign. */
-export function assertSameCampaign(path: string, saved: Identified, now: Identified): void {
-  if (saved.scenario !== now.scenario) throw unusable(path, `it belongs to another campaign, with ${saved.scenario}`);
-  if (JSON.stringify(saved.part) !== JSON.stringify(now.part)) {
-    throw unusable(path, `it belongs to ${partText(saved.part)}, not to ${partText(now.part)}`);
+export function assertSameCampaign(path: string, saved: PartIdentity, current: PartIdentity): void {
+  if (saved.scenario !== current.scenario) throw resumeError(path, `it belongs to another campaign, with ${saved.scenario}`);
+  if (JSON.stringify(saved.part) !== JSON.stringify(current.part)) {
+    throw resumeError(path, `it belongs to ${partText(saved.part)}, not to ${partText(current.part)}`);
   }
-  if (saved.hash === now.hash) return;
-  throw unusable(path, `the code has changed since, because seed ${saved.hashOfSeed} runs differently`);
+  if (saved.hash === current.hash) return;
+  throw resumeError(path, `the code has changed since, because seed ${saved.hashOfSeed} runs differently`);
 }
 
 /** Writes the file atomically, by renaming a temporary one. */
-export function writeResumeFile(path: string, identity: Identified, progress: CampaignProgress): void {
+export function writeResumeFile(path: string, identity: PartIdentity, progress: CampaignProgress): void {
   const saved: ResumeFile = { polder: 'hunt', version: VERSION, ...identity, ...progress };
   const temporary = `${path}.${process.pid}.tmp`;
   writeFileSync(temporary, `${JSON.stringify(saved, null, 1)}\n`, { flush: true });
@@ -65,10 +65,10 @@ export function writeResumeFile(path: string, identity: Identified, progress: Ca
 
 function partText(part: Part | undefined): string {
   if (part === undefined) return 'a whole campaign';
-  const { index, count, whole } = part;
-  return `part ${index}/${count} of --from ${whole.from} --seeds ${whole.seeds}`;
+  const { index, count, whole: isComplete } = part;
+  return `part ${index}/${count} of --from ${isComplete.from} --seeds ${isComplete.seeds}`;
 }
 
-function unusable(path: string, why: string): CommandError {
+function resumeError(path: string, why: string): CommandError {
   return new CommandError(ExitCode.unknown, `Cannot resume from ${path}: ${why}. To start again, use another file.`);
 }

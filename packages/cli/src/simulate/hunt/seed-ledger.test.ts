@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SeedLedger, type SeedRange } from './seed-ledger.ts';
 
-const seedsOf = (ranges: readonly SeedRange[]): number[] =>
+const expandRanges = (ranges: readonly SeedRange[]): number[] =>
   ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, i) => first + i));
 
-test('hands out each open seed once, in order, in chunks of any size', () => {
+test('hands out each pending seed once, in order, in chunks of any size', () => {
   const range = fc.tuple(fc.integer({ min: 1, max: 60 }), fc.integer({ min: 0, max: 9 }));
   fc.assert(
     fc.property(
@@ -13,21 +13,21 @@ test('hands out each open seed once, in order, in chunks of any size', () => {
       fc.integer({ min: 0, max: 50 }),
       fc.array(range, { maxLength: 4 }),
       fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1 }),
-      (from, seeds, ranges, pieces) => {
+      (from, seeds, ranges, chunkSizes) => {
         const done = ranges.map(([first, more]): SeedRange => [first, first + more]);
         const ledger = new SeedLedger(from, seeds, done);
-        const before = new Set(seedsOf(done));
-        const wanted = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !before.has(seed));
-        const taken: number[] = [];
+        const before = new Set(expandRanges(done));
+        const expected = Array.from({ length: seeds }, (_, i) => from + i).filter((seed) => !before.has(seed));
+        const claimed: number[] = [];
         for (let i = 0; ; i++) {
-          expect(ledger.left).toBe(wanted.length - taken.length);
-          const piece = ledger.claim(pieces[i % pieces.length] ?? 1);
-          if (piece === null) break;
-          taken.push(...seedsOf([[piece.from, piece.from + piece.seeds - 1]]));
-          ledger.finish(piece.from, piece.seeds);
+          expect(ledger.left).toBe(expected.length - claimed.length);
+          const chunk = ledger.claim(chunkSizes[i % chunkSizes.length] ?? 1);
+          if (chunk === null) break;
+          claimed.push(...expandRanges([[chunk.from, chunk.from + chunk.seeds - 1]]));
+          ledger.finish(chunk.from, chunk.seeds);
         }
-        expect(taken).toEqual(wanted);
-        expect(seedsOf(ledger.done)).toEqual([...new Set([...before, ...wanted])].sort((a, b) => a - b));
+        expect(claimed).toEqual(expected);
+        expect(expandRanges(ledger.done)).toEqual([...new Set([...before, ...expected])].sort((a, b) => a - b));
       },
     ),
   );

@@ -7,7 +7,7 @@ export class SeedLedger {
   readonly #last: number;
   #done: SeedRange[];
   #next: number;
-  #left: number;
+  #remaining: number;
 
   /** Covers `seeds` seeds (which may be Infinity) starting at `from`, except those already done. */
   constructor(from: number, seeds: number, done: readonly SeedRange[] = []) {
@@ -15,12 +15,12 @@ export class SeedLedger {
     this.#last = from + seeds - 1;
     this.#done = mergeRanges(done);
     const within = this.#done.map(([first, last]) => Math.min(last, this.#last) - Math.max(first, from) + 1);
-    this.#left = seeds - within.reduce((sum, count) => sum + Math.max(0, count), 0);
+    this.#remaining = seeds - within.reduce((sum, count) => sum + Math.max(0, count), 0);
   }
 
   /** The number of seeds that are neither done nor running. */
   get left(): number {
-    return this.#left;
+    return this.#remaining;
   }
 
   /** Sorted ranges without overlap. */
@@ -30,14 +30,14 @@ export class SeedLedger {
 
   /** Claims the next range, of at most `max` seeds. Returns null if there are no more. */
   claim(max: number): { readonly from: number; readonly seeds: number } | null {
-    const inside = this.#done.find(([first, last]) => first <= this.#next && this.#next <= last);
-    if (inside !== undefined) this.#next = inside[1] + 1;
+    const enclosing = this.#done.find(([first, last]) => first <= this.#next && this.#next <= last);
+    if (enclosing !== undefined) this.#next = enclosing[1] + 1;
     const from = this.#next;
-    const ahead = this.#done.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
-    const seeds = Math.min(Math.max(1, max), this.#last - from + 1, ahead - from);
+    const nextDone = this.#done.find(([first]) => first > from)?.[0] ?? Number.POSITIVE_INFINITY;
+    const seeds = Math.min(Math.max(1, max), this.#last - from + 1, nextDone - from);
     if (seeds <= 0) return null;
     this.#next = from + seeds;
-    this.#left -= seeds;
+    this.#remaining -= seeds;
     return { from, seeds };
   }
 

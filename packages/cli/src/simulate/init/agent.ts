@@ -3,7 +3,7 @@
  * the environment variables and body fields that the service reads. Reports are lines on stdout.
  */
 import { subscribe } from 'node:diagnostics_channel';
-import { type Declared, REPORT_PREFIX, type Report } from './report.ts';
+import { type DeclaredRoute, REPORT_PREFIX, type Report } from './report.ts';
 
 type Method = (this: never, ...args: never[]) => unknown;
 
@@ -64,12 +64,12 @@ function report(message: Report): void {
   write(`${REPORT_PREFIX}${JSON.stringify(message)}\n`);
 }
 
-function reportRoutes(routes: readonly Declared[]): void {
+function reportRoutes(routes: readonly DeclaredRoute[]): void {
   for (const route of routes) report({ type: 'route', route });
 }
 
 /** Calls `listener` after each call of a method. */
-function after<Self>(owner: object, name: string, listener: (self: Self, args: readonly unknown[]) => void): void {
+function afterCall<Self>(owner: object, name: string, listener: (self: Self, args: readonly unknown[]) => void): void {
   const original: Method = Reflect.get(owner, name);
   Reflect.set(owner, name, function (this: Self, ...args: unknown[]) {
     const result = Reflect.apply(original, this, args);
@@ -98,9 +98,9 @@ function watchEnvironment(): void {
 
 /** The explorer ends its request bodies with a tab, which distinguishes them from other JSON. */
 function watchBodies(): void {
-  const watched = (value: unknown, path: readonly string[]): unknown => {
+  const trackReads = (value: unknown, path: readonly string[]): unknown => {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
-    const fields = Object.entries(value).map(([name, each]) => [name, watched(each, [...path, name])]);
+    const fields = Object.entries(value).map(([name, each]) => [name, trackReads(each, [...path, name])]);
     return new Proxy(Object.fromEntries(fields), {
       get: (object, name) => {
         if (typeof name === 'string' && !(name in object)) report({ type: 'field', path: [...path, name] });
@@ -110,14 +110,14 @@ function watchBodies(): void {
   };
   const { parse } = JSON;
   JSON.parse = (text, reviver) =>
-    String(text).endsWith('}\t') ? watched(parse(text, reviver), []) : parse(text, reviver);
+    String(text).endsWith('}\t') ? trackReads(parse(text, reviver), []) : parse(text, reviver);
 }
 
 function watchFastify(): void {
   subscribe('fastify.initialization', (message) => {
     const { fastify } = message as { fastify: { addHook(name: string, hook: (route: FastifyRoute) => void): void } };
     fastify.addHook('onRoute', ({ method, url, schema }) => {
-      // The builders of fluent-json-schema turn into schemas by `valueOf`.
+      // fluent-json-schema's builders are converted to schemas by `valueOf`.
       const [body, query] = [schema?.body?.valueOf(), schema?.querystring?.valueOf()].map(plainSchema);
       reportRoutes([method].flat().map((each) => ({ method: each, path: url, body, query })));
     });
@@ -138,51 +138,51 @@ function watchExpress({ application, Router }: Express): void {
   // A layer keeps its mount path only as a matcher, and a mounted application only in a closure.
   const mountPaths = new WeakMap<object, string>();
   const mountedApps = new WeakMap<object, object>();
-  const routerOf = (app: object): ExpressRouter =>
+  const getRouter = (app: object): ExpressRouter =>
     'lazyrouter' in app ? (Reflect.get(app, '_router') ?? {}) : Reflect.get(app, 'router');
-  after<ExpressRouter>('use' in Router.prototype ? Router.prototype : Router, 'use', ({ stack = [] }, [first]) => {
+  afterCall<ExpressRouter>('use' in Router.prototype ? Router.prototype : Router, 'use', ({ stack = [] }, [first]) => {
     const [path] = [first].flat();
     for (const layer of stack) if (!mountPaths.has(layer)) mountPaths.set(layer, typeof path === 'string' ? path : '');
   });
-  after<object>(application, 'use', (app, args) => {
-    const [last, layer] = [args.at(-1), routerOf(app).stack?.at(-1)];
+  afterCall<object>(application, 'use', (app, args) => {
+    const [last, layer] = [args.at(-1), getRouter(app).stack?.at(-1)];
     if (typeof last !== 'function' || !('handle' in last && 'set' in last) || layer === undefined) return;
     mountedApps.set(layer, last);
     inspected.add(last);
   });
-  const routesOf = ({ stack = [] }: ExpressRouter, prefix: string): Declared[] =>
+  const listRoutes = ({ stack = [] }: ExpressRouter, prefix: string): DeclaredRoute[] =>
     stack.flatMap((layer) => {
       const { route, handle } = layer;
       const app = mountedApps.get(layer) ?? ('handle' in handle && 'set' in handle ? handle : undefined);
       if (route === undefined)
-        return routesOf(app === undefined ? handle : routerOf(app), prefix + mountPaths.get(layer));
-      return declare(Object.keys(route.methods), route.path, prefix);
+        return listRoutes(app === undefined ? handle : getRouter(app), prefix + mountPaths.get(layer));
+      return toDeclaredRoutes(Object.keys(route.methods), route.path, prefix);
     });
-  after<object>(application, 'handle', (app, [request]) => {
+  afterCall<object>(application, 'handle', (app, [request]) => {
     if (isFirstVisit(app) && isFirstVisit(Object(request)))
-      reportRoutes([...routesOf(routerOf(app), ''), ...feathersRoutes(app)]);
+      reportRoutes([...listRoutes(getRouter(app), ''), ...feathersRoutes(app)]);
   });
 }
 
 function watchKoa(prototype: object): void {
-  after<{ readonly middleware: readonly { readonly router?: KoaRouter }[] }>(prototype, 'handleRequest', (app) => {
+  afterCall<{ readonly middleware: readonly { readonly router?: KoaRouter }[] }>(prototype, 'handleRequest', (app) => {
     if (!isFirstVisit(app)) return;
     const layers = app.middleware.flatMap(({ router }) => router?.stack ?? []);
-    reportRoutes([...layers.flatMap(({ methods, path }) => declare(methods, path, '')), ...feathersRoutes(app)]);
+    reportRoutes([...layers.flatMap(({ methods, path }) => toDeclaredRoutes(methods, path, '')), ...feathersRoutes(app)]);
   });
 }
 
 /** Each application has a router, but only that of the outermost one matches requests. */
 function watchHono(prototype: object): void {
-  const added = new WeakMap<object, Declared[]>();
-  after<object>(prototype, 'add', (router, [method, path]) => {
-    added.set(router, [...(added.get(router) ?? []), ...declare([String(method)], path, '')]);
+  const added = new WeakMap<object, DeclaredRoute[]>();
+  afterCall<object>(prototype, 'add', (router, [method, path]) => {
+    added.set(router, [...(added.get(router) ?? []), ...toDeclaredRoutes([String(method)], path, '')]);
   });
-  after<object>(prototype, 'match', (router) => isFirstVisit(router) && reportRoutes(added.get(router) ?? []));
+  afterCall<object>(prototype, 'match', (router) => isFirstVisit(router) && reportRoutes(added.get(router) ?? []));
 }
 
-/** Feathers extends an application of Express or Koa, and routes by itself. */
-function feathersRoutes(app: object): Declared[] {
+/** Feathers extends an Express or Koa application, but does its own routing. */
+function feathersRoutes(app: object): DeclaredRoute[] {
   return Object.entries(Object(app).services ?? {}).flatMap(([path, service]) =>
     Object.entries(FEATHERS_METHODS).flatMap(([name, route]) => {
       const [method = '', suffix] = route.split(' ');
@@ -191,7 +191,7 @@ function feathersRoutes(app: object): Declared[] {
   );
 }
 
-function declare(methods: readonly string[], paths: unknown, prefix: string): Declared[] {
+function toDeclaredRoutes(methods: readonly string[], paths: unknown, prefix: string): DeclaredRoute[] {
   const path = [paths].flat().find((each) => typeof each === 'string');
   if (path === undefined) return [];
   return methods.map((method) => ({

@@ -15,7 +15,7 @@ type Send = (body: unknown) => Promise<BodyReply>;
 
 const MAX_ROUNDS = 8;
 const MAX_REPAIRS = 24;
-/** Properties that libraries look for on any object. */
+/** Properties that libraries probe on any object, so reading them does not reveal a field. */
 const NOT_A_FIELD =
   /^(?:then|to[A-Z]\w*|length|constructor|inspect|nodeType|pipe|buffer|_.*|\$.*|\d+|is[A-Z]\w*(?:Ref|Schema|Joi|Instance|Builder)\w*)$/;
 /** How Ajv, class-validator, Joi, Yup and Zod name a missing field. */
@@ -23,7 +23,7 @@ const MISSING_FIELD =
   /required property '(\w+)'|"(\w+) (?:must|should) |"(?:\\")?(\w+)(?:\\")? is (?:a )?required|\\?"path\\?":[\s\\n]*\[[\s\\n]*\\?"(\w+)\\?"[\s\\n]*\]/g;
 
 /**
- * Sends an empty body, and adds the fields that the service reads or complains about, until it asks for no more. A new
+ * Sends an empty body, and adds the fields that the service reads or reports as missing, until there are no more. A new
  * field starts as an object, so that reads of nested fields are detected.
  */
 export async function learnBody(send: Send): Promise<Fields> {
@@ -51,19 +51,22 @@ export async function learnBody(send: Send): Promise<Fields> {
 
 /** Tries each field with another type, and then without it. Returns the first body that succeeds, or undefined. */
 export async function repairBody(body: unknown, send: Send): Promise<unknown> {
-  const retyped = variantsOf(body, (value) => (typeof value === 'string' ? 1 : '1'));
-  for (const variant of [...retyped, ...variantsOf(body, () => undefined)].slice(0, MAX_REPAIRS)) {
+  const retyped = generateVariants(body, (value) => (typeof value === 'string' ? 1 : '1'));
+  for (const variant of [...retyped, ...generateVariants(body, () => undefined)].slice(0, MAX_REPAIRS)) {
     if ((await send(variant)).isSuccess) return JSON.parse(JSON.stringify(variant));
   }
   return undefined;
 }
 
-/** Returns the bodies in which one field is changed. Credentials stay, because a service may accept a user without them. */
-function variantsOf(value: unknown, change: (leaf: unknown) => unknown): unknown[] {
+/**
+ * Returns the variants of a body with one field changed. Credentials are never changed, because a service may accept a
+ * user without them.
+ */
+function generateVariants(value: unknown, change: (leaf: unknown) => unknown): unknown[] {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [change(value)];
   return Object.entries(value)
     .filter(([name]) => !isCredential(name))
-    .flatMap(([name, each]) => variantsOf(each, change).map((variant) => ({ ...value, [name]: variant })));
+    .flatMap(([name, each]) => generateVariants(each, change).map((variant) => ({ ...value, [name]: variant })));
 }
 
 export function isCredential(name: string): boolean {
@@ -74,7 +77,7 @@ export function isCredential(name: string): boolean {
 function addField(body: Fields, path: readonly string[]): (readonly [Fields, string])[] {
   const name = path.at(-1) ?? '';
   const owner = path.slice(0, -1).reduce<unknown>((part, step) => Object(part)[step], body);
-  // The service may call a method of the string or array that it expects in this place.
+  // The read may be a method lookup on the string or array that the service expects here.
   const isMethod = path.length > 1 && [String, Array, Number].some(({ prototype }) => name in prototype);
   if (typeof owner !== 'object' || owner === null || name in owner || isMethod || NOT_A_FIELD.test(name)) return [];
   Reflect.set(owner, name, {});

@@ -15,10 +15,13 @@ export interface Databases extends Servers {
   readonly sqlite: boolean;
   readonly extensions: readonly string[];
   readonly sql: SqlFiles | null;
-  /** What applies the migrations, for people. Null if there are none. */
+  /** A human-readable description of what applies the migrations, or null if there are none. */
   readonly migrations: string | null;
-  /** Returns a module that migrates before the service starts. `specifierOf` turns a project's path into an import. */
-  readonly setup: ((specifierOf: (path: string) => string) => string) | null;
+  /**
+   * Returns the source of a module that migrates before the service starts. `toSpecifier` turns a project path into an
+   * import specifier.
+   */
+  readonly setup: ((toSpecifier: (path: string) => string) => string) | null;
   /** Returns advice. `setupFile` is the module that runs before the service. */
   readonly todo: (setupFile: string) => string[];
 }
@@ -56,10 +59,10 @@ export function findDatabases(project: Project): Databases {
   const sqliteVariable = Object.keys(variables).find((name) => SQLITE_FILE.test(variables[name] ?? ''));
   const postgres = project.dependsOn(...POSTGRES) && sqliteVariable === undefined;
   const sqlite = project.dependsOn(...SQLITE) || sqliteVariable !== undefined;
-  const inCode = knex(project) ?? typeorm(project) ?? sequelize(project);
-  const sql = inCode === null && (postgres || sqlite) ? findSqlFiles(project) : null;
-  const fromSql = sql !== null && postgres ? { migrations: sql.glob, setup: null } : sqliteSetup(sql, sqliteVariable);
-  const { migrations, setup } = inCode ?? fromSql ?? { migrations: null, setup: null };
+  const codeMigrator = findKnexMigrator(project) ?? findTypeormMigrator(project) ?? findSequelizeMigrator(project);
+  const sql = codeMigrator === null && (postgres || sqlite) ? findSqlFiles(project) : null;
+  const sqlMigrator = sql !== null && postgres ? { migrations: sql.glob, setup: null } : sqliteSetup(sql, sqliteVariable);
+  const { migrations, setup } = codeMigrator ?? sqlMigrator ?? { migrations: null, setup: null };
   const unsupported = postgres || sqlite ? [] : UNSUPPORTED.filter((name) => project.dependsOn(name));
   const seeds = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));
   const todo = (setupFile: string): string[] => [
@@ -129,13 +132,13 @@ function findExtensions(project: Project): string[] {
   return [...new Set(named.map(([, name = '']) => name.toLowerCase()))].filter((name) => name !== 'plpgsql');
 }
 
-function knex(project: Project): Migrator | null {
+function findKnexMigrator(project: Project): Migrator | null {
   const file = project.files.find((each) => /(?:^|\/)knexfile\.[cm]?[jt]s$/.test(each));
   if (file === undefined || !project.dependsOn('knex')) return null;
   return {
     migrations: `Knex, with ${file}`,
-    setup: (specifierOf) => `import knex from 'knex';
-import * as knexfile from ${specifierOf(file)};
+    setup: (toSpecifier) => `import knex from 'knex';
+import * as knexfile from ${toSpecifier(file)};
 
 const exported = knexfile.default ?? knexfile;
 const config = typeof exported === 'function' ? await exported() : exported;
@@ -148,7 +151,7 @@ await database.destroy();
   };
 }
 
-function typeorm(project: Project): Migrator | null {
+function findTypeormMigrator(project: Project): Migrator | null {
   if (!project.dependsOn('typeorm') || !project.files.some((file) => MIGRATION_FOLDER.test(file))) return null;
   const named = Object.values(project.scripts).flatMap(
     (script) => /(?:--dataSource|\s-d)[= ](\S+)/.exec(script)?.[1] ?? [],
@@ -158,7 +161,7 @@ function typeorm(project: Project): Migrator | null {
   if (file === undefined) return null;
   return {
     migrations: `TypeORM, with ${file}`,
-    setup: (specifierOf) => `import * as exported from ${specifierOf(file)};
+    setup: (toSpecifier) => `import * as exported from ${toSpecifier(file)};
 
 const candidates = await Promise.all([...Object.values(exported), ...Object.values(exported.default ?? {})]);
 const source = candidates.find((each) => each?.runMigrations);
@@ -169,17 +172,17 @@ await source.destroy();
   };
 }
 
-function sequelize(project: Project): Migrator | null {
+function findSequelizeMigrator(project: Project): Migrator | null {
   const models = project.files.find((file) => /(?:^|\/)models\/index\.c?js$/.test(file));
   const [, folder] = project.files.map((file) => /^(.*\bmigrations)\/[^/]+\.c?js$/.exec(file)).find(Boolean) ?? [];
   if (!project.dependsOn('sequelize') || models === undefined || folder === undefined) return null;
   return {
     migrations: `Sequelize, with ${folder}`,
-    setup: (specifierOf) => `import { readdirSync } from 'node:fs';
+    setup: (toSpecifier) => `import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { resolve } from 'node:path';
 import Sequelize from 'sequelize';
-import models from ${specifierOf(models)};
+import models from ${toSpecifier(models)};
 
 const { sequelize } = models;
 const applied = sequelize.define('SequelizeMeta', { name: { type: Sequelize.STRING, primaryKey: true } }, { timestamps: false });

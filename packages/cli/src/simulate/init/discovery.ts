@@ -6,17 +6,17 @@ import { type Environment, fillVariables, findEnvironment, redact } from './envi
 import { type Hints, isSuccess } from './explorer.ts';
 import { type ProbeResult, probe } from './probe.ts';
 import type { Project } from './project.ts';
-import { parseDocument, type Route, routesOfOpenApi } from './routes.ts';
-import type { Start } from './start.ts';
+import { parseDocument, type Route, parseOpenApiRoutes } from './routes.ts';
+import type { StartCommand } from './start.ts';
 
 export interface Discovery extends ProbeResult {
-  readonly start: Start;
+  readonly start: StartCommand;
   readonly environment: Environment;
 }
 
 export interface DiscoveryOptions {
   readonly project: Project;
-  readonly starts: readonly [Start, ...Start[]];
+  readonly starts: readonly [StartCommand, ...StartCommand[]];
   readonly databases: Databases;
   readonly setupFile: string | null;
   readonly signal: AbortSignal;
@@ -40,15 +40,15 @@ export async function discover(options: DiscoveryOptions): Promise<Discovery> {
 }
 
 /** Sets the variables that the service is missing, as long as the result does not get worse. */
-async function discoverWith(start: Start, options: DiscoveryOptions): Promise<Discovery> {
+async function discoverWith(start: StartCommand, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases } = options;
   let found = await probeWith(start, findEnvironment(project, databases, start.env), options);
   for (let round = 1; round < MAX_ROUNDS; round++) {
     const { environment, exploration, failure, output, unset } = found;
     const hasPort = exploration !== null && exploration.port < FIRST_EPHEMERAL_PORT;
     if (hasPort && exploration.routes.every(({ status }) => status !== null && status < 500)) break;
-    // Validators read a copy of the environment, which the agent cannot see, but their errors name the missing
-    // variables.
+    // Env-validation libraries read a copy of process.env, so the probe cannot record their reads. But their errors
+    // name the missing variables.
     const named = [failure, ...output].join('\n').match(/\b[A-Z][A-Z_]{3,}\b/g) ?? [];
     const isSet = (name: string): boolean => name in environment.inherited || name in environment.overrides;
     const names = [...unset, ...named].filter(
@@ -61,17 +61,17 @@ async function discoverWith(start: Start, options: DiscoveryOptions): Promise<Di
       { ...environment, overrides: { ...environment.overrides, ...filled } },
       options,
     );
-    if (scoreOf(next) < scoreOf(found)) break;
+    if (scoreDiscovery(next) < scoreDiscovery(found)) break;
     found = next;
   }
   return found;
 }
 
-function scoreOf({ exploration }: Discovery): number {
+function scoreDiscovery({ exploration }: Discovery): number {
   return exploration === null ? -1 : exploration.routes.filter(isSuccess).length + (exploration.login === null ? 0 : 2);
 }
 
-async function probeWith(start: Start, environment: Environment, options: DiscoveryOptions): Promise<Discovery> {
+async function probeWith(start: StartCommand, environment: Environment, options: DiscoveryOptions): Promise<Discovery> {
   const { project, databases, setupFile, signal } = options;
   const { sql, extensions, redis } = databases;
   const env = { ...environment.inherited, ...environment.overrides };
@@ -110,12 +110,12 @@ function summarize(text: string): string {
 function readOpenApiFile(project: Project): Route[] {
   const file = project.files.find((each) => /(?:^|\/)(?:openapi|swagger)[\w.-]*\.(?:json|ya?ml)$/i.test(each));
   if (file === undefined) return [];
-  if (file.endsWith('json')) return routesOfOpenApi(parseDocument(project.read(file)));
+  if (file.endsWith('json')) return parseOpenApiRoutes(parseDocument(project.read(file)));
   const parser = project.resolvePackage('yaml') ?? project.resolvePackage('js-yaml');
   if (parser === null) return [];
   try {
     const { parse, load } = createRequire(import.meta.url)(parser);
-    return routesOfOpenApi((parse ?? load)(project.read(file)));
+    return parseOpenApiRoutes((parse ?? load)(project.read(file)));
   } catch {
     // The running service may still reveal its routes.
     return [];

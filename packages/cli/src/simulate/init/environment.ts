@@ -28,7 +28,7 @@ const REDIS_VARIABLE = /^(?:\w+_)?REDIS_?([A-Z_]+)$/;
 const URL_SUFFIX = /(?:URL|URI|DSN|CONNECTION_STRING)$/;
 /** Shorter values, such as `true` or a port, also occur by chance. */
 const MIN_SECRET_LENGTH = 6;
-/** Long enough for the libraries that demand 32 characters. */
+/** Long enough for libraries that require 32 characters. */
 const SECRET = 'a-secret-that-is-only-for-the-simulator';
 
 /** Returns the variables of the project's example file, with addresses of databases replaced by the simulated ones. */
@@ -73,7 +73,7 @@ export function fillVariables(names: readonly string[], servers: Servers): Varia
   return Object.fromEntries(
     names.flatMap((name) => {
       const part = servers.postgres && !/REDIS|MONGO/.test(name) ? (POSTGRES_VARIABLE.exec(name)?.[1] ?? '') : '';
-      // node-postgres reads PGUSER and its relatives for every connection, and needs none of them.
+      // node-postgres reads PGUSER and similar variables for every connection, but requires none of them.
       if (/^PG[A-Z]/.test(name) && (hasUrl || name !== 'PGHOST')) return [];
       if (URL_SUFFIX.test(part)) return [[name, POSTGRES_URL]];
       if (/^(?:USER(?:NAME)?|PASS(?:WORD)?|NAME|DB|DATABASE)$/.test(part)) return [[name, 'app']];

@@ -33,7 +33,7 @@ const FORMATS: Readonly<Record<string, string>> = {
   uri: 'https://example.com/',
   url: 'https://example.com/',
 };
-/** Accounts must differ between requests, so their fields never take a document's examples. */
+/** Accounts must differ between requests, so their fields never use a document's examples. */
 const ACCOUNT_FIELDS: readonly (readonly [RegExp, unknown])[] = [
   [/e_?mail$/i, FORMATS['email']],
   [/password/i, 'Password-123'],
@@ -51,21 +51,21 @@ const OTHER_FIELDS: readonly (readonly [RegExp, unknown])[] = [
 
 /** Returns a value for a field of which only the name is known. */
 export function exampleByName(name: string): unknown {
-  return [...ACCOUNT_FIELDS, ...OTHER_FIELDS].find(([pattern]) => pattern.test(name))?.[1] ?? textFor(name);
+  return [...ACCOUNT_FIELDS, ...OTHER_FIELDS].find(([pattern]) => pattern.test(name))?.[1] ?? exampleText(name);
 }
 
 /** Returns a value that is likely to satisfy the schema. References are resolved in `document`. */
-export function exampleOf(given: unknown, document: unknown, name = '', depth = 0): unknown {
+export function exampleFromSchema(given: unknown, document: unknown, name = '', depth = 0): unknown {
   const schema: Schema = Object(given);
   if (depth > MAX_DEPTH) return null;
-  const inner = (each: unknown, field = name): unknown => exampleOf(each, document, field, depth + 1);
+  const inner = (each: unknown, field = name): unknown => exampleFromSchema(each, document, field, depth + 1);
   if (schema.$ref !== undefined) return inner(resolveReference(schema, document));
   const [type] = [schema.type ?? []].flat().filter((each) => each !== 'null');
   const account = type === 'string' ? ACCOUNT_FIELDS.find(([pattern]) => pattern.test(name))?.[1] : undefined;
   const fixed = schema.const ?? schema.enum?.[0] ?? account;
-  const stated =
+  const documented =
     schema.properties === undefined ? (schema.example ?? schema.examples?.[0] ?? schema.default) : undefined;
-  if ((fixed ?? stated ?? null) !== null) return fixed ?? stated;
+  if ((fixed ?? documented ?? null) !== null) return fixed ?? documented;
   const alternative = (schema.oneOf ?? schema.anyOf)?.find((each) => Object(each).type !== 'null');
   if (alternative !== undefined && schema.properties === undefined) return inner(alternative);
   if (schema.allOf !== undefined) {
@@ -74,7 +74,7 @@ export function exampleOf(given: unknown, document: unknown, name = '', depth = 
   }
   if (type === 'array')
     return Array.from({ length: Math.min(schema.minItems || 1, MAX_LENGTH) }, () => inner(schema.items));
-  if (type !== 'object' && schema.properties === undefined) return scalarOf(schema, type, name);
+  if (type !== 'object' && schema.properties === undefined) return exampleScalar(schema, type, name);
   const { properties = {}, required } = schema;
   // Without required fields, as in an update, an empty body would change nothing.
   const names = Array.isArray(required) && required.length > 0 ? required : Object.keys(properties);
@@ -90,18 +90,18 @@ export function resolveReference(value: unknown, document: unknown): unknown {
   return steps.reduce((part, step) => Object(part)[step.replaceAll('~1', '/').replaceAll('~0', '~')], document);
 }
 
-function scalarOf(schema: Schema, type: string | undefined, name: string): unknown {
+function exampleScalar(schema: Schema, type: string | undefined, name: string): unknown {
   const { format = '', minimum = 1, exclusiveMinimum, minLength = 0, maxLength = MAX_LENGTH } = schema;
   if (type === undefined) return exampleByName(name);
   if (type === 'boolean') return true;
   if (type !== 'string') return Math.max(1, minimum, typeof exclusiveMinimum === 'number' ? exclusiveMinimum + 1 : 1);
   const named = FORMATS[format] ?? exampleByName(name);
-  const text = typeof named === 'string' ? named : textFor(name);
+  const text = typeof named === 'string' ? named : exampleText(name);
   // `{n}` may become a single digit.
   const padded = text.padEnd(Math.min(minLength, MAX_LENGTH) + (text.includes('{n}') ? 2 : 0), 'x');
   return padded.length > maxLength ? 'x'.repeat(Math.min(maxLength, MAX_LENGTH)) : padded;
 }
 
-function textFor(name: string): string {
+function exampleText(name: string): string {
   return `${name.replace(/[^a-z]/gi, '') || 'text'}{n}`;
 }

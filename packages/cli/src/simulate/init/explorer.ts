@@ -3,18 +3,18 @@ import type { Client } from '@polder/testing';
 import { type BodyReply, type Fields, isCredential, learnBody, repairBody } from './bodies.ts';
 import { exampleByName } from './examples.ts';
 import type { Report } from './report.ts';
-import { METHODS, mergeRoutes, parseDocument, type Route, routeKey, routesOfOpenApi, toRoute } from './routes.ts';
+import { METHODS, mergeRoutes, parseDocument, type Route, routeKey, parseOpenApiRoutes, toRoute } from './routes.ts';
 
-/** How clients get a session. */
+/** How clients log in. */
 export interface Login {
   readonly register: Route;
   readonly login: Route;
-  /** Where the response of `login` has the token, and the scheme of `Authorization`. Null for a cookie. */
+  /** The path of the token in the login response, and the `Authorization` scheme. Null if the session is a cookie. */
   readonly token: { readonly path: readonly string[]; readonly scheme: string } | null;
 }
 
 export interface TriedRoute extends Route {
-  /** Null if there was no response. */
+  /** The HTTP status, or null if there was no response. */
   readonly status: number | null;
   /** The body of an error, or why there was no response. */
   readonly detail: string;
@@ -68,7 +68,9 @@ const REGISTER = /\/(?:register|sign-?up|users?|accounts?)$/i;
 const LOGIN = /\/(?:log-?in|sign-?in|auth|authenticat(?:e|ion)|sessions?|tokens?)$/i;
 /** Requests that would end the session of all clients. */
 const ENDS_SESSION = /log-?out|sign-?out|^DELETE .*\/(?:me|user|account|sessions?|authentication(?:\/:\w+)?)$/i;
-/** One explorer serves all runs of a probe, so that it can skip a route that has crashed the service. */
+/**
+ * Probes the routes of a service. It is reused across runs, so that it can skip a route that has crashed the service.
+ */
 export class Explorer {
   /** Why a route crashed the service, by `routeKey`. */
   readonly crashes = new Map<string, string>();
@@ -80,11 +82,11 @@ export class Explorer {
   #fetch: Client['fetch'] = fetch;
   #port = 0;
   #headers: Readonly<Record<string, string>> = {};
-  /** The bodies of successful POST requests, by path. They have the ids for other routes. */
+  /** The response bodies of successful POST requests, by path. They supply the IDs for other routes. */
   readonly #created = new Map<string, string>();
   /** Requests that got a server error before their bodies were repaired. */
   #replaced: TriedRoute[] = [];
-  #requests = 0;
+  #requestCount = 0;
   /** The first error that the service has printed during the current request. */
   #printedError: string | null = null;
 
@@ -117,7 +119,7 @@ export class Explorer {
     const tried: TriedRoute[] = [];
     this.#replaced = [];
     for (const route of routes) {
-      if (login === null || !concernsAccount(route, login)) tried.push(await this.#try(route));
+      if (login === null || !affectsAccount(route, login)) tried.push(await this.#tryRoute(route));
     }
     return { port: this.#port, startupMs, login, routes: [...tried, ...this.#replaced] };
   }
@@ -131,19 +133,19 @@ export class Explorer {
     return listening.length > 0;
   }
 
-  /** Returns the routes in an order in which things are created before they are read, and deleted last. */
+  /** Returns the routes ordered so that resources are created first, then read, and deleted last. */
   async #findRoutes(): Promise<Route[]> {
     const served = await this.#fetchOpenApi();
     const declared = [...this.#declared.values()].filter(({ path }) => !served?.isViewerPath(path));
     const known = mergeRoutes(declared, served?.routes ?? this.#hints.documented);
     const found = known.length > 0 ? known : await this.#confirmPaths();
-    const wanted = found.filter(
+    const eligible = found.filter(
       ({ method, path }) => !IS_DOCUMENTATION.test(path) && !ENDS_SESSION.test(`${method} ${path}`),
     );
-    if (wanted.length === 0) return [{ method: 'GET', path: '/' }];
+    if (eligible.length === 0) return [{ method: 'GET', path: '/' }];
     const rank = ({ method, path }: Route): number =>
       100 * METHODS.indexOf(method) + (method === 'DELETE' ? -1 : 1) * path.split('/').length;
-    return wanted.slice(0, MAX_ROUTES).sort((a, b) => rank(a) - rank(b));
+    return eligible.slice(0, MAX_ROUTES).sort((a, b) => rank(a) - rank(b));
   }
 
   /** `isViewerPath` recognizes the routes that Swagger UI adds next to the document. */
@@ -156,7 +158,7 @@ export class Explorer {
       ...declared.map((each) => each.path),
       ...usual.filter((each) => each.startsWith('/')),
     ])) {
-      const routes = routesOfOpenApi(parseDocument((await this.#send({ method: 'GET', path })).text));
+      const routes = parseOpenApiRoutes(parseDocument((await this.#send({ method: 'GET', path })).text));
       const base = path.replace(/[-./](?:json|swagger-ui-init\.js)$/, '');
       const isViewerPath = (each: string): boolean =>
         each.startsWith(base) && VIEWER_SUFFIX.test(each.slice(base.length));
@@ -167,7 +169,7 @@ export class Explorer {
 
   /** Finds the routes of a server without a router: the paths whose response differs from that of an unknown path. */
   async #confirmPaths(): Promise<Route[]> {
-    const shapeOf = async (method: string, path: string): Promise<string> => {
+    const responseShape = async (method: string, path: string): Promise<string> => {
       const { status, text } = await this.#send({ method, path, ...(method.startsWith('P') && { body: {} }) });
       return `${status} ${text.replaceAll(path.replace(':id', '1'), '').replace(/\d+/g, '0')}`;
     };
@@ -176,8 +178,8 @@ export class Explorer {
       // A handler that ignores the method is one route, not five.
       const shapes = new Set<string>();
       for (const method of new Set(['GET', ...METHODS])) {
-        const shape = await shapeOf(method, path);
-        const isSpecial = !shape.startsWith('405') && shape !== (await shapeOf(method, UNKNOWN_PATH));
+        const shape = await responseShape(method, path);
+        const isSpecial = !shape.startsWith('405') && shape !== (await responseShape(method, UNKNOWN_PATH));
         if (isSpecial && !shapes.has(shape)) routes.push({ method, path });
         shapes.add(shape);
       }
@@ -193,13 +195,13 @@ export class Explorer {
       .sort((a, b) => Number(a.path.endsWith('s')) - Number(b.path.endsWith('s')));
     const logins = posts.filter(({ path }) => LOGIN.test(path));
     for (const candidate of logins.length === 0 ? [] : registers) {
-      const register = withPassword(await this.#try(candidate));
+      const register = withPassword(await this.#tryRoute(candidate));
       // The account may exist despite an error, for example if only the welcome mail has failed.
       await this.#send(withAccount(register));
       for (const each of logins) {
-        const learned = await this.#try(each);
+        const learned = await this.#tryRoute(each);
         // A service may read the credentials only after it has accepted the other fields.
-        for (const body of [learned.body, { ...credentialsIn(register.body), ...Object(learned.body) }]) {
+        for (const body of [learned.body, { ...pickCredentials(register.body), ...Object(learned.body) }]) {
           const login = { ...learned, body };
           const reply = await this.#send(withAccount(login));
           const token = isSuccess(reply) ? await this.#startSession(reply, routes) : undefined;
@@ -231,7 +233,7 @@ export class Explorer {
     return { path: token.path, scheme: best.scheme };
   }
 
-  async #try(given: Route): Promise<TriedRoute> {
+  async #tryRoute(given: Route): Promise<TriedRoute> {
     const send = async (body: unknown): Promise<BodyReply> => {
       this.#missingFields = [];
       const reply = await this.#send({ ...given, body });
@@ -239,17 +241,17 @@ export class Explorer {
     };
     const isUnknown = given.method.startsWith('P') && Object.keys(Object(given.body)).length === 0;
     const body = isUnknown ? await learnBody(send) : given.body;
-    const first = await this.#trial(body === undefined ? given : { ...given, body });
+    const first = await this.#sendAndRecord(body === undefined ? given : { ...given, body });
     const repaired =
       body !== undefined && REJECTIONS.includes(first.status ?? 0) ? await repairBody(body, send) : undefined;
     if (repaired === undefined) return first;
-    const second = await this.#trial({ ...given, body: repaired });
+    const second = await this.#sendAndRecord({ ...given, body: repaired });
     // The repair must not hide a bug.
     if (first.status === 500) this.#replaced.push(first);
     return second;
   }
 
-  async #trial(route: Route): Promise<TriedRoute> {
+  async #sendAndRecord(route: Route): Promise<TriedRoute> {
     const reply = await this.#send(route);
     if (route.method === 'POST' && isSuccess(reply)) this.#created.set(route.path, reply.text);
     // The body of a server error rarely names the cause.
@@ -274,7 +276,7 @@ export class Explorer {
         redirect: 'manual',
         headers: { ...this.#headers, ...(hasBody && { 'content-type': 'application/json' }) },
         // The agent recognizes the explorer's bodies by the tab.
-        ...(hasBody && { body: `${JSON.stringify(route.body).replaceAll('{n}', String(++this.#requests))}\t` }),
+        ...(hasBody && { body: `${JSON.stringify(route.body).replaceAll('{n}', String(++this.#requestCount))}\t` }),
         signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
       });
       const cookies = response.headers.getSetCookie().map((each) => each.split(';')[0]);
@@ -292,7 +294,7 @@ export function isSuccess({ status }: { readonly status: number | null }): boole
 }
 
 /** Whether the route is part of the login, or could delete the account that all clients depend on. */
-function concernsAccount(route: Route, { register, login }: Login): boolean {
+function affectsAccount(route: Route, { register, login }: Login): boolean {
   const key = routeKey(route);
   return key === routeKey(register) || key === routeKey(login) || /^DELETE .*\/(?:user|account)s?\/:$/.test(key);
 }
@@ -304,11 +306,11 @@ function withAccount({ method, path, body = {} }: Route): Route {
 
 /** The password is optional where users may also log in through another provider. */
 function withPassword(route: Route): Route {
-  const isLacking = Object.keys(credentialsIn(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
-  return isLacking ? { ...route, body: { ...Object(route.body), password: exampleByName('password') } } : route;
+  const lacksPassword = Object.keys(pickCredentials(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
+  return lacksPassword ? { ...route, body: { ...Object(route.body), password: exampleByName('password') } } : route;
 }
 
-function credentialsIn(body: unknown): Fields {
+function pickCredentials(body: unknown): Fields {
   return Object.fromEntries(Object.entries(Object(body)).filter(([name]) => isCredential(name)));
 }
 

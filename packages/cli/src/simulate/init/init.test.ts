@@ -1,4 +1,4 @@
-/** `--init` on small services, each with a run of the scenario that it writes. */
+/** Runs `--init` on small services, and then runs each generated scenario. */
 import { existsSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -7,15 +7,15 @@ import { expect, test } from 'vitest';
 import type { Terminal } from '../../terminal.ts';
 import type { TriedRoute } from './explorer.ts';
 import { type InitFlags, init } from './init.ts';
-import { folderWith } from './project.test-support.ts';
+import { createFolder } from './project.test-support.ts';
 
-function serviceWith(files: Parameters<typeof folderWith>[0]): string {
-  const folder = folderWith(files);
+function createService(files: Parameters<typeof createFolder>[0]): string {
+  const folder = createFolder(files);
   symlinkSync(fileURLToPath(new URL('../../../../../node_modules', import.meta.url)), join(folder, 'node_modules'));
   return folder;
 }
 
-async function initIn(folder: string, flags: Partial<InitFlags> = {}, signal = new AbortController().signal) {
+async function runInit(folder: string, flags: Partial<InitFlags> = {}, signal = new AbortController().signal) {
   let out = '';
   const terminal = { data: (text: string) => void (out = text), progress: () => {} } as unknown as Terminal;
   await init({ init: true, json: true, ...flags }, terminal, signal, folder);
@@ -28,7 +28,7 @@ async function initIn(folder: string, flags: Partial<InitFlags> = {}, signal = n
 }
 
 /** Runs seed 1, and returns the routes that have succeeded. */
-async function successesIn(folder: string, file = 'polder.scenario.mjs'): Promise<string[]> {
+async function findSuccessfulRoutes(folder: string, file = 'polder.scenario.mjs'): Promise<string[]> {
   const { default: scenario } = await import(pathToFileURL(join(folder, file)).href);
   const { violation, history } = await record(scenario, 1);
   expect(violation).toBeNull();
@@ -37,7 +37,7 @@ async function successesIn(folder: string, file = 'polder.scenario.mjs'): Promis
 }
 
 test('learns the port of a plain server, and keeps only the paths that it serves', async () => {
-  const folder = serviceWith({
+  const folder = createService({
     'settings.json': { http: 9173, database: { port: 5432 } },
     'server.js': `const { http } = JSON.parse(require('fs').readFileSync('settings.json', 'utf8'));
       require('http').createServer(async (req, res) => {
@@ -51,16 +51,16 @@ test('learns the port of a plain server, and keeps only the paths that it serves
         res.writeHead(404).end('No ' + req.url);
       }).listen(http);`,
   });
-  const { port, routes, text } = await initIn(folder);
+  const { port, routes, text } = await runInit(folder);
   expect(port).toBe(9173);
   expect(routes).toEqual(expect.arrayContaining(['200 POST /count {"amount":1}', '200 GET /health']));
   expect(text).not.toContain('/var/log');
   expect(text).toMatch(/\/\/ \{ method: 'GET', path: '\/crash' \}.*boom/);
-  expect(await successesIn(folder)).toEqual(['GET /health', 'POST /count']);
+  expect(await findSuccessfulRoutes(folder)).toEqual(['GET /health', 'POST /count']);
 });
 
 test('migrates PostgreSQL, follows the routers of Express, and logs in', async () => {
-  const folder = serviceWith({
+  const folder = createService({
     'package.json': { scripts: { start: 'node bin/www' }, dependencies: { express: '*', pg: '*' } },
     '.env.example': 'HTTP_PORT=4100\nDATABASE_URL=postgres://me@localhost/shop',
     '.env': 'API_KEY=hunter2',
@@ -85,7 +85,7 @@ test('migrates PostgreSQL, follows the routers of Express, and logs in', async (
       api.use('/notes', notes);
       module.exports = app.use(express.json()).use('/api', api);`,
   });
-  const { port, routes, text, todo } = await initIn(folder, { scenario: 'bin/first.mjs' });
+  const { port, routes, text, todo } = await runInit(folder, { scenario: 'bin/first.mjs' });
   expect([port, todo, ...routes]).toEqual([
     4100,
     [],
@@ -93,11 +93,11 @@ test('migrates PostgreSQL, follows the routers of Express, and logs in', async (
     '200 GET /api/notes/:id',
   ]);
   expect(text).not.toContain('hunter2');
-  expect(await successesIn(folder, 'bin/first.mjs')).toEqual(['GET /api/notes/N', 'POST /api/notes']);
+  expect(await findSuccessfulRoutes(folder, 'bin/first.mjs')).toEqual(['GET /api/notes/N', 'POST /api/notes']);
 });
 
 test('migrates SQLite, reads the schemas of Fastify, and sets the variables that the service lacks', async () => {
-  const folder = serviceWith({
+  const folder = createService({
     'package.json': { type: 'module', dependencies: { fastify: '*', ioredis: '*' } },
     '.env.sample': 'DATABASE_URL=file:shop.db',
     'drizzle/0000_a.sql': 'create table orders (seats integer not null);',
@@ -113,13 +113,13 @@ test('migrates SQLite, reads the schemas of Fastify, and sets the variables that
       }, { prefix: '/shop' });
       await app.listen({ port: 4200 });`,
   });
-  expect((await initIn(folder)).routes).toEqual(['200 POST /shop/orders {"seats":2}', '200 GET /shop/visits']);
-  expect(await successesIn(folder)).toEqual(['GET /shop/visits', 'POST /shop/orders']);
+  expect((await runInit(folder)).routes).toEqual(['200 POST /shop/orders {"seats":2}', '200 GET /shop/visits']);
+  expect(await findSuccessfulRoutes(folder)).toEqual(['GET /shop/visits', 'POST /shop/orders']);
   expect(existsSync(join(folder, 'shop.db'))).toBe(false);
 });
 
 test('runs an existing setup module, logs in by cookie, and shows the printed cause of a server error', async () => {
-  const folder = serviceWith({
+  const folder = createService({
     'package.json': { dependencies: { express: '*' } },
     'polder.setup.mjs': 'globalThis.greeting = "hello";',
     'server.js': `const app = require('express')();
@@ -131,7 +131,7 @@ test('runs an existing setup module, logs in by cookie, and shows the printed ca
       app.get('/mail', (req, res) => console.error(new Error('No mail server')) ?? res.sendStatus(500));
       app.listen(3000);`,
   });
-  const { routes, text } = await initIn(folder);
+  const { routes, text } = await runInit(folder);
   expect(routes).toEqual([
     '201 POST /votes {"stars":1}',
     '200 GET /me',
@@ -139,22 +139,22 @@ test('runs an existing setup module, logs in by cookie, and shows the printed ca
     '500 POST /votes {"stars":"stars{n}"}',
   ]);
   expect(text).toContain('500 Error: No mail server');
-  expect(await successesIn(folder)).toEqual(['GET /me', 'POST /votes']);
+  expect(await findSuccessfulRoutes(folder)).toEqual(['GET /me', 'POST /votes']);
 });
 
 test('says why a service did not start, and that the port is a guess', async () => {
-  const folder = serviceWith({ '.env.example': 'LICENCE=', 'server.js': "console.log('no licence'); process.exit(1)" });
-  const { started, todo } = await initIn(folder);
+  const folder = createService({ '.env.example': 'LICENCE=', 'server.js': "console.log('no licence'); process.exit(1)" });
+  const { started, todo } = await runInit(folder);
   expect(started).toBe(false);
   expect(todo.join('\n')).toMatch(/process\.exit\(1\).*no licence.*are empty: LICENCE/s);
 });
 
 test('overwrites no file, and writes nothing where there is no service or after Ctrl-C', async () => {
-  await expect(initIn(folderWith({}))).rejects.toThrow('has no service');
-  const folder = serviceWith({ 'a b.js': 'for (;;);', 'mine.mjs': 'mine' });
-  await expect(initIn(folder, { init: 'nowhere.js' })).rejects.toThrow('nowhere.js does not exist');
-  await expect(initIn(folder, { init: 'a b.js' }, AbortSignal.abort())).rejects.toThrow('Interrupted');
+  await expect(runInit(createFolder({}))).rejects.toThrow('has no service');
+  const folder = createService({ 'a b.js': 'for (;;);', 'mine.mjs': 'mine' });
+  await expect(runInit(folder, { init: 'nowhere.js' })).rejects.toThrow('nowhere.js does not exist');
+  await expect(runInit(folder, { init: 'a b.js' }, AbortSignal.abort())).rejects.toThrow('Interrupted');
   expect(existsSync(join(folder, 'polder.scenario.mjs'))).toBe(false);
-  await expect(initIn(folder, { init: 'a b.js', scenario: 'mine.mjs' })).rejects.toThrow('exists already');
+  await expect(runInit(folder, { init: 'a b.js', scenario: 'mine.mjs' })).rejects.toThrow('exists already');
   expect(readFileSync(join(folder, 'mine.mjs'), 'utf8')).toBe('mine');
 });

@@ -12,7 +12,7 @@ import { type Exploration, isSuccess, type TriedRoute } from './explorer.ts';
 import { literal } from './literal.ts';
 import { Project } from './project.ts';
 import { isBroken, scenarioText } from './scenario-text.ts';
-import { findStarts } from './start.ts';
+import { findStartCommands } from './start.ts';
 
 export interface InitFlags {
   /** The service's entry file, or true to detect it. */
@@ -43,12 +43,12 @@ export async function init(
 ): Promise<ExitCode> {
   const { scenario = SCENARIO } = flags;
   const project = new Project(folder);
-  const starts = findStarts(project, flags.init === true ? undefined : flags.init);
+  const starts = findStartCommands(project, flags.init === true ? undefined : flags.init);
   const databases = findDatabases(project);
   const path = resolve(folder, scenario);
-  const urlOf = (file: string): string => literal(relativeUrl(dirname(path), resolve(folder, file), file === ''));
+  const toUrlLiteral = (file: string): string => literal(relativeUrl(dirname(path), resolve(folder, file), file === ''));
   const setupName = `${scenario.replace(/(?:\.scenario)?\.\w+$/, '')}.setup.mjs`;
-  // The user may have written or extended this module, to get further in a second attempt.
+  // The user may have written or extended this module before a second attempt.
   const hasSetup = project.has(setupName);
   const setupFile = hasSetup || databases.setup !== null ? setupName : null;
   const created: string[] = [];
@@ -56,39 +56,39 @@ export async function init(
     createFile(resolve(folder, name), name, text);
     created.push(name);
   };
-  let found: Discovery;
+  let discovery: Discovery;
   try {
     // Creating the file empty reserves its name before the slow part.
     create(scenario, '');
-    if (!hasSetup && databases.setup !== null) create(setupName, setupText(databases.setup(urlOf), databases.postgres));
+    if (!hasSetup && databases.setup !== null) create(setupName, setupText(databases.setup(toUrlLiteral), databases.postgres));
     terminal.progress(`Starting ${starts[0].file} in the simulator.`);
-    found = await discover({ project, starts, databases, setupFile, signal });
+    discovery = await discover({ project, starts, databases, setupFile, signal });
   } catch (cause) {
     for (const name of created) rmSync(resolve(folder, name));
     throw signal.aborted ? new CommandError(ExitCode.unknown, 'Interrupted. No file was written.', { cause }) : cause;
   }
-  const exploration = found.exploration ?? guessExploration(found);
-  writeFileSync(path, scenarioText({ ...found, databases, exploration, setupFile }, urlOf));
+  const exploration = discovery.exploration ?? guessExploration(discovery);
+  writeFileSync(path, scenarioText({ ...discovery, databases, exploration, setupFile }, toUrlLiteral));
   const missing = isInstalled('@polder/testing', path) ? [] : ['@polder/testing'];
   const todo = [
-    ...listTodo(found),
+    ...listTodo(discovery),
     ...databases.todo(setupName),
     ...missing.map((name) => `The scenario imports ${name}: install that first.`),
   ];
   const lines = [
     `Wrote ${created.join(' and ')} for:`,
-    ...describe(found, exploration, databases),
+    ...describe(discovery, exploration, databases),
     ...(todo.length === 0 ? [] : ['Left to do:', ...todo.map((each) => `  - ${each}`)]),
     'It checks that the service neither crashes nor answers with a server error. Add what your service guarantees.',
     'Run it with:',
     `  ${polderCommand()} hunt --scenario ${shellWord(scenario)} --seeds 20`,
   ];
-  const started = found.exploration !== null;
+  const started = discovery.exploration !== null;
   const json = {
     scenario,
-    program: found.start.file,
+    program: discovery.start.file,
     port: exploration.port,
-    routes: found.exploration?.routes ?? [],
+    routes: discovery.exploration?.routes ?? [],
     missing,
     started,
     todo,
@@ -108,19 +108,19 @@ function guessExploration({ environment: { inherited, overrides } }: Discovery):
   return { port: Number(PORT ?? APP_PORT) || USUAL_PORT, startupMs: 0, login: null, routes };
 }
 
-function describe(found: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {
+function describe(discovery: Discovery, { port, login, routes }: Exploration, databases: Databases): string[] {
   const { postgres, sqlite, redis, migrations } = databases;
-  const hasStarted = found.exploration !== null;
+  const hasStarted = discovery.exploration !== null;
   const rows = {
-    program: `${found.start.file} (${found.start.origin})`,
+    program: `${discovery.start.file} (${discovery.start.origin})`,
     port: `${port}${hasStarted ? '' : ' (a guess)'}`,
-    env: found.environment.files.join(', '),
+    env: discovery.environment.files.join(', '),
     database: [postgres && 'PostgreSQL', sqlite && 'SQLite', redis && 'Redis'].filter(Boolean).join(', '),
     tables: migrations,
     login: login && `POST ${login.register.path}, then POST ${login.login.path}`,
     routes:
       hasStarted &&
-      `${routes.filter(isSuccess).length} of ${routes.length} succeeded: ${nameRoutes(routes.filter(isSuccess)) || 'none'}`,
+      `${routes.filter(isSuccess).length} of ${routes.length} succeeded: ${formatRoutes(routes.filter(isSuccess)) || 'none'}`,
   };
   return Object.entries(rows).flatMap(([name, value]) => (value ? [`  ${name.padEnd(8)} ${value}`] : []));
 }
@@ -153,10 +153,10 @@ function listTodo({ exploration, failure, output, environment }: Discovery): str
       'Correct the body or the parameters of',
     ],
   ] as const;
-  return groups.flatMap(([group, advice]) => (group.length === 0 ? [] : [`${advice}: ${nameRoutes(group)}.`]));
+  return groups.flatMap(([group, advice]) => (group.length === 0 ? [] : [`${advice}: ${formatRoutes(group)}.`]));
 }
 
-function nameRoutes(routes: readonly TriedRoute[]): string {
+function formatRoutes(routes: readonly TriedRoute[]): string {
   return routes.map(({ method, path }) => `${method} ${path}`).join(', ');
 }
 

@@ -7,7 +7,7 @@ import { type Exploration, Explorer, STARTUP_LIMIT_MS } from './explorer.ts';
 import type { ProbeRequest, ProbeResult } from './probe.ts';
 import { REPORT_PREFIX, type Report } from './report.ts';
 
-/** Each route that crashes the service costs one run. */
+/** The maximum number of runs. Each route that crashes the service costs one. */
 const MAX_RUNS = 8;
 const OUTPUT_LINES = 8;
 /** The whole exploration is one operation, and must end before the simulator's liveness check fails. */

@@ -14,7 +14,7 @@ import type { Exploration, Hints } from './explorer.ts';
 import { literal } from './literal.ts';
 import type { Project } from './project.ts';
 
-/** Paths are absolute. */
+/** The input of the probe thread. All paths are absolute. */
 export interface ProbeRequest {
   readonly file: string;
   readonly cwd: string;
@@ -28,11 +28,11 @@ export interface ProbeRequest {
 
 export interface ProbeResult {
   readonly exploration: Exploration | null;
-  /** Why there is no exploration. */
+  /** Why `exploration` is null. */
   readonly failure: string | null;
   /** The unset environment variables that the service read. */
   readonly unset: readonly string[];
-  /** The last lines that it printed. */
+  /** The last lines that the service printed. */
   readonly output: readonly string[];
 }
 
@@ -77,7 +77,7 @@ function agentEntry(project: Project): string {
   ].join('\n');
 }
 
-/** Modules are TypeScript in tests and JavaScript otherwise. */
+/** Returns the path of a sibling module, which is TypeScript in tests and JavaScript otherwise. */
 function sibling(name: string): string {
   return fileURLToPath(new URL(`./${name}${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`, import.meta.url));
 }

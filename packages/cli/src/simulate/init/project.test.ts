@@ -1,13 +1,13 @@
-/** What `--init` reads from a project's files. */
+/** Tests what `--init` reads from a project's files. */
 import { expect, test } from 'vitest';
 import { findDatabases, readSchema } from './databases.ts';
 import { fillVariables, findEnvironment, redact } from './environment.ts';
-import { folderWith } from './project.test-support.ts';
+import { createFolder } from './project.test-support.ts';
 import { Project } from './project.ts';
-import { parseDocument, routesOfOpenApi } from './routes.ts';
-import { findStarts } from './start.ts';
+import { parseDocument, parseOpenApiRoutes } from './routes.ts';
+import { findStartCommands } from './start.ts';
 
-const projectWith = (files: Parameters<typeof folderWith>[0]): Project => new Project(folderWith(files));
+const createProject = (files: Parameters<typeof createFolder>[0]): Project => new Project(createFolder(files));
 const BOTH = { postgres: true, redis: true };
 
 test.each([
@@ -21,16 +21,16 @@ test.each([
   ['npm start', { file: 'hook.js', origin: '"main" of package.json' }],
 ])('finds the program of the script "%s"', (start, expected) => {
   const manifest = { main: 'hook.js', scripts: { start, other: 'nodemon src/main.ts' } };
-  const project = projectWith({ 'package.json': manifest, 'server.js': '', 'hook.js': '', 'src/main.ts': '' });
-  expect(findStarts(project)[0]).toMatchObject(expected);
+  const project = createProject({ 'package.json': manifest, 'server.js': '', 'hook.js': '', 'src/main.ts': '' });
+  expect(findStartCommands(project)[0]).toMatchObject(expected);
 });
 
 test('prefers the compiled program only if decorators need metadata', () => {
   const files = { 'package.json': { scripts: { start: 'nest start' } }, 'src/main.ts': '', 'dist/src/main.js': '' };
-  const filesOf = (project: Project): string[] => findStarts(project).map(({ file }) => file);
-  expect(filesOf(projectWith(files))).toEqual(['src/main.ts', 'dist/src/main.js']);
+  const startFiles = (project: Project): string[] => findStartCommands(project).map(({ file }) => file);
+  expect(startFiles(createProject(files))).toEqual(['src/main.ts', 'dist/src/main.js']);
   const tsconfig = '{ "compilerOptions": {\n "emitDecoratorMetadata": true } }';
-  expect(filesOf(projectWith({ ...files, 'tsconfig.json': tsconfig }))).toEqual(['dist/src/main.js', 'src/main.ts']);
+  expect(startFiles(createProject({ ...files, 'tsconfig.json': tsconfig }))).toEqual(['dist/src/main.js', 'src/main.ts']);
 });
 
 test.each([
@@ -39,7 +39,7 @@ test.each([
   ['db/migrations/*.up.sql', ['db/migrations/9_a.up.sql', 'db/migrations/10_b.up.sql']],
   ['db/schema.sql', ['db/schema.sql']],
 ])('finds the SQL files %s', (glob, files) => {
-  const project = projectWith({
+  const project = createProject({
     'package.json': { dependencies: { pg: '*' } },
     'db/migrations/9_a.down.sql': 'drop table a',
     'db/seeds/init.sql': 'insert',
@@ -50,8 +50,8 @@ test.each([
   expect(sql && readSchema(project, sql)).toEqual(files.map(() => 'create table a ();\n'));
 });
 
-test('points addresses at the simulated servers, and takes no value from .env', () => {
-  const project = projectWith({
+test('points addresses at the simulated servers, and copies no value from .env', () => {
+  const project = createProject({
     '.env.example':
       'DB_HOST=localhost\nDB_PORT=5432\nREDIS_HOST=cache\nMAIL_HOST=mail\nJWT_SECRET=\nPOSTGRES_URL=127.0.0.1:5433',
     '.env': 'STORE=postgresql://admin:hunter2@example.com/live\nAPI_KEY=hunter2\nJWT_SECRET=hunter2',
@@ -66,7 +66,7 @@ test('points addresses at the simulated servers, and takes no value from .env', 
 });
 
 test('reads .env by reference if it fills blanks of the example, and redacts its values', () => {
-  const project = projectWith({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
+  const project = createProject({ '.env.example': 'KEY=\nMODE=development', '.env': 'KEY=hunter2\nMODE=development' });
   expect(findEnvironment(project, BOTH, {})).toMatchObject({
     files: ['.env.example', '.env'],
     inherited: { KEY: 'hunter2' },
@@ -101,7 +101,7 @@ test('builds requests from an OpenAPI document, also with a recursive schema', (
   };
   const script = `var options = ${JSON.stringify({ swaggerDoc: document, customOptions: {} }, null, 2)};`;
   const body = { email: 'user{n}@example.com', size: 5, kind: 'box', code: 'xx', tags: ['2024-01-02'] };
-  expect(routesOfOpenApi(parseDocument(script))).toEqual([
+  expect(parseOpenApiRoutes(parseDocument(script))).toEqual([
     { method: 'GET', path: '/v1/items/:item_id?page=1' },
     { method: 'PUT', path: '/v1/items/:item_id', body },
   ]);

@@ -11,7 +11,7 @@ const OUTPUT_FOLDERS = ['dist', 'build', 'out', 'lib'];
 const SKIPPED_FOLDERS = /^(?:\..*|node_modules|dist|build|out|coverage|tests?|__tests__|fixtures)$/;
 const MAX_DEPTH = 6;
 
-/** All paths are relative to the folder, with forward slashes. */
+/** A service's project folder. All paths are relative to it, with forward slashes. */
 export class Project {
   readonly folder: string;
   readonly scripts: Readonly<Record<string, string>>;
@@ -64,7 +64,7 @@ export class Project {
     return null;
   }
 
-  /** Returns the file that an import of this path means, or null. */
+  /** Returns the file that an import of this path resolves to, or null. */
   moduleAt(path: string): string | null {
     const paths = [path, join(path, 'index')].flatMap((stem) => ENDINGS.map((ending) => stem + ending));
     const found = [...paths, path.replace(/js$/, 'ts')].find((each) => this.has(each));
@@ -72,8 +72,8 @@ export class Project {
   }
 
   /**
-   * Returns the source and the compiled file of a module, as far as they exist. The source comes first, because a build may be
-   * stale, unless it has decorators, whose metadata only the project's own compiler gets right.
+   * Returns the source and the compiled file of a module, if they exist. The source comes first, because a build may be
+   * stale. The exception is a project with decorators, whose metadata only its own compiler emits correctly.
    */
   variantsOf(path: string): string[] {
     const plain = path.replace(/^\.\//, '').replace(/\/$/, '/index');

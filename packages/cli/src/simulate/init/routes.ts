@@ -1,10 +1,10 @@
 /** Turns what frameworks and OpenAPI documents declare into requests. */
-import { exampleOf, resolveReference } from './examples.ts';
-import type { Declared } from './report.ts';
+import { exampleFromSchema, resolveReference } from './examples.ts';
+import type { DeclaredRoute } from './report.ts';
 
 export interface Route {
   readonly method: string;
-  /** With parameters such as `:id`, and the required query. */
+  /** The path, with parameters such as `:id` and any required query. */
   readonly path: string;
   /** Absent for methods without a body, and until the fields are known. */
   readonly body?: unknown;
@@ -13,7 +13,7 @@ export interface Route {
 export const METHODS = ['POST', 'GET', 'PUT', 'PATCH', 'DELETE'];
 
 /** Returns null for a route that cannot be requested literally, such as one with a wildcard. */
-export function toRoute({ method, path: declared, body, query }: Declared, document?: unknown): Route | null {
+export function toRoute({ method, path: declared, body, query }: DeclaredRoute, document?: unknown): Route | null {
   const path = `/${declared}`
     .replace(/(:\w+)(?:\([^/]*\)|\{[^/]*\})?\??/g, '$1')
     .replace(/\{([^/{}]+)\}/g, (_, name: string) => `:${name.replace(/\W/g, '_')}`)
@@ -22,12 +22,12 @@ export function toRoute({ method, path: declared, body, query }: Declared, docum
   if (!METHODS.includes(method) || /[*(){}?\s]/.test(path)) return null;
   const hasQuery = Object(query).required?.length > 0;
   const search = hasQuery
-    ? `?${new URLSearchParams(Object(exampleOf(query, document)))}`.replaceAll('%7Bn%7D', '1')
+    ? `?${new URLSearchParams(Object(exampleFromSchema(query, document)))}`.replaceAll('%7Bn%7D', '1')
     : '';
-  return { method, path: path + search, ...(body !== undefined && { body: exampleOf(body, document ?? body) }) };
+  return { method, path: path + search, ...(body !== undefined && { body: exampleFromSchema(body, document ?? body) }) };
 }
 
-/** Equal for routes that differ only in their query or in the names of their parameters. */
+/** Returns a key that is equal for routes that differ only in their query or parameter names. */
 export function routeKey({ method, path }: Route): string {
   return `${method} ${path.replace(/\?.*/, '').replace(/:\w+/g, ':')}`;
 }
@@ -48,7 +48,7 @@ export function mergeRoutes(declared: readonly Route[], documented: readonly Rou
 }
 
 /** Returns the routes of an OpenAPI 3 or Swagger 2 document, and none for any other value. */
-export function routesOfOpenApi(document: unknown): Route[] {
+export function parseOpenApiRoutes(document: unknown): Route[] {
   const { openapi, swagger, paths, basePath, servers } = Object(document);
   if (openapi === undefined && swagger === undefined) return [];
   const base = String(basePath ?? servers?.[0]?.url ?? '').replace(/^(?:\w+:)?\/\/[^/]*/, '');

@@ -1,13 +1,13 @@
-/** Writes the code of a first scenario. */
+/** Generates the source code of a first scenario. */
 import { type Databases, DOWN_SECTION } from './databases.ts';
 import type { Environment } from './environment.ts';
 import { type Exploration, isSuccess, type Login, type TriedRoute } from './explorer.ts';
 import { literal, literalField } from './literal.ts';
 import type { Route } from './routes.ts';
-import type { Start } from './start.ts';
+import type { StartCommand } from './start.ts';
 
 export interface Plan {
-  readonly start: Start;
+  readonly start: StartCommand;
   readonly environment: Environment;
   readonly databases: Databases;
   readonly exploration: Exploration;
@@ -15,13 +15,15 @@ export interface Plan {
   readonly setupFile: string | null;
 }
 
-/** Whether the scenario leaves a route out, because it would end every search in its first seed. */
+/**
+ * Whether the route fails without any fault. The scenario comments it out, or every search would end at its first seed.
+ */
 export function isBroken({ status }: TriedRoute): boolean {
   return status === null || status >= 500;
 }
 
-/** `urlOf` returns the code of a path of the project, as a URL relative to the scenario. */
-export function scenarioText(plan: Plan, urlOf: (path: string) => string): string {
+/** `toUrlLiteral` turns a project path into a string literal with its URL relative to the scenario. */
+export function scenarioText(plan: Plan, toUrlLiteral: (path: string) => string): string {
   const { databases, environment, exploration } = plan;
   const names = ['check', 'crash', 'direct', 'disk', 'pause', 'program', 'scenario', 'seconds', 'swarm'];
   const servers = (['postgres', 'redis'] as const).filter((name) => databases[name]);
@@ -38,11 +40,11 @@ export function scenarioText(plan: Plan, urlOf: (path: string) => string): strin
 ${routesText(exploration.routes)}
 
 ${joinLines([
-  readsFiles && `const root = new URL(${urlOf('')}, import.meta.url);`,
+  readsFiles && `const root = new URL(${toUrlLiteral('')}, import.meta.url);`,
   readsFiles && "const read = (file) => readFileSync(new URL(file, root), 'utf8');",
   schemaText(databases),
   readsFiles && '',
-  programText(plan, urlOf),
+  programText(plan, toUrlLiteral),
 ])}
 
 ${requestText(exploration)}
@@ -102,9 +104,9 @@ function schemaText({ sql }: Databases): string | false {
 
 function programText(
   { start, environment, databases, exploration, setupFile }: Plan,
-  urlOf: (path: string) => string,
+  toUrlLiteral: (path: string) => string,
 ): string {
-  const url = (path: string): string => `new URL(${urlOf(path)}, import.meta.url)`;
+  const url = (path: string): string => `new URL(${toUrlLiteral(path)}, import.meta.url)`;
   const postgresOptions = [
     ...(databases.sql === null ? [] : ['schema']),
     ...(databases.extensions.length === 0 ? [] : [literalField('extensions', databases.extensions)]),

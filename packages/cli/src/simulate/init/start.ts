@@ -2,34 +2,34 @@
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import type { Project } from './project.ts';
 
-export interface Start {
-  /** Relative to the folder, with forward slashes. */
+export interface StartCommand {
+  /** The entry file, relative to the folder, with forward slashes. */
   readonly file: string;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** Where the file is named, for people. */
+  /** A human-readable note on where the file was found. */
   readonly origin: string;
 }
 
 const SCRIPTS = ['start', 'start:prod', 'serve', 'dev', 'start:dev'];
 const USUAL_FILES = ['server', 'src/server', 'index', 'src/index', 'app', 'src/app', 'main', 'src/main'];
 const RUNNERS = /^(?:node|nodemon|tsx|ts-node(?:-dev|-esm)?|babel-node|bun|pm2(?:-runtime)?|nest|fastify)$/;
-/** Flags of these programs whose value is the next word. */
-const WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ignore|project|tsconfig|watch-path))$/;
-/** Scripts may call each other in a circle. */
+/** Flags of these runners whose value is the next word. */
+const FLAG_WITH_VALUE = /^(?:-[rewP]|--(?:require|import|loader|env-file|ext|ignore|project|tsconfig|watch-path))$/;
+/** Limits recursion, because scripts may call each other in a cycle. */
 const MAX_DEPTH = 5;
 
 /**
  * Returns the ways to start the service, the best first. Throws a `CommandError` if there is none. `given` is a file that the
  * user has named.
  */
-export function findStarts(project: Project, given?: string): [Start, ...Start[]] {
-  const plain = (path: string, origin: string): Start[] =>
+export function findStartCommands(project: Project, given?: string): [StartCommand, ...StartCommand[]] {
+  const plain = (path: string, origin: string): StartCommand[] =>
     project.variantsOf(path).map((file) => ({ file, args: [], env: {}, origin }));
   const candidates =
     given === undefined
       ? [
-          ...SCRIPTS.map((name) => startsIn(project, name, 0)),
+          ...SCRIPTS.map((name) => findInScript(project, name, 0)),
           project.main === null ? [] : plain(project.main, '"main" of package.json'),
           ...USUAL_FILES.map((path) => plain(path, 'guessed by its name')),
         ]
@@ -43,8 +43,10 @@ export function findStarts(project: Project, given?: string): [Start, ...Start[]
   throw new CommandError(ExitCode.unknown, `${what}. Name the file that listens, as in --init src/server.ts.`);
 }
 
-/** Looks at the commands of a script from the last one, because those before it prepare the start. */
-function startsIn(project: Project, name: string, depth: number): Start[] {
+/**
+ * Finds the start commands in a script. Scans it from the last command, because earlier ones usually prepare the start.
+ */
+function findInScript(project: Project, name: string, depth: number): StartCommand[] {
   const script = project.scripts[name];
   if (script === undefined || depth > MAX_DEPTH) return [];
   for (const command of script.split(/&&|\|\|?|;/).reverse()) {
@@ -54,16 +56,16 @@ function startsIn(project: Project, name: string, depth: number): Start[] {
     // Only a shell knows the value of a word with a dollar sign.
     const settings = words.slice(0, at).flatMap((word) => (/^\w+=[^$`]*$/.test(word) ? [word.split(/=(.*)/s, 2)] : []));
     const [runner = '', ...rest] = words.slice(at);
-    const starts = RUNNERS.test(runner)
-      ? startedBy(project, runner, rest).map((each) => ({ ...each, env: {}, origin: `the script "${name}"` }))
-      : startsIn(project, rest.find((word) => word !== 'run' && !word.startsWith('-')) ?? '', depth + 1);
-    if (starts.length > 0)
-      return starts.map((each) => ({ ...each, env: { ...Object.fromEntries(settings), ...each.env } }));
+    const commands = RUNNERS.test(runner)
+      ? parseRunnerArgs(project, runner, rest).map((each) => ({ ...each, env: {}, origin: `the script "${name}"` }))
+      : findInScript(project, rest.find((word) => word !== 'run' && !word.startsWith('-')) ?? '', depth + 1);
+    if (commands.length > 0)
+      return commands.map((each) => ({ ...each, env: { ...Object.fromEntries(settings), ...each.env } }));
   }
   return [];
 }
 
-function startedBy(project: Project, runner: string, words: readonly string[]): Pick<Start, 'file' | 'args'>[] {
+function parseRunnerArgs(project: Project, runner: string, words: readonly string[]): Pick<StartCommand, 'file' | 'args'>[] {
   const withArgs = (path: string, args: readonly string[]) => project.variantsOf(path).map((file) => ({ file, args }));
   if (runner === 'nest') return withArgs('src/main', []);
   // An application from Fastify's generator is a plugin, for which the command listens.
@@ -73,9 +75,9 @@ function startedBy(project: Project, runner: string, words: readonly string[]): 
       words.filter((word) => !/^(?:-w|--watch)$/.test(word)),
     );
   for (const [i, word] of words.entries()) {
-    if (word.startsWith('-') || WITH_VALUE.test(words[i - 1] ?? '')) continue;
-    const starts = withArgs(word === '.' ? (project.main ?? 'index') : word, words.slice(i + 1));
-    if (starts.length > 0) return starts;
+    if (word.startsWith('-') || FLAG_WITH_VALUE.test(words[i - 1] ?? '')) continue;
+    const commands = withArgs(word === '.' ? (project.main ?? 'index') : word, words.slice(i + 1));
+    if (commands.length > 0) return commands;
   }
   return [];
 }

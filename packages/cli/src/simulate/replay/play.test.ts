@@ -19,7 +19,7 @@ test('the recorded run has no divergence', async () => {
   expect([divergence, shrunk]).toEqual([null, null]);
 });
 
-test('finds the two events between which a run starts to differ, and their times', async () => {
+test('finds the range of events in which a run diverges, and its times', async () => {
   const hashes = trace.hashes.map((hash, i) => (i >= 2 ? hash + 1 : hash));
   const { divergence } = await replayTrace(raft, { ...trace, hashes }, false, ignore);
   expect(divergence).toMatchObject({ afterEvent: 2_000, beforeEvent: 3_000 });
@@ -27,7 +27,7 @@ test('finds the two events between which a run starts to differ, and their times
   expect(divergence?.afterUs).toBeGreaterThan(0);
 });
 
-test('a run that ends before the recorded one differs', async () => {
+test('a run that ends earlier than the recorded one diverges', async () => {
   const hashes = [...trace.hashes, 1, 2];
   const { divergence } = await replayTrace(raft, { ...trace, hashes }, false, ignore);
   expect(divergence).toMatchObject({ afterEvent: trace.hashes.length * HASH_EVERY, beforeUs: null });

@@ -19,7 +19,7 @@ const VARIATIONS = 100;
 export async function replayTrace(
   scenario: AnyScenario,
   trace: Trace,
-  shrinks: boolean,
+  shouldShrink: boolean,
   onProgress: (progress: ShrinkProgress) => void,
 ): Promise<Replayed> {
   if (scenario.name !== trace.scenario) {
@@ -31,30 +31,30 @@ export async function replayTrace(
   const report = exact.violation === null ? await replay(scenario, trace, { variations: VARIATIONS }) : exact;
   const varied = report.violation !== null && exact.violation === null;
   const played = varied ? (report.trace ?? trace) : trace;
-  const shrunk = shrinks && report.violation !== null ? await investigate(scenario, played, { onProgress }) : null;
+  const shrunk = shouldShrink && report.violation !== null ? await investigate(scenario, played, { onProgress }) : null;
   const story =
     shrunk?.story ?? (report.violation === null ? [] : (await tellRun(scenario, played.seed, played)).story);
-  return { report, varied, story, divergence: await divergenceOf(scenario, trace, exact), shrunk };
+  return { report, varied, story, divergence: await findDivergence(scenario, trace, exact), shrunk };
 }
 
 /**
- * Finds where the run starts to differ from the recorded one. Returns null if all hashes are the same. The trace has a hash
- * only every `HASH_EVERY` events, so the result is a range.
+ * Finds where the run diverges from the recorded one. Returns null if all hashes match. The trace has a hash only every
+ * `HASH_EVERY` events, so the result is a range.
  */
-async function divergenceOf(scenario: AnyScenario, trace: Trace, report: RunReport): Promise<Divergence | null> {
+async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunReport): Promise<Divergence | null> {
   const common = Math.min(trace.hashes.length, report.hashes.length);
-  let same = 0;
-  while (same < common && trace.hashes[same] === report.hashes[same]) same++;
+  let matching = 0;
+  while (matching < common && trace.hashes[matching] === report.hashes[matching]) matching++;
   // A run that continues after the recorded end is the same run, without the violation.
-  if (same === common && trace.hashes.length <= report.hashes.length) return null;
-  const afterEvent = same * HASH_EVERY;
+  if (matching === common && trace.hashes.length <= report.hashes.length) return null;
+  const afterEvent = matching * HASH_EVERY;
   const beforeEvent = afterEvent + HASH_EVERY;
-  const [afterUs, beforeUs] = await timesOf(scenario, trace, [afterEvent, beforeEvent]);
+  const [afterUs, beforeUs] = await findEventTimes(scenario, trace, [afterEvent, beforeEvent]);
   return { afterEvent, beforeEvent, afterUs: afterUs ?? null, beforeUs: beforeUs ?? null };
 }
 
 /** Returns the times at which the run reaches these numbers of events. */
-async function timesOf(scenario: AnyScenario, trace: Trace, events: readonly number[]): Promise<(number | null)[]> {
+async function findEventTimes(scenario: AnyScenario, trace: Trace, events: readonly number[]): Promise<(number | null)[]> {
   const times: (number | null)[] = events.map((event) => (event === 0 ? 0 : null));
   const onBegin = ({ simulation }: Run<ProtocolTypes>): void => {
     simulation.trace = ({ timeUs }) => {

@@ -2,7 +2,7 @@ import type { RunReport, Trace } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { type ReplayResult, replayJson, replayText } from './replay-text.ts';
 
-const broken = (rule: string) => ({ rule, sentence: `how ${rule} broke`, atUs: 5_000 });
+const violationFor = (rule: string) => ({ rule, sentence: `how ${rule} broke`, atUs: 5_000 });
 
 function result(recorded: string | null, now: string | null, change: Partial<ReplayResult> = {}): ReplayResult {
   const trace = {
@@ -10,9 +10,9 @@ function result(recorded: string | null, now: string | null, change: Partial<Rep
     seed: 6,
     frames: [],
     hashes: [1, 2],
-    violation: recorded === null ? null : broken(recorded),
+    violation: recorded === null ? null : violationFor(recorded),
   } as unknown as Trace;
-  const violation = now === null ? null : broken(now);
+  const violation = now === null ? null : violationFor(now);
   const report = {
     history: [],
     faultTimes: [],
@@ -36,7 +36,7 @@ test('reports whether the same invariant is still violated', () => {
   expect(replayText(result(null, 'B'))).toMatch(/^x\.trace\.json violates "B"\n/);
 });
 
-test('reports where the run starts to differ from the recorded one', () => {
+test('reports where the run diverges from the recorded one', () => {
   expect(replayText(result('A', 'A'))).toContain('up to 2,000 events the run is the one recorded');
   const divergence = { afterEvent: 1_000, beforeEvent: 2_000, afterUs: 4_000_000, beforeUs: 5_000_000 };
   expect(replayText(result('A', null, { divergence }))).toContain(
@@ -46,7 +46,7 @@ test('reports where the run starts to differ from the recorded one', () => {
   expect(replayText(result('A', null, { divergence: early }))).toContain('from its beginning, before it ends');
 });
 
-test('lists what the trace names and the run did not have', () => {
+test('lists the steps of the trace that did not occur in the run', () => {
   const whole = result('A', null);
   const unplayed = ['The protocol has no message "ask". It has "request".'];
   const lacking = { ...whole, report: { ...whole.report, unplayed } };

@@ -1,7 +1,7 @@
 /** Formats the result of a replay, as text and as JSON. */
 import type { Trace } from '@polder/core/simulation';
 import { formatSeconds, grouped, plural } from '../duration.ts';
-import { frameLines, picture } from '../picture.ts';
+import { frameLines, drawRun } from '../picture.ts';
 import type { Divergence, Replayed } from '../threads/jobs.ts';
 
 const MAX_UNPLAYED = 5;
@@ -14,7 +14,7 @@ export interface ReplayResult extends Replayed {
 }
 
 /** Whether the trace violates the same invariant as when it was recorded, another one, or none. */
-export function outcomeOf({ trace, report }: Pick<ReplayResult, 'trace' | 'report'>): 'same' | 'other' | 'none' {
+export function classifyOutcome({ trace, report }: Pick<ReplayResult, 'trace' | 'report'>): 'same' | 'other' | 'none' {
   if (report.violation === null) return 'none';
   return report.violation.rule === trace.violation?.rule ? 'same' : 'other';
 }
@@ -25,7 +25,7 @@ export function replayJson(result: ReplayResult): string {
     trace: path,
     scenario: trace.scenario,
     seed: trace.seed,
-    outcome: outcomeOf(result),
+    outcome: classifyOutcome(result),
     recorded: trace.violation,
     violation: report.violation,
     story,
@@ -44,9 +44,9 @@ export function replayText(result: ReplayResult): string {
   return [
     verdict(result),
     ...(report.violation === null ? formatUnplayed(report.unplayed) : [`  ${report.violation.sentence}`]),
-    ...(divergence === null ? sameRun(result) : [formatDivergence(divergence)]),
+    ...(divergence === null ? formatMatch(result) : [formatDivergence(divergence)]),
     '',
-    picture({ ...shown.report, story: result.story }),
+    drawRun({ ...shown.report, story: result.story }),
     ...frameLines(shown.trace.frames, result.story).map((line) => `  ${line}`),
     ...(shrunk === null ? [] : ['', shrunkText(shrunk, out)]),
   ].join('\n');
@@ -55,7 +55,7 @@ export function replayText(result: ReplayResult): string {
 function verdict(result: ReplayResult): string {
   const { trace, report, path } = result;
   const recorded = trace.violation?.rule;
-  switch (outcomeOf(result)) {
+  switch (classifyOutcome(result)) {
     case 'same':
       return `${path} still violates "${recorded}"${result.varied ? ', with slightly different timing' : ''}`;
     case 'other':
@@ -78,7 +78,7 @@ function formatUnplayed(unplayed: readonly string[]): string[] {
   ];
 }
 
-function sameRun({ trace, report }: ReplayResult): string[] {
+function formatMatch({ trace, report }: ReplayResult): string[] {
   if (trace.hashes.length === 0) {
     const complete = report.violation === null && report.unplayed.length === 0;
     return complete ? ['Every message, fault and operation of the trace happened.'] : [];
@@ -89,13 +89,13 @@ function sameRun({ trace, report }: ReplayResult): string[] {
 }
 
 function formatDivergence({ afterEvent, beforeEvent, afterUs, beforeUs }: Divergence): string {
-  const from = afterEvent === 0 ? 'from its beginning' : `after event ${grouped(afterEvent)} (${at(afterUs)})`;
-  const to = beforeUs === null ? 'before it ends' : `by event ${grouped(beforeEvent)} (${at(beforeUs)})`;
+  const from = afterEvent === 0 ? 'from its beginning' : `after event ${grouped(afterEvent)} (${formatTime(afterUs)})`;
+  const to = beforeUs === null ? 'before it ends' : `by event ${grouped(beforeEvent)} (${formatTime(beforeUs)})`;
   const caution = 'A run without a violation does not show that the bug is fixed.';
   return `The run differs from the recorded one ${from}, ${to}. ${caution}`;
 }
 
-function at(us: number | null): string {
+function formatTime(us: number | null): string {
   return us === null ? 'never reached now' : `at ${formatSeconds(us)}`;
 }
 

@@ -3,7 +3,7 @@ import { parseTrace, type Trace } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf, systemReason } from '../../exit-code.ts';
 import { readTextFile } from '../../files/text-file.ts';
 import type { Terminal } from '../../terminal.ts';
-import { shrinkingText, writeTrace } from '../hunt/findings.ts';
+import { formatShrinkProgress, writeTrace } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import { BUILT_INS, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
 import type { Replayed } from '../threads/jobs.ts';
@@ -17,8 +17,8 @@ export interface ReplayFlags extends Omit<ScenarioFlags, 'protocol'> {
 }
 
 /**
- * Returns 1 for a violation, 0 for none, and 2 if the run had no violation and lacked something that the trace names.
- * Throws a `CommandError` if the trace is invalid or belongs to another scenario.
+ * Returns 1 for a violation, 0 for none, and 2 if there was no violation but steps of the trace did not occur. Throws a
+ * `CommandError` if the trace is invalid or belongs to another scenario.
  */
 export async function replay(
   path: string,
@@ -33,9 +33,9 @@ export async function replay(
     );
   }
   const trace = readTrace(path);
-  const source = sourceFor(trace, flags);
+  const source = findScenarioSource(trace, flags);
   const replayed = await play(path, trace, source, flags, terminal, signal);
-  const out = replayed.shrunk === null ? null : (flags.out ?? shrunkPathOf(path));
+  const out = replayed.shrunk === null ? null : (flags.out ?? shrunkTracePath(path));
   if (replayed.shrunk !== null && out !== null) writeTrace(out, replayed.shrunk.trace);
   const result: ReplayResult = { path, trace, ...replayed, out };
   terminal.data(flags.json === true ? replayJson(result) : replayText(result));
@@ -59,8 +59,8 @@ async function play(
       (thread as NonNullable<typeof thread>).run<'replay'>(
         { type: 'replay', source, trace, shrink: flags.shrink ?? false },
         (update) => {
-          progress = shrinkingText(update);
-          const out = flags.out ?? shrunkPathOf(path);
+          progress = formatShrinkProgress(update);
+          const out = flags.out ?? shrunkTracePath(path);
           writeTrace(out, update.best);
           saved = ` The smallest trace so far that violates "${update.best.violation?.rule}" is ${out}.`;
         },
@@ -68,8 +68,8 @@ async function play(
     );
   } catch (error) {
     const what = error instanceof Interrupted ? 'Interrupted.' : `Cannot run ${path}: ${messageOf(error)}`;
-    const kept = error instanceof Interrupted && saved === '' ? ` ${path} is unchanged.` : saved;
-    throw new CommandError(ExitCode.unknown, what + kept, { cause: error });
+    const savedNote = error instanceof Interrupted && saved === '' ? ` ${path} is unchanged.` : saved;
+    throw new CommandError(ExitCode.unknown, what + savedNote, { cause: error });
   } finally {
     line.end();
   }
@@ -84,7 +84,7 @@ function readTrace(path: string): Trace {
 }
 
 /** Returns the scenario that the flags choose, or else the built-in one that the trace names. */
-function sourceFor({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
+function findScenarioSource({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
   if (flags.scenario !== undefined || flags.export !== undefined) return sourceOf(flags);
   const name = BUILT_INS.find((known) => known === scenario);
   if (name !== undefined) return { type: 'builtIn', name };
@@ -95,6 +95,6 @@ function sourceFor({ scenario }: Trace, flags: ReplayFlags): ScenarioSource {
 }
 
 /** Returns `x.shrunk.trace.json` for `x.trace.json`. */
-function shrunkPathOf(path: string): string {
+function shrunkTracePath(path: string): string {
   return `${path.replace(/(\.trace)?\.json$/, '')}.shrunk.trace.json`;
 }

@@ -4,7 +4,7 @@ import type { Fault, RunReport } from '@polder/core/simulation';
 export interface MemberLine {
   readonly member: number;
   readonly state: 'up' | 'paused' | 'down';
-  /** null if the member is down. */
+  /** The member's role, or null if it is down. */
   readonly role: string | null;
   readonly term: number | null;
   readonly commit: number | null;

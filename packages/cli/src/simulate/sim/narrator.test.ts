@@ -4,13 +4,13 @@ import type { SimEvent } from './events.ts';
 import { narrate, STATUS_EVERY_US } from './narrator.ts';
 import { eventText } from './sim-text.ts';
 
-function narrated(seed: number, members = 5, forUs = 6_000_000): { events: SimEvent[]; report: RunReport } {
+function runNarration(seed: number, members = 5, forUs = 6_000_000): { events: SimEvent[]; report: RunReport } {
   const events: SimEvent[] = [];
   const report = narrate({ members, forUs, seed }, (event) => events.push(event));
   return { events, report };
 }
 
-const { events, report } = narrated(3);
+const { events, report } = runNarration(3);
 
 test('reports every fault at its time, with elections and the status of the members', () => {
   expect(events.filter((event) => event.type === 'fault')).toEqual(
@@ -36,21 +36,21 @@ test('starts with the seed, and ends with the counts and the verdict', () => {
   const last = eventText(events.at(-1) as SimEvent);
   expect(last).toContain('exercised, in ');
   expect(last).toContain('no violation');
-  // `why` of each stop has the reason, which may be another one than a damaged disk.
+  // The summary gives no reason, because a stop need not come from a damaged disk. Each stop event has its own `why`.
   const two = eventText({ type: 'end', atUs: 0, report: { ...report, stopped: 2 } });
   expect(two).toContain('  stopped     2 members halted before the end\n');
   expect(events.filter((event) => event.type === 'healed').map(({ atUs }) => atUs)).toEqual([6_000_000]);
 });
 
 test('the same seed gives the same events, and another one gives others', () => {
-  expect(narrated(3).events).toEqual(events);
-  expect(narrated(4).events).not.toEqual(events);
+  expect(runNarration(3).events).toEqual(events);
+  expect(runNarration(4).events).not.toEqual(events);
 });
 
 test('reports why a member stopped by itself', () => {
   // One of these seeds has a disk failure that stops a member.
   for (let seed = 1; seed <= 30; seed++) {
-    const stopped = narrated(seed, 3, 3_000_000).events.find((event) => event.type === 'stopped');
+    const stopped = runNarration(seed, 3, 3_000_000).events.find((event) => event.type === 'stopped');
     if (stopped === undefined) continue;
     expect(eventText(stopped)).toMatch(/■ member \d stops itself: .+/);
     return;

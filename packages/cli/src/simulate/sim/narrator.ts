@@ -30,15 +30,15 @@ export function narrate(
   { members, forUs, seed, protocol = 'raft' }: NarrateOptions,
   emit: (event: SimEvent) => void,
 ): RunReport {
-  const run = new Run(scenarioOf(protocol, members, forUs).spec, seed);
-  const seen = new Narrator(run.simulation);
-  run.simulation.trace = ({ timeUs }) => seen.onEvent(timeUs);
+  const run = new Run(buildScenario(protocol, members, forUs).spec, seed);
+  const narrator = new Narrator(run.simulation);
+  run.simulation.trace = ({ timeUs }) => narrator.onEvent(timeUs);
   const report = run.play();
   const faults = report.faultTimes.map(
     ({ atUs, fault }): SimEvent => ({ type: 'fault', atUs, fault, words: describeFault(fault) }),
   );
   emit({ type: 'begin', atUs: 0, seed, members, forUs });
-  for (const event of inOrder([...faults, ...healing(report, forUs), ...seen.events])) emit(event);
+  for (const event of sortByTime([...faults, ...healedEvents(report, forUs), ...narrator.events])) emit(event);
   const { violation } = report;
   if (violation !== null) emit({ type: 'violation', ...violation });
   emit({ type: 'end', atUs: report.simulatedUs, report: summarize(report) });
@@ -47,13 +47,13 @@ export function narrate(
 
 function summarize(report: RunReport): SimReport {
   const { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames } = report;
-  const { stopped, seen, violation, unknown, healedAtUs } = report;
-  const happened = { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames };
-  return { ...happened, stopped, seen, violation, unknown, healedAtUs };
+  const { stopped, seen: narrator, violation, unknown, healedAtUs } = report;
+  const statistics = { seed, members, sources, hash, events, simulatedUs, counts, faults, operations, frames };
+  return { ...statistics, stopped, seen: narrator, violation, unknown, healedAtUs };
 }
 
-/** Returns the campaign's scenario with this number of members and this time. */
-function scenarioOf(protocol: BuiltIn, members: number, forUs: number): Scenario<RaftTypes> {
+/** Returns the campaign's scenario with this cluster size and fault phase duration. */
+function buildScenario(protocol: BuiltIn, members: number, forUs: number): Scenario<RaftTypes> {
   const { spec } = searchOf(protocol) as unknown as Scenario<RaftTypes>;
   const { replicas } = spec.options;
   const chosen =
@@ -63,13 +63,13 @@ function scenarioOf(protocol: BuiltIn, members: number, forUs: number): Scenario
   return new Scenario({ ...spec, options: { ...spec.options, replicas: chosen, faultPhaseUs: forUs } });
 }
 
-function healing({ violation, simulatedUs }: RunReport, forUs: number): SimEvent[] {
+function healedEvents({ violation, simulatedUs }: RunReport, forUs: number): SimEvent[] {
   const reached = violation === null ? simulatedUs : violation.atUs;
   return reached >= forUs ? [{ type: 'healed', atUs: forUs }] : [];
 }
 
 /** Sorts by time, and keeps the order of events at the same time. */
-function inOrder(events: readonly SimEvent[]): SimEvent[] {
+function sortByTime(events: readonly SimEvent[]): SimEvent[] {
   return events.toSorted((a, b) => a.atUs - b.atUs);
 }
 
@@ -90,11 +90,11 @@ class Narrator {
       this.events.push({ type: 'status', atUs: this.#nextStatusUs, members: this.#status() });
       this.#nextStatusUs += STATUS_EVERY_US;
     }
-    this.#lookForStops(atUs);
-    this.#lookForLeader(atUs);
+    this.#detectStops(atUs);
+    this.#detectLeader(atUs);
   }
 
-  #lookForLeader(atUs: number): void {
+  #detectLeader(atUs: number): void {
     const elections = this.#simulation.protocolRun.counts()['elections'] ?? 0;
     if (elections === this.#elections) return;
     this.#elections = elections;
@@ -103,7 +103,7 @@ class Narrator {
     if (newest != null) this.events.push({ type: 'elected', atUs, member: newest.id, term: newest.term });
   }
 
-  #lookForStops(atUs: number): void {
+  #detectStops(atUs: number): void {
     const { stopped } = this.#simulation;
     for (const [member, error] of stopped) {
       if (this.#stopped.get(member) === error) continue;

@@ -1,7 +1,7 @@
 /** Formats the events of `polder sim` as text. */
 import { formatTable } from '../../terminal.ts';
 import { formatSeconds, grouped, plural } from '../duration.ts';
-import { markOf } from '../fault-spans.ts';
+import { faultSymbol } from '../fault-spans.ts';
 import type { SimEvent, SimReport } from './events.ts';
 
 export function eventText(event: SimEvent): string {
@@ -11,7 +11,7 @@ export function eventText(event: SimEvent): string {
       return `seed ${seed}: ${plural(members, 'member')}; faults occur for ${forUs / 1_000_000} simulated seconds`;
     }
     case 'fault':
-      return line(event.atUs, `${markOf(event.fault)} ${event.words}`);
+      return line(event.atUs, `${faultSymbol(event.fault)} ${event.words}`);
     case 'elected':
       return line(event.atUs, `★ member ${event.member} leads in term ${event.term}`);
     case 'stopped':

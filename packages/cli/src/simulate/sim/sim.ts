@@ -4,7 +4,7 @@ import { CommandError, ExitCode } from '../../exit-code.ts';
 import { polderCommand } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { formatDuration } from '../duration.ts';
-import { picture } from '../picture.ts';
+import { drawRun } from '../picture.ts';
 import type { BuiltIn } from '../scenarios.ts';
 import { Interrupted, withThreads } from '../threads/worker-thread.ts';
 import type { SimEvent } from './events.ts';
@@ -24,9 +24,9 @@ export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSign
   const seed = flags.seed ?? randomInt(1, 1_000_000_000);
   const { protocol } = flags;
   const chosen = protocol === undefined ? {} : { protocol };
-  const which = protocol === undefined ? '' : ` --protocol ${protocol}`;
-  const again = `${polderCommand()} sim${which} --members ${members} --for ${formatDuration(forMs)} --seed ${seed}`;
-  terminal.progress(`Running: ${again}`);
+  const protocolFlag = protocol === undefined ? '' : ` --protocol ${protocol}`;
+  const command = `${polderCommand()} sim${protocolFlag} --members ${members} --for ${formatDuration(forMs)} --seed ${seed}`;
+  terminal.progress(`Running: ${command}`);
   const show = (event: SimEvent): void => terminal.data(json ? JSON.stringify(event) : eventText(event));
   try {
     const report = await withThreads(1, signal, ([thread]) =>
@@ -35,11 +35,11 @@ export async function sim(flags: SimFlags, terminal: Terminal, signal: AbortSign
         show,
       ),
     );
-    if (!json && report.violation !== null) terminal.data(`\n${picture(report)}\n`);
-    if (!json) terminal.data(`Reproduce it with:\n  ${again}`);
+    if (!json && report.violation !== null) terminal.data(`\n${drawRun(report)}\n`);
+    if (!json) terminal.data(`Reproduce it with:\n  ${command}`);
     return report.violation === null ? ExitCode.ok : ExitCode.failure;
   } catch (error) {
     if (!(error instanceof Interrupted)) throw error;
-    throw new CommandError(ExitCode.failure, `Interrupted before the end. To run it again: ${again}`);
+    throw new CommandError(ExitCode.failure, `Interrupted before the end. To run it again: ${command}`);
   }
 }

@@ -5,12 +5,12 @@ import { sampleThread, type ThreadSample } from './inspect-thread.ts';
 
 /** Delay before a busy thread is first sampled. It doubles after each sample, because sampling slows the thread. */
 const FIRST_SAMPLE_MS = 3_000;
-/** A thread that is running JavaScript pauses immediately. */
+/** The timeout for one sample. A thread that is running JavaScript pauses immediately. */
 const SAMPLE_TIMEOUT_MS = 5_000;
 
 /**
- * Watches a thread until the signal aborts. Returns a message about the function that has not returned between two
- * samples. The thread writes its current step to `stepCounter`, and is not sampled while that advances.
+ * Watches a thread until the signal aborts. Returns a message if a function has not returned between two samples. The
+ * thread writes its current step to `stepCounter`, and is not sampled while that advances.
  */
 export async function detectHang(worker: Worker, stepCounter: Int32Array, signal: AbortSignal): Promise<string | null> {
   let last: ThreadSample | null = null;

@@ -1,6 +1,6 @@
 /**
- * Samples a busy worker thread with Node's inspector. This names a function that never returns although its thread is
- * unresponsive, and costs the thread nothing until then.
+ * Samples a busy worker thread with Node's inspector. This identifies a function that never returns, even though its
+ * thread is unresponsive, and has no overhead until a sample is taken.
  */
 import { once } from 'node:events';
 import type { Session } from 'node:inspector';
@@ -10,11 +10,11 @@ import { findDrivenSimulation, mapSourceLocation, readDrivenPosition, readFrameP
 
 /** What a thread was doing when it was interrupted. */
 export interface ThreadSample {
-  /** null outside of a run. */
+  /** The seed of the run, or null outside of a run. */
   readonly seed: number | null;
   /** The step of the run. It stays the same while a callback runs. */
   readonly step: number;
-  /** 0 if no callback of a member was running. */
+  /** The member whose callback was running, or 0 if none was. */
   readonly member: number;
   /** The callback as a call with its arguments, or an empty string. */
   readonly callback: string;
@@ -28,7 +28,7 @@ interface Frame {
 }
 
 /** Polder's and Node's files. Any other file on the stack belongs to the user. */
-const OWN_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
+const INTERNAL_FILES = /^$|^node:|\/(?:@polder|packages)\/(?:core|testing|cli)\/(?:dist|src)\//;
 /** Polder's checkers may run for a long time, but they always terminate. */
 const CHECKERS = /\/core\/(?:dist|src)\/verification\/checkers\//;
 const DRIVEN_SIMULATION = call(findDrivenSimulation);
@@ -94,12 +94,12 @@ function attach(session: Session, threadId: number): Promise<string> {
 }
 
 async function describe(thread: ThreadDebugger, frames: readonly Frame[]): Promise<ThreadSample | null> {
-  const isOwn = ({ location }: Frame): boolean => OWN_FILES.test(thread.fileOf(location.scriptId));
-  const user = frames.find((frame) => !isOwn(frame));
-  const inner = user === undefined ? frames : frames.slice(0, frames.indexOf(user));
+  const isInternal = ({ location }: Frame): boolean => INTERNAL_FILES.test(thread.fileOf(location.scriptId));
+  const userFrame = frames.find((frame) => !isInternal(frame));
+  const inner = userFrame === undefined ? frames : frames.slice(0, frames.indexOf(userFrame));
   if (inner.some(({ location }) => CHECKERS.test(thread.fileOf(location.scriptId)))) return null;
-  const location = user === undefined ? '' : await locate(thread, user);
-  for (const frame of user === undefined ? [] : frames.filter(isOwn)) {
+  const location = userFrame === undefined ? '' : await locate(thread, userFrame);
+  for (const frame of userFrame === undefined ? [] : frames.filter(isInternal)) {
     const position = await thread.evaluate(frame, call(readFramePosition, { source: 'this' }));
     if (typeof position?.step === 'number') return { ...position, location };
   }
@@ -107,7 +107,7 @@ async function describe(thread: ThreadDebugger, frames: readonly Frame[]): Promi
   const position = await thread.evaluate(null, call(readDrivenPosition, DRIVEN_SIMULATION));
   if (typeof position?.step === 'number') return { ...position, location };
   // Checks also run after a run has ended, for example to explain it.
-  return user === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
+  return userFrame === undefined ? null : { seed: null, step: 0, member: 0, callback: '', location };
 }
 
 /** Returns a frame's `file:line`, source-mapped if possible. */

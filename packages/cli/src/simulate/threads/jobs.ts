@@ -90,7 +90,7 @@ export interface Replayed {
   /** Whether the violation only occurs when the timing of the trace's steps is perturbed. */
   readonly varied: boolean;
   readonly divergence: Divergence | null;
-  /** null if not requested, or if there is no violation. */
+  /** The shrunk trace, or null if shrinking was not requested or there is no violation. */
   readonly shrunk: Finding | null;
 }
 

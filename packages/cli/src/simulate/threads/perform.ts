@@ -14,9 +14,9 @@ export async function perform(job: Job, emit: (update: Update<JobType>) => void)
     case 'describe':
       return describe(job);
     case 'seeds':
-      return seeds(job);
+      return runSeeds(job);
     case 'record':
-      return traceOf(job);
+      return recordTrace(job);
     case 'shrink':
       return investigate(await loadScenario(job.source), job.trace, { forMs: job.forMs, onProgress: emit });
     case 'replay':
@@ -40,7 +40,7 @@ async function describe({ source, hashOfSeed }: Job<'describe'>): Promise<Result
   return { empty: emptyReport(scenario.spec), hash, members, isInLab: canBeSaved };
 }
 
-async function seeds({ source, from, seeds: count }: Job<'seeds'>): Promise<Result<'seeds'>> {
+async function runSeeds({ source, from, seeds: count }: Job<'seeds'>): Promise<Result<'seeds'>> {
   const scenario = await loadScenario(source);
   let done = 0;
   const onSeed = ({ violation }: { readonly violation: unknown }): boolean => {
@@ -57,7 +57,7 @@ async function seeds({ source, from, seeds: count }: Job<'seeds'>): Promise<Resu
   }
 }
 
-async function traceOf({ source, seed }: Job<'record'>): Promise<Result<'record'>> {
+async function recordTrace({ source, seed }: Job<'record'>): Promise<Result<'record'>> {
   const { trace, violation } = await record(await loadScenario(source), seed);
   return violation === null ? null : trace;
 }

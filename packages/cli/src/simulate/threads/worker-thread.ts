@@ -22,13 +22,13 @@ export class WorkerThread {
   readonly #stepCounter = new Int32Array(new SharedArrayBuffer(4));
   #lastId = 0;
   #pending: PendingJob | null = null;
-  #ended: Error | null = null;
+  #endReason: Error | null = null;
   #watching: Promise<void> = Promise.resolve();
 
   constructor() {
-    this.#worker = new Worker(entry(), { execArgv: flags(), workerData: this.#stepCounter });
+    this.#worker = new Worker(workerEntry(), { execArgv: workerFlags(), workerData: this.#stepCounter });
     this.#worker.on('message', (message: FromWorker) => this.#onMessage(message));
-    this.#worker.on('error', (error) => this.#end(failure(`A worker thread failed: ${error.message}`)));
+    this.#worker.on('error', (error) => this.#end(threadError(`A worker thread failed: ${error.message}`)));
     this.#worker.on('exit', () => this.#end(new Interrupted('the worker thread has ended')));
   }
 
@@ -38,7 +38,7 @@ export class WorkerThread {
    */
   run<Type extends JobType>(job: Job<Type>, update: (update: Update<Type>) => void = () => {}): Promise<Result<Type>> {
     assert(this.#pending === null, 'a worker thread does one job at a time');
-    if (this.#ended !== null) return Promise.reject(this.#ended);
+    if (this.#endReason !== null) return Promise.reject(this.#endReason);
     const id = ++this.#lastId;
     const done = new AbortController();
     if ('source' in job && job.source.type === 'file') this.#watching = this.#watch(done.signal);
@@ -50,15 +50,15 @@ export class WorkerThread {
 
   /** Terminates the thread if a function of the scenario hangs. */
   async #watch(signal: AbortSignal): Promise<void> {
-    const sentence = await detectHang(this.#worker, this.#stepCounter, signal);
-    if (sentence === null) return;
-    this.#end(failure(sentence));
+    const message = await detectHang(this.#worker, this.#stepCounter, signal);
+    if (message === null) return;
+    this.#end(threadError(message));
     await this.#worker.terminate();
   }
 
   /** Whether the thread accepts no more jobs, for example after a crash or a hang. */
   get hasEnded(): boolean {
-    return this.#ended !== null;
+    return this.#endReason !== null;
   }
 
   async end(): Promise<void> {
@@ -73,7 +73,7 @@ export class WorkerThread {
     if (message.type === 'update') return this.#update(pending, message.update);
     this.#pending = null;
     if (message.type === 'answer') pending.resolve(message.answer as never);
-    else pending.reject(failure(message.message));
+    else pending.reject(threadError(message.message));
   }
 
   /** An error thrown by the progress callback fails the job, not the process. */
@@ -86,8 +86,8 @@ export class WorkerThread {
   }
 
   #end(error: Error): void {
-    this.#ended ??= error;
-    this.#pending?.reject(this.#ended);
+    this.#endReason ??= error;
+    this.#pending?.reject(this.#endReason);
     this.#pending = null;
   }
 }
@@ -112,16 +112,16 @@ export async function withThreads<T>(
 }
 
 /** The worker's module, which is TypeScript in tests and JavaScript otherwise. */
-function entry(): URL {
+function workerEntry(): URL {
   return new URL(import.meta.url.endsWith('.ts') ? './worker.ts' : './worker.js', import.meta.url);
 }
 
 /** Scenarios may be TypeScript, which older releases of Node 22 support only with these flags. */
-function flags(): string[] {
+function workerFlags(): string[] {
   if (process.features.typescript) return [];
   return ['--experimental-strip-types', '--disable-warning=ExperimentalWarning'];
 }
 
-function failure(message: string): CommandError {
+function threadError(message: string): CommandError {
   return new CommandError(ExitCode.unknown, message);
 }

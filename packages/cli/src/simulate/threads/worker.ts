@@ -17,13 +17,13 @@ Object.assign(globalThis, { [Symbol.for('polder.pulse')]: workerData });
 port.on('message', ({ id, job }: ToWorker) => {
   const post = (message: FromWorker): void => port.postMessage(message);
   perform(job, (update) => post({ id, type: 'update', update })).then(
-    (answer) => post({ id, type: 'answer', answer }),
-    (error: unknown) => post({ id, type: 'failed', message: describe(error) }),
+    (result) => post({ id, type: 'answer', answer: result }),
+    (error: unknown) => post({ id, type: 'failed', message: describeError(error) }),
   );
 });
 
 /** Users can fix a CommandError or a PolderError. Any other error is a bug, so its stack is included. */
-function describe(error: unknown): string {
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error instanceof CommandError || error.name === 'PolderError' ? error.message : (error.stack ?? error.message);
 }

@@ -3,7 +3,7 @@ import { assert, defined } from '@polder/core';
 import type { Bug } from '@polder/core/simulation';
 import { formatTable } from '../../terminal.ts';
 import { storyText, violationHeading } from '../hunt/hunt-text.ts';
-import { picture } from '../picture.ts';
+import { drawRun } from '../picture.ts';
 import type { Detected, Explained } from '../threads/jobs.ts';
 
 /** A higher limit than for a shrunk run, because a hand-written schedule only makes sense with all of its phases. */
@@ -28,18 +28,18 @@ export interface Tally {
   readonly seed: number | null;
 }
 
-export function tallyOf(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
+export function tallyTrials(bug: Tally['bug'], trials: readonly Trial[], starts: number): Tally {
   const caught = trials.filter((trial) => trial.caught);
   const none = { bug, starts, tried: trials.length, caught: caught.length, seedsToDetection: null, violation: null };
   if (trials.length === 0) return { ...none, seconds: null, seed: null };
   const seedsToDetection = median(trials.map((trial) => (trial.caught ? trial.seeds : Number.POSITIVE_INFINITY)));
-  const soonest = caught.toSorted((a, b) => a.seeds - b.seeds)[0];
+  const fastest = caught.toSorted((a, b) => a.seeds - b.seeds)[0];
   return {
     ...none,
     seedsToDetection: Number.isFinite(seedsToDetection) ? seedsToDetection : null,
     seconds: median(trials.map((trial) => trial.seconds)),
-    violation: soonest?.violation ?? null,
-    seed: soonest?.seed ?? null,
+    violation: fastest?.violation ?? null,
+    seed: fastest?.seed ?? null,
   };
 }
 
@@ -48,7 +48,7 @@ export function isCaught({ starts, caught }: Tally): boolean {
   return caught === starts;
 }
 
-/** `explained`: the failing run, if `tallies` has only one bug. */
+/** `explained` is the failing run, if `tallies` has only one bug. */
 export function zooJson(tallies: readonly Tally[], explained: Explained | null = null): string {
   const bugs = tallies.map((tally) => ({
     id: tally.bug.id,
@@ -66,12 +66,12 @@ export function zooJson(tallies: readonly Tally[], explained: Explained | null =
     seed: tally.seed,
     ...(explained === null ? {} : { story: explained.story }),
   }));
-  return JSON.stringify({ bugs, score: scoreOf(tallies) });
+  return JSON.stringify({ bugs, score: computeScore(tallies) });
 }
 
 export function zooTable(tallies: readonly Tally[]): string {
-  const several = tallies.some(({ starts }) => starts > 1);
-  const heads = ['BUG', 'CAUGHT', several ? 'SEEDS (MEDIAN)' : 'SEEDS', 'SECONDS', 'BY'];
+  const hasSeveralTrials = tallies.some(({ starts }) => starts > 1);
+  const heads = ['BUG', 'CAUGHT', hasSeveralTrials ? 'SEEDS (MEDIAN)' : 'SEEDS', 'SECONDS', 'BY'];
   const rows = tallies.map((tally) => [
     tally.bug.id,
     caughtText(tally),
@@ -81,7 +81,7 @@ export function zooTable(tallies: readonly Tally[]): string {
   ]);
   const [head, ...lines] = formatTable(heads, rows).split('\n');
   // Sentences are too long for columns, so they follow the row.
-  const table = lines.flatMap((line, i) => [line, ...sentences(defined(tallies[i], 'a line for each bug'))]);
+  const table = lines.flatMap((line, i) => [line, ...detailLines(defined(tallies[i], 'a line for each bug'))]);
   return [head, ...table, '', scoreText(tallies)].join('\n');
 }
 
@@ -93,10 +93,10 @@ export function zooStory({ violation, seed }: Tally, explained: Explained): stri
   const members = story.reduce((max, { member, event }) => Math.max(max, member, 'to' in event ? event.to : 0), 1);
   const run = { story, members, maxMoments: MAX_SCHEDULE_MOMENTS, violation, history: [], faultTimes: [] };
   const note = '  a hand-written schedule, which is not shrunk; routine messages are left out';
-  return [violationHeading(violation, seed), note, '', picture(run)].join('\n');
+  return [violationHeading(violation, seed), note, '', drawRun(run)].join('\n');
 }
 
-function sentences({ bug, violation }: Tally): string[] {
+function detailLines({ bug, violation }: Tally): string[] {
   const directed = bug.caughtBy.type === 'directed' ? [`    directed: ${bug.caughtBy.why}`] : [];
   const broken = violation === null ? [] : [`    ◀ ${violation.rule}: ${violation.sentence}`];
   return [`    ${bug.breaks}`, ...directed, ...broken];
@@ -111,7 +111,7 @@ interface Score {
   readonly notTried: number;
 }
 
-function scoreOf(tallies: readonly Tally[]): Score {
+function computeScore(tallies: readonly Tally[]): Score {
   const caught = tallies.filter(isCaught);
   return {
     bugs: tallies.length,
@@ -123,7 +123,7 @@ function scoreOf(tallies: readonly Tally[]): Score {
 }
 
 function scoreText(tallies: readonly Tally[]): string {
-  const { bugs, caught, ofSeed, byGeneral, notTried } = scoreOf(tallies);
+  const { bugs, caught, ofSeed, byGeneral, notTried } = computeScore(tallies);
   const percent = (count: number, of: number): string => `${Math.round((count / of) * 100)} %`;
   const unfinished = notTried === 0 ? '' : `; ${notTried} incomplete`;
   const general = `the general campaign caught ${byGeneral} of the ${bugs - ofSeed} in production code (${percent(byGeneral, bugs - ofSeed)})`;

@@ -36,10 +36,10 @@ test.each([
     'r4-late-vote-counts',
     /Member 2 receives voteReply [^.]*, sent [\d.]+ ms earlier/,
   ],
-])('explains a bug that %s catches', async (_, bug, told) => {
+])('explains a bug that %s catches', async (_, bug, pattern) => {
   const out = await zoo(bug, '--shrink-for', '1s');
   expect(out).toMatch(/Seed \d+ violates the invariant ".+":.*What happened.*This violates/);
-  expect(out).toMatch(told);
+  expect(out).toMatch(pattern);
 });
 
 test('--json has the seed and the story', async () => {

@@ -4,17 +4,17 @@ import { BUGS } from '@polder/core/simulation';
 import { CommandError, ExitCode } from '../../exit-code.ts';
 import type { Terminal } from '../../terminal.ts';
 import { plural } from '../duration.ts';
-import { shrinkingText } from '../hunt/findings.ts';
+import { formatShrinkProgress } from '../hunt/findings.ts';
 import { ProgressLine } from '../progress-line.ts';
 import type { Explained } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
-import { isCaught, type Tally, type Trial, tallyOf, zooJson, zooStory, zooTable } from './zoo-text.ts';
+import { isCaught, type Tally, type Trial, tallyTrials, zooJson, zooStory, zooTable } from './zoo-text.ts';
 
 export interface ZooFlags {
   readonly bug?: string;
   readonly seeds: number;
   readonly trials: number;
-  /** Real time in milliseconds for shrinking the run of `bug`. */
+  /** The wall-clock time limit for shrinking the run of `bug`, in milliseconds. */
   readonly shrinkFor: number;
   readonly threads?: number;
   readonly json?: boolean;
@@ -37,11 +37,11 @@ export async function zoo(flags: ZooFlags, terminal: Terminal, signal: AbortSign
       `Unknown bug "${flags.bug}". Use one of ${BUGS.map(({ id }) => id).join(', ')}.`,
     );
   }
-  const starts = Array.from({ length: flags.trials }, (_, start) => 1 + start * SEEDS_BETWEEN_TRIALS);
-  const tasks = bugs.flatMap(({ id }) => starts.map((from): Task => ({ bug: id, from })));
+  const firstSeeds = Array.from({ length: flags.trials }, (_, start) => 1 + start * SEEDS_BETWEEN_TRIALS);
+  const tasks = bugs.flatMap(({ id }) => firstSeeds.map((from): Task => ({ bug: id, from })));
   const count = Math.min(flags.threads ?? availableParallelism(), tasks.length);
   const trials = await withThreads(count, signal, (threads) => runTrials(tasks, flags.seeds, threads, terminal));
-  const tallies = bugs.map((bug) => tallyOf(bug, trials.get(bug.id) ?? [], starts.length));
+  const tallies = bugs.map((bug) => tallyTrials(bug, trials.get(bug.id) ?? [], firstSeeds.length));
   if (flags.json !== true) terminal.data(zooTable(tallies));
   const single = flags.bug === undefined ? undefined : tallies[0];
   const explained = single === undefined ? null : await explain(single, flags.shrinkFor, terminal, signal);
@@ -63,7 +63,7 @@ async function explain(
   try {
     return await withThreads(1, signal, ([thread]) =>
       (thread as WorkerThread).run<'explain'>({ type: 'explain', bug: bug.id, seed, forMs }, (update) => {
-        progress = shrinkingText(update);
+        progress = formatShrinkProgress(update);
       }),
     );
   } catch (error) {
@@ -88,7 +88,7 @@ async function runTrials(
   const line = new ProgressLine(terminal, () => {
     return [`${done} of ${plural(tasks.length, 'trial')}`, ...running.values()].join('  ');
   });
-  const lane = async (thread: WorkerThread): Promise<void> => {
+  const runOnThread = async (thread: WorkerThread): Promise<void> => {
     for (let task = waiting.shift(); task !== undefined; task = waiting.shift()) {
       const { bug, from } = task;
       running.set(thread, bug);
@@ -101,7 +101,7 @@ async function runTrials(
     running.delete(thread);
   };
   try {
-    await Promise.all(threads.map(lane));
+    await Promise.all(threads.map(runOnThread));
   } catch (error) {
     if (!(error instanceof Interrupted)) throw error;
   } finally {
