@@ -2,13 +2,13 @@
 'use strict';
 const modules = require('node:module');
 
-// Nothing newer may stand in this file: an older Node must come so far as to say that it is one.
+// This file must use no newer syntax, so that an old Node gets far enough to report its version.
 if (modules.enableCompileCache === undefined) {
   process.stderr.write(
     `polder needs Node 22.12 or newer, and this is ${process.version}. In a clone, npx polder runs on the Node that npm ci brought.\n`,
   );
   process.exit(1);
 }
-// Members of one machine load the same code: the first leaves what it compiled for the others.
+// Members on one machine share the compile cache, because they load the same code.
 modules.enableCompileCache();
 require('../dist/bundle/start.cjs');

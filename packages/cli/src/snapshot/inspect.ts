@@ -13,22 +13,22 @@ export interface SnapshotSummary extends Omit<KvSnapshotSummary, 'appliedIndex'>
   readonly fileBytes: number;
 }
 
-/** Reads and checks the complete file in pieces. */
+/** Reads and checks the complete file in chunks. */
 export async function inspectSnapshot(file: string): Promise<SnapshotSummary> {
   const inspector = new KvSnapshotInspector();
-  const opener = new SnapshotDecoder(inspector);
+  const decoder = new SnapshotDecoder(inspector);
   let fileBytes = 0;
   try {
     fileBytes = (await stat(file)).size;
-    for await (const piece of readBackup(file)) opener.write(piece);
-    opener.end();
+    for await (const chunk of readBackup(file)) decoder.write(chunk);
+    decoder.end();
   } catch (error) {
     if (error instanceof PolderError || (error as NodeJS.ErrnoException).code !== undefined) {
       throw new CommandError(ExitCode.failure, `${file}: ${messageOf(error)}`, { cause: error });
     }
     throw error;
   }
-  const { index = 0, term = 0 } = opener.name ?? {};
+  const { index = 0, term = 0 } = decoder.name ?? {};
   const { appliedIndex: _, ...summary } = inspector.summary();
   return { file, index, term, ...summary, fileBytes };
 }

@@ -42,12 +42,12 @@ export async function restoreSnapshot(file: string, options: RestoreCommand, ter
   const made = `${keys} keys at revision ${revision + bumpRevision}`;
   if (name !== undefined && cluster !== undefined) {
     const member = { file, dataDirectory: directory, cluster, member: name, consensus, bumpRevision };
-    await restored(directory, existed, () => restoreMember(member));
+    await restoreOrCleanUp(directory, existed, () => restoreMember(member));
     terminal.progress(`Restored ${made} to ${directory}, for member ${name} of the new cluster ${cluster}.`);
     return;
   }
   const plan = await newPlan(members, options.basePort);
-  await restored(directory, existed, () => restoreAll(directory, plan, { file, consensus, bumpRevision }));
+  await restoreOrCleanUp(directory, existed, () => restoreAll(directory, plan, { file, consensus, bumpRevision }));
   const flag = consensus === 'raft' ? '' : ` --consensus ${consensus}`;
   terminal.progress(
     `Restored ${made} to ${directory}, for a new ${members}-member cluster. Start it: ${polderCommand()} up --data ${shellWord(options.data)}${flag}`,
@@ -67,7 +67,7 @@ async function restoreAll(
   writeClusterFile(directory, { version: CLUSTER_FILE_VERSION, breakable: false, pid: 0, control, ...plan });
 }
 
-async function restored(directory: string, existed: boolean, restore: () => Promise<void>): Promise<void> {
+async function restoreOrCleanUp(directory: string, existed: boolean, restore: () => Promise<void>): Promise<void> {
   try {
     await restore();
   } catch (error) {

@@ -18,7 +18,7 @@ export async function saveSnapshot(
   member: string | undefined,
   terminal: Terminal,
 ): Promise<void> {
-  const { name, url } = await source(located, member);
+  const { name, url } = await chooseSource(located, member);
   const part = `${file}.${randomBytes(4).toString('hex')}.part`;
   try {
     const sha256 = await download(url, part);
@@ -35,7 +35,7 @@ export async function saveSnapshot(
   }
 }
 
-async function source({ members }: LocatedCluster, name: string | undefined): Promise<{ name: string; url: string }> {
+async function chooseSource({ members }: LocatedCluster, name: string | undefined): Promise<{ name: string; url: string }> {
   const given = members.find((each) => each.name === name);
   if (given !== undefined) return given;
   const statuses = await Promise.all(members.map(({ url }) => fetchStatus(url)));
@@ -63,7 +63,7 @@ async function download(url: string, part: string): Promise<string> {
 }
 
 /** Returns the code in a member's JSON error response, if the body is one. */
-function errorCodeOf(body: string): unknown {
+function parseErrorCode(body: string): unknown {
   try {
     return JSON.parse(body).error.code;
   } catch {
@@ -75,7 +75,7 @@ async function receive(url: string, part: string, signal: AbortSignal, onBytes: 
   const response = await memberClientFor(url).fetch('/polder/snapshot', { asUser: true, signal });
   if (!response.ok || response.body === null) {
     const text = (await response.text()).trim();
-    const needsRoot = response.status === 401 || errorCodeOf(text) === 'PermissionDenied';
+    const needsRoot = response.status === 401 || parseErrorCode(text) === 'PermissionDenied';
     const why = needsRoot
       ? `${url} sends backups only to users with the role root. Check --user NAME and --password-file FILE.`
       : `${url}/polder/snapshot refused: ${response.status} ${text}`;

@@ -83,7 +83,7 @@ export class ByzantineSteps {
     const { result, violation } = checkLinearizable(history);
     if (result !== 'valid') throw new Error(violation?.sentence ?? 'the checker gave up');
     const { length } = history.filter(({ type }) => type === 'ok');
-    return `${namesOf(this.#byzantine)}, the primary, tells half of the others something else; then ${next.name} leads, and after ${took} ${namesOf(honest)} have done ${length} writes and reads, which are linearizable`;
+    return `${formatNames(this.#byzantine)}, the primary, tells half of the others something else; then ${next.name} leads, and after ${took} ${formatNames(honest)} have done ${length} writes and reads, which are linearizable`;
   }
 
   /**
@@ -109,16 +109,16 @@ export class ByzantineSteps {
       if (written !== null) await this.#clients.at(reader, (client, at) => client.read(at, written.key, TIMEOUT_MS));
       const { violation } = checkLinearizable(this.#clients.history);
       if (violation === undefined) return null;
-      return `${namesOf(this.#byzantine)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
+      return `${formatNames(this.#byzantine)} lie, and the answers are no longer linearizable. The checker: "${violation.sentence}"`;
     };
     return expectEventually(attempt, () => 'they have broken nothing');
   }
 
   /** Returns no fault if exactly these members are already Byzantine. */
-  #corrupt(...liars: readonly ClusterMember[]): ClusterFault[] {
-    const isNew = liars.length !== this.#byzantine.length || liars.some((liar) => !this.#byzantine.includes(liar));
-    this.#byzantine = liars;
-    return isNew ? [{ type: 'lie', members: liars.map(({ id }) => id) }] : [];
+  #corrupt(...byzantine: readonly ClusterMember[]): ClusterFault[] {
+    const isNew = byzantine.length !== this.#byzantine.length || byzantine.some((member) => !this.#byzantine.includes(member));
+    this.#byzantine = byzantine;
+    return isNew ? [{ type: 'lie', members: byzantine.map(({ id }) => id) }] : [];
   }
 
   #honest(): ClusterMember[] {
@@ -130,12 +130,12 @@ export class ByzantineSteps {
    * until the others follow.
    */
   #primary(): Promise<ClusterMember> {
-    const look = async (): Promise<ClusterMember | null> => {
+    const findPrimary = async (): Promise<ClusterMember | null> => {
       const statuses = await Promise.all(this.#honest().map(({ url }) => fetchStatus(url)));
       const leader = statuses.find((status) => status !== null && knowsLeader(status))?.leader;
       return this.cluster.members.find(({ name }) => name === leader) ?? null;
     };
-    return expectEventually(look, () => 'no honest member knows a primary');
+    return expectEventually(findPrimary, () => 'no honest member knows a primary');
   }
 }
 
@@ -143,7 +143,7 @@ function isSameHalf(one: ClusterMember, other: ClusterMember): boolean {
   return one.id % 2 === other.id % 2;
 }
 
-function namesOf(members: readonly ClusterMember[]): string {
+function formatNames(members: readonly ClusterMember[]): string {
   return members
     .map(({ name }) => name)
     .join(', ')

@@ -62,7 +62,7 @@ export class RegisterSteps {
       'write at',
       ...[smaller, larger].map(({ name, size }) => `${name}, on the side of ${size} of ${total}`),
     ];
-    const rows = LEVELS.map((asked, i) => [nameOf(asked), ...sides.map((cells) => cells[i] ?? '')]);
+    const rows = LEVELS.map((requested, i) => [formatLevel(requested), ...sides.map((cells) => cells[i] ?? '')]);
     return formatTable(heads, rows);
   }
 
@@ -83,19 +83,19 @@ export class RegisterSteps {
 
   async #onSide(side: Side, hasMajority: boolean): Promise<string[]> {
     const cells: string[] = [];
-    for (const asked of LEVELS) cells.push(await this.#atLevel(side, hasMajority, asked));
+    for (const requested of LEVELS) cells.push(await this.#atLevel(side, hasMajority, requested));
     return cells;
   }
 
-  async #atLevel({ name, url }: Side, hasMajority: boolean, asked: Level): Promise<string> {
-    const value = `${nameOf(asked)} at ${name}`;
+  async #atLevel({ name, url }: Side, hasMajority: boolean, requested: Level): Promise<string> {
+    const value = `${formatLevel(requested)} at ${name}`;
     const beganMs = performance.now();
     const timeoutMs = hasMajority ? TIMEOUT_MS : MINORITY_TIMEOUT_MS;
-    const expected = hasMajority || asked.level !== 'strong' ? asked.level : (asked.degradeTo ?? null);
-    let reply = await this.#request(url, 'write', { ...asked, value }, timeoutMs);
+    const expected = hasMajority || requested.level !== 'strong' ? requested.level : (requested.degradeTo ?? null);
+    let reply = await this.#request(url, 'write', { ...requested, value }, timeoutMs);
     // Retries because a degraded request has only half of the time limit, which a busy machine may exceed.
     for (let attempt = 1; attempt < ATTEMPTS && reply.type === 'refused' && expected !== null; attempt++) {
-      reply = await this.#request(url, 'write', { ...asked, value }, timeoutMs);
+      reply = await this.#request(url, 'write', { ...requested, value }, timeoutMs);
     }
     const took = `${Math.round(performance.now() - beganMs)} ms`;
     if (reply.type === 'refused') {
@@ -107,7 +107,7 @@ export class RegisterSteps {
     if (level !== expected) throw new Error(`${value}: served at ${level} without a majority`);
     const found = await this.#read(url, level);
     if (found !== value) throw new Error(`${name} read ${found} at ${level} after "${value}" was written`);
-    return `${level === asked.level ? 'written' : `written at ${level}`} in ${took} by ${reached.join(', ')}, and read`;
+    return `${level === requested.level ? 'written' : `written at ${level}`} in ${took} by ${reached.join(', ')}, and read`;
   }
 
   async #read(url: string, level: string): Promise<string | null> {
@@ -133,6 +133,6 @@ export class RegisterSteps {
   }
 }
 
-function nameOf({ level, degradeTo }: Level): string {
+function formatLevel({ level, degradeTo }: Level): string {
   return degradeTo === undefined ? level : `${level}, else ${degradeTo}`;
 }

@@ -55,13 +55,13 @@ function parse(text: string): Log | null {
     const match = EVENT.exec(first);
     if (match === null) return null;
     process = match[1] ?? '';
-    events.push({ text: `${first}\n${second}\n`, clock: countsOf(match[2] ?? '') });
+    events.push({ text: `${first}\n${second}\n`, clock: parseClock(match[2] ?? '') });
   }
   return { process, events };
 }
 
 /** Returns an empty clock if the text is invalid. The reader of the joined log reports it. */
-function countsOf(clock: string): Readonly<Record<string, number>> {
+function parseClock(clock: string): Readonly<Record<string, number>> {
   try {
     return JSON.parse(clock) as Record<string, number>;
   } catch {

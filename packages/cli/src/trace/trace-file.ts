@@ -32,7 +32,7 @@ export interface TraceOptions extends Partial<ShiVizPatterns> {
 /** Reads all traces of a file. Throws (exit code 2) if the file is unreadable or not a log. */
 export function readTraces(path: string, options: TraceOptions): Trace[] {
   try {
-    return readShiViz(textOf(path), options);
+    return readShiViz(readLogText(path), options);
   } catch (cause) {
     const isExpected =
       cause instanceof PolderError || cause instanceof CommandError || (cause instanceof Error && 'code' in cause);
@@ -44,7 +44,7 @@ export function readTraces(path: string, options: TraceOptions): Trace[] {
 }
 
 /** Reads a file, or joins the event logs of a directory. Line numbers then count through all logs. */
-function textOf(path: string): string {
+function readLogText(path: string): string {
   if (path === STANDARD_INPUT || !statSync(path).isDirectory()) return readTextFile(path);
   const names = readdirSync(path).sort();
   for (const ending of [EVENT_LOG_EXTENSION, GOVECTOR_ENDING]) {
@@ -61,12 +61,12 @@ function textOf(path: string): string {
 /** Reads the trace that the flags choose. Throws if several fit (exit code 2) or if a clock is malformed (exit code 1). */
 export function readLog(path: string, options: TraceOptions): EventLog {
   const traces = readTraces(path, options);
-  const { result } = chosen(path, traces, options.trace);
+  const { result } = selectTrace(path, traces, options.trace);
   if (result.type === 'malformed') throw new CommandError(ExitCode.failure, problemText(path, result.problem));
   return result.log;
 }
 
-function chosen(path: string, traces: readonly Trace[], wanted: string | undefined): Trace {
+function selectTrace(path: string, traces: readonly Trace[], wanted: string | undefined): Trace {
   if (wanted === undefined && traces.length === 1) return traces[0] as Trace;
   const found = traces.find(({ label }) => label === wanted) ?? traces[Number(wanted) - 1];
   if (wanted !== undefined && found !== undefined) return found;

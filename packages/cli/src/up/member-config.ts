@@ -41,8 +41,8 @@ export function writeFounderConfig(
 ): () => void {
   const previous = relocatePaths(read(directory, member.name), directory);
   const dataDirectory = join(directory, member.name);
-  const fresh = { name: member.name, cluster, members: members.map(addressesOf), dataDirectory };
-  const config = { ...(previous ?? fresh), ...fieldsOf(settings, member.name, previous) };
+  const fresh = { name: member.name, cluster, members: members.map(toAddresses), dataDirectory };
+  const config = { ...(previous ?? fresh), ...startFields(settings, member.name, previous) };
   // If the only initial member lost its directory after the cluster had grown, it would bootstrap a second cluster.
   const isListedAlone = 'members' in config && Array.isArray(config.members) && config.members.length === 1;
   write(
@@ -64,7 +64,7 @@ export function writeJoinerConfig(
 ): void {
   const { name, id } = member;
   const dataDirectory = join(directory, `${name}-${id}`);
-  const all = [...members.filter((other) => other.id !== id), member].map(addressesOf);
+  const all = [...members.filter((other) => other.id !== id), member].map(toAddresses);
   // The first start chose the protocol. PBFT needs no entry here, because a PBFT cluster rejects new members.
   const founder: Partial<Settings> = read(directory, members[0]?.name ?? name) ?? {};
   const { consensus: _, ...others } = settings;
@@ -73,7 +73,7 @@ export function writeJoinerConfig(
   const file = { name, cluster, join: true, members: all, dataDirectory };
   write(directory, name, {
     ...file,
-    ...fieldsOf({ ...others, ...protocol, ...(founder.autoReplace === true ? { autoReplace: true } : {}) }, name),
+    ...startFields({ ...others, ...protocol, ...(founder.autoReplace === true ? { autoReplace: true } : {}) }, name),
   });
 }
 
@@ -81,7 +81,7 @@ export function writeJoinerConfig(
  * Returns the fields that a start overwrites. The protocol, `autoReplace` and the buckets persist if not given; the
  * event log does not.
  */
-function fieldsOf(
+function startFields(
   { breakable, logLevel, consensus, eventLog: directory, certificates, signing, ...settings }: Settings,
   name: string,
   previous: { readonly registers?: RegistersSettings } | null = null,
@@ -122,7 +122,7 @@ function relocatePaths(config: { readonly dataDirectory?: string } | null, direc
   return JSON.parse(JSON.stringify(config), follow) as object;
 }
 
-function addressesOf({ pid: _pid, ...addresses }: MemberEntry): object {
+function toAddresses({ pid: _pid, ...addresses }: MemberEntry): object {
   return addresses;
 }
 

@@ -29,7 +29,7 @@ import { MemberProcess } from './member-process.ts';
 import { HOST, newPlan, type Plan, reserveDefaultPorts } from './plan.ts';
 import { makeSigningKeys, type SigningKeyFiles } from './signing-keys.ts';
 
-/** Long, because a busy machine starts members slowly. A member that dies is noticed at once. */
+/** Long, because a busy machine starts members slowly. A member that dies is noticed immediately. */
 const READY_TIMEOUT_MS = 120_000;
 const SHUTDOWN_TIMEOUT_MS = 15_000;
 const POLL_MS = 50;

@@ -83,7 +83,7 @@ test('polder up --auto-replace brings back members that are wiped while they run
   await second.printed('m1');
   await expect.poll(numbers).toEqual([1, 3, 4]);
   await rm(join(data, 'm1'), { recursive: true, maxRetries: 3 });
-  // If the registers have not followed the first replacement yet, the leader waits a minute for them.
+  // If the register store has not applied the first replacement yet, the leader waits a minute for it.
   await expect.poll(numbers, { timeout: 150_000 }).toEqual([3, 4, 5]);
   expect(await polder('get', 'key', '--data', data)).toContain('value');
   await second.stop('SIGTERM');
