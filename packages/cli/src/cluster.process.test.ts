@@ -192,7 +192,9 @@ describe('a cluster of processes', () => {
   it.runIf(hasEtcdctl)('serves etcdctl before, during and after a leader crash', async () => {
     const hosts = await endpoints();
     const etcdctl = async (...words: string[]) =>
-      (await run('etcdctl', [`--endpoints=${hosts}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })).stdout.trim();
+      (
+        await run('etcdctl', [`--endpoints=${hosts}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })
+      ).stdout.trim();
     const round = async (value: string): Promise<void> => {
       expect(await etcdctl('put', 'key', value)).toBe('OK');
       expect(await etcdctl('get', 'key', '--print-value-only')).toBe(value);

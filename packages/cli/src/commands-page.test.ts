@@ -63,7 +63,8 @@ const isConnectionFlag = ({ helpGroupHeading }: Option): boolean => helpGroupHea
 const isSetting = (option: Option): boolean => settings.includes(optionKey(option));
 const isCommon = (option: Option): boolean =>
   !isConnectionFlag(option) &&
-  allOptions.filter((other) => !isConnectionFlag(other) && optionKey(other) === optionKey(option)).length >= COMMON_FLAG_MIN_COMMANDS;
+  allOptions.filter((other) => !isConnectionFlag(other) && optionKey(other) === optionKey(option)).length >=
+    COMMON_FLAG_MIN_COMMANDS;
 const startsMember = ({ options }: Command): boolean => options.filter(isSetting).length === settings.length;
 
 /** Returns the first line of a command's help. It names the flags that the page explains elsewhere. */

@@ -194,36 +194,31 @@ describe('membership of a cluster of processes', () => {
     expect((await ended)[0]).toBe(4);
   });
 
-  it.runIf(hasEtcdctl)(
-    'etcdctl adds both a running member and one that starts later',
-    async () => {
-      const etcdctl = async (...words: string[]): Promise<string> =>
-        (
-          await run('etcdctl', [`--endpoints=${endpoints()}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })
-        ).stdout.trim();
-      const peerPort = await freePort();
-      const lateUrl = `http://127.0.0.1:${peerPort}`;
-      const findLateMember = async (): Promise<string> =>
-        (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(lateUrl)) ?? '';
-      const number = await nextMemberId();
-      await etcdctl('member', 'add', 'late2', `--peer-urls=${lateUrl}`);
-      expect(await findLateMember()).toMatch(/, unstarted, , .*, , true$/);
-      await startJoiner('late2', { id: number, peerPort });
-      await expect.poll(findLateMember).toMatch(/, started, late2, .*, false$/);
-      await etcdctl('member', 'remove', (await findLateMember()).split(',')[0] ?? '');
+  it.runIf(hasEtcdctl)('etcdctl adds both a running member and one that starts later', async () => {
+    const etcdctl = async (...words: string[]): Promise<string> =>
+      (
+        await run('etcdctl', [`--endpoints=${endpoints()}`, ...ETCDCTL_TIMEOUT_FLAGS, ...words], { env: environment() })
+      ).stdout.trim();
+    const peerPort = await freePort();
+    const lateUrl = `http://127.0.0.1:${peerPort}`;
+    const findLateMember = async (): Promise<string> =>
+      (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(lateUrl)) ?? '';
+    const number = await nextMemberId();
+    await etcdctl('member', 'add', 'late2', `--peer-urls=${lateUrl}`);
+    expect(await findLateMember()).toMatch(/, unstarted, , .*, , true$/);
+    await startJoiner('late2', { id: number, peerPort });
+    await expect.poll(findLateMember).toMatch(/, started, late2, .*, false$/);
+    await etcdctl('member', 'remove', (await findLateMember()).split(',')[0] ?? '');
 
-      const { peerUrl, ended } = await startJoiner('etcd');
-      expect(await etcdctl('member', 'add', 'etcd', '--learner', `--peer-urls=${peerUrl}`)).toContain(
-        'added to cluster',
-      );
-      const line = (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(peerUrl)) ?? '';
-      expect(line).toMatch(/, started, etcd, .*, true$/);
-      const [id = ''] = line.split(',');
-      await expect.poll(() => etcdctl('member', 'promote', id).catch(String)).toContain('promoted');
-      expect(await etcdctl('move-leader', id)).toContain('Leadership transferred');
-      expect(await etcdctl('member', 'remove', id)).toContain('removed from cluster');
-      expect((await ended)[0]).toBe(4);
-      expect((await etcdctl('member', 'list')).split('\n')).toHaveLength(1);
-    },
-  );
+    const { peerUrl, ended } = await startJoiner('etcd');
+    expect(await etcdctl('member', 'add', 'etcd', '--learner', `--peer-urls=${peerUrl}`)).toContain('added to cluster');
+    const line = (await etcdctl('member', 'list')).split('\n').find((each) => each.includes(peerUrl)) ?? '';
+    expect(line).toMatch(/, started, etcd, .*, true$/);
+    const [id = ''] = line.split(',');
+    await expect.poll(() => etcdctl('member', 'promote', id).catch(String)).toContain('promoted');
+    expect(await etcdctl('move-leader', id)).toContain('Leadership transferred');
+    expect(await etcdctl('member', 'remove', id)).toContain('removed from cluster');
+    expect((await ended)[0]).toBe(4);
+    expect((await etcdctl('member', 'list')).split('\n')).toHaveLength(1);
+  });
 });

@@ -21,7 +21,9 @@ export function addAccess(program: Command, terminal: Terminal): void {
     )
     .action(async ({ user, passwordFile, ...flags }: ServeFlags & { user: string; passwordFile?: string }) => {
       const named = { user, ...(passwordFile === undefined ? {} : { passwordFile }) };
-      const whole = isAmbiguousUser(named, process.env) ? resolveUser({ ...named, isWholeName: true }, process.env) : null;
+      const whole = isAmbiguousUser(named, process.env)
+        ? resolveUser({ ...named, isWholeName: true }, process.env)
+        : null;
       const config = resolveServeConfig(flags, process.env, (text) => terminal.progress(text));
       await resetLostPassword(config, resolveUser(named, process.env), terminal, whole);
     });

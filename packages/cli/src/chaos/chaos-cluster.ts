@@ -1,6 +1,6 @@
 /** The cluster that `polder chaos` starts itself. New members can join it. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fetchStatus, knowsLeader, canReadAllData } from '../cluster/member-http.ts';
+import { canReadAllData, fetchStatus, knowsLeader } from '../cluster/member-http.ts';
 import { CommandError, messageOf } from '../exit-code.ts';
 import { performMembership } from '../member/membership-call.ts';
 import { findFreePorts } from '../up/free-ports.ts';

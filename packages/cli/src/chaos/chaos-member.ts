@@ -209,7 +209,8 @@ export class ChaosMember implements ClusterMember {
   #onExit(code: number | null): void {
     this.#isServing = false;
     if (!this.#shouldRun) return;
-    const expectedCause = this.#expectedExitCause ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
+    const expectedCause =
+      this.#expectedExitCause ?? (this.#hasRot && code === null ? 'a bit of its store has flipped' : null);
     this.#hasRot = false;
     this.#observer.onStopped(formatLogTail(this.#process.logTail()), expectedCause);
     this.#restartTimer = setTimeout(() => this.start(), RESTART_AFTER_MS);

@@ -252,7 +252,10 @@ export class ChaosRun {
   }
 
   #onStopped(member: string, lastLines: string, expectedCause: string | null): void {
-    this.#timeline.member(member, `exits${expectedCause === null ? ' unexpectedly' : `, as expected: ${expectedCause}`}`);
+    this.#timeline.member(
+      member,
+      `exits${expectedCause === null ? ' unexpectedly' : `, as expected: ${expectedCause}`}`,
+    );
     if (expectedCause !== null || this.#signal.aborted) return;
     const text = `${member} exited unexpectedly.`;
     // The member is restarted and may exit for the same reason each time, so it is reported only once.

@@ -103,7 +103,11 @@ test('members recover from successive disk stalls, bit rot and wipes', async () 
 });
 
 test('Ctrl-C ends the run, its members and their data', async () => {
-  const { code, out, said: stderr } = await chaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
+  const {
+    code,
+    out,
+    said: stderr,
+  } = await chaos(['--seed', '1', '--faults', '20'], (line, interrupt) => {
     if (/^\d+\.\d s: member/.test(line)) interrupt();
   });
   expect(code, stderr).toBe(2);
@@ -151,7 +155,11 @@ test('the jobs workload finds a job that stalls while workers are idle', async (
 test("a workload's process is killed, paused and cut off, and its clock is shifted", async () => {
   // A full heal waits for successful operations, so the process is running when the next fault arrives.
   const healAll = { type: 'heal', all: true };
-  const { code, told: output, result } = await withWorkload('probe', [
+  const {
+    code,
+    told: output,
+    result,
+  } = await withWorkload('probe', [
     [0, healAll],
     [0, { type: 'cutOff', process: 1, how: 'reset' }],
     [2, healAll],
@@ -180,14 +188,11 @@ test('the README’s workload runs under random faults for the requested duratio
     /```js\n([^`]*?export default \{\n {2}processes.*?)```/s.exec(readFileSync(PAGE, 'utf8')) ?? [];
   writeFileSync(join(directory, 'counter.mjs'), module);
   symlinkSync(fileURLToPath(new URL('../../../../node_modules', import.meta.url)), join(directory, 'node_modules'));
-  const { code, out, said: stderr } = await chaos([
-    '--workload',
-    join(directory, 'counter.mjs'),
-    '--for',
-    '15s',
-    '--seed',
-    '3',
-  ]);
+  const {
+    code,
+    out,
+    said: stderr,
+  } = await chaos(['--workload', join(directory, 'counter.mjs'), '--for', '15s', '--seed', '3']);
   expect(code, out + stderr).toBe(0);
   expect(out).toMatch(/found nothing wrong after [1-9]\d* faults.*counted to [1-9]/s);
 });

@@ -9,7 +9,7 @@ import { ChaosRun, type Load, type LoadContext } from './chaos-run.ts';
 import { countFaults, type FaultScript, MEMBERS_DEFAULT, readScript } from './fault-script.ts';
 import { generateFaults } from './random-faults.ts';
 import { RegisterLoad } from './register-load.ts';
-import { checkRun, toExitCode, resultJson, resultText } from './result.ts';
+import { checkRun, resultJson, resultText, toExitCode } from './result.ts';
 import { RunFiles } from './run-files.ts';
 import { loadWorkload } from './workload/workload.ts';
 import { WorkloadLoad } from './workload/workload-load.ts';
@@ -83,5 +83,8 @@ function resolveScript(path: string | undefined, flags: ChaosFlags, seed: number
   }
   const randomOnlyFlag = (['seed', 'faults', 'for', 'members'] as const).find((flag) => flags[flag] !== undefined);
   if (randomOnlyFlag === undefined) return readScript(path, processes);
-  throw new CommandError(ExitCode.unknown, `--${randomOnlyFlag} applies only to random faults. Omit it, or omit ${path}.`);
+  throw new CommandError(
+    ExitCode.unknown,
+    `--${randomOnlyFlag} applies only to random faults. Omit it, or omit ${path}.`,
+  );
 }

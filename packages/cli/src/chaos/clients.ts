@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdClient } from '@polder/client/etcd';
 import type { HistoryEvent, ToldRevisions } from '@polder/core/checkers';
 import { clientFor } from '../cluster/clients.ts';
-import { type OperationOutcome, RecordedClient, Recorder, type CompletedWrite } from './recorded-client.ts';
+import { type CompletedWrite, type OperationOutcome, RecordedClient, Recorder } from './recorded-client.ts';
 import { expectEventually } from './script.ts';
 
 const REGISTER_CLIENTS = 5;
@@ -71,7 +71,9 @@ export class Clients {
   /** Starts clients that use all members until `pause`. */
   start(): void {
     this.#isRunning = true;
-    const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) => this.#loop(n, THINK_MS, this.#newRegisterOperation()));
+    const loops = Array.from({ length: REGISTER_CLIENTS }, (_, n) =>
+      this.#loop(n, THINK_MS, this.#newRegisterOperation()),
+    );
     this.#clients = [
       ...loops,
       this.#loop(
@@ -105,7 +107,10 @@ export class Clients {
   }
 
   /** Writes to all `members` concurrently, with retries, and returns the first acknowledged write. */
-  async writeUntilAcknowledged(members: readonly Member[], timeoutMs = OPERATION_TIMEOUT_MS): Promise<AcknowledgedWrite> {
+  async writeUntilAcknowledged(
+    members: readonly Member[],
+    timeoutMs = OPERATION_TIMEOUT_MS,
+  ): Promise<AcknowledgedWrite> {
     let first: AcknowledgedWrite | null = null;
     const missing = (): string => `no write is acknowledged by ${members.map(({ name }) => name).join(', ')}`;
     const attempts = members.map((member) =>

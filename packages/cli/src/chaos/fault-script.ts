@@ -14,7 +14,7 @@ import {
 } from '@polder/core/simulation';
 import { CommandError, ExitCode, messageOf } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
-import { PROCESS_FAULTS, type ProcessFault, getFaultDefinition } from './workload/process-faults.ts';
+import { getFaultDefinition, PROCESS_FAULTS, type ProcessFault } from './workload/process-faults.ts';
 
 /** A fault of members, or of a process of the workload. */
 export type AnyFault = Fault | ProcessFault;
@@ -38,7 +38,9 @@ export function isRepairStep(fault: AnyFault): boolean {
 }
 
 export function describeAnyFault(fault: AnyFault): string {
-  return 'process' in fault ? `process ${fault.process} ${getFaultDefinition(fault).sentence(fault)}` : describeFault(fault);
+  return 'process' in fault
+    ? `process ${fault.process} ${getFaultDefinition(fault).sentence(fault)}`
+    : describeFault(fault);
 }
 
 /** Returns the number of faults, without repairs. */

@@ -51,7 +51,11 @@ export class MemberListener {
     await this.#waitUntilServing(member, signal);
     const ended = new AbortController();
     const until = AbortSignal.any([signal, ended.signal]);
-    const clients = [this.#resumeWatch(member, until), this.#runShortWatches(member, until), this.#runReads(member, until)].map((client) =>
+    const clients = [
+      this.#resumeWatch(member, until),
+      this.#runShortWatches(member, until),
+      this.#runReads(member, until),
+    ].map((client) =>
       client
         .catch((error: unknown) => {
           if (!(error instanceof GrpcError)) throw error;

@@ -68,7 +68,11 @@ export function generateFaults(seed: number, members: number, amount: Amount, pr
   const count = 'faults' in amount ? amount.faults : Math.ceil((amount.forMs * 1_000) / intervalUs);
   let generated: MemberFault[] = [];
   for (let faultPhaseUs = INITIAL_SPAN_US; countFaults({ faults: generated }) < count; faultPhaseUs *= 2) {
-    generated = insertRepairs(generateMemberFaults(seed, members, faultPhaseUs), count, newDamageGenerator(seed, members));
+    generated = insertRepairs(
+      generateMemberFaults(seed, members, faultPhaseUs),
+      count,
+      newDamageGenerator(seed, members),
+    );
   }
   // Rescales the times, because some seeds generate faults five times as often as others.
   const slowdown = (count * intervalUs) / (generated.at(-1)?.atUs ?? 1);
@@ -79,7 +83,9 @@ export function generateFaults(seed: number, members: number, amount: Amount, pr
   const faults = processes === 0 ? merged : withCalmPeriods(merged);
   let faultCount = 0;
   const last =
-    'faults' in amount ? faults.findIndex(({ fault }) => !isRepairStep(fault) && ++faultCount === count) : faults.length;
+    'faults' in amount
+      ? faults.findIndex(({ fault }) => !isRepairStep(fault) && ++faultCount === count)
+      : faults.length;
   return { members, faults: faults.slice(0, last + 1), slowdown: 1 };
 }
 
@@ -119,7 +125,12 @@ function generateProcessFaults(seed: number, members: number, processes: number,
           { type: 'reconnect', process },
         ],
         [
-          { type: 'shiftClock', process, driftPpm: randomOffset(PROCESS_DRIFT_PPM), aheadMs: randomOffset(PROCESS_JUMP_MS) },
+          {
+            type: 'shiftClock',
+            process,
+            driftPpm: randomOffset(PROCESS_DRIFT_PPM),
+            aheadMs: randomOffset(PROCESS_JUMP_MS),
+          },
           { type: 'shiftClock', process, driftPpm: 0, aheadMs: 0 },
         ],
       ]);

@@ -32,7 +32,8 @@ export class RegisterLoad implements Load {
 
   get successes(): number {
     const events = this.#clients?.history ?? [];
-    for (; this.#countedEvents < events.length; this.#countedEvents++) if (events[this.#countedEvents]?.type === 'ok') this.#successes++;
+    for (; this.#countedEvents < events.length; this.#countedEvents++)
+      if (events[this.#countedEvents]?.type === 'ok') this.#successes++;
     return this.#successes;
   }
 

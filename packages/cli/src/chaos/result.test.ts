@@ -1,7 +1,7 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import { expect, test } from 'vitest';
 import type { ChaosRecord } from './chaos-run.ts';
-import { checkRun, toExitCode, resultJson, resultText } from './result.ts';
+import { checkRun, resultJson, resultText, toExitCode } from './result.ts';
 
 /**
  * Builds a sequential history with enough writes, reads and compare-and-sets. `last` is the result of the last read.
@@ -44,7 +44,12 @@ test.each([
   ['an answer that no order explains', { history: buildHistory('v3') }, 1, 'NOT linearizable'],
   ['a member that stopped by itself', { failures: ['m2 exited unexpectedly.'] }, 1, 'm2 exited unexpectedly.'],
   ['an interrupted run', { interrupted: true }, 2, 'Interrupted, with no violation so far'],
-  ['a run in which clients got nearly no answers (D5)', { history: buildHistory('w199').slice(0, 60) }, 2, 'Inconclusive'],
+  [
+    'a run in which clients got nearly no answers (D5)',
+    { history: buildHistory('w199').slice(0, 60) },
+    2,
+    'Inconclusive',
+  ],
 ] as const)('%s determines the exit code', (_, changes, code, message) => {
   const result = checkRun(record(changes));
   expect(resultText(result)).toContain(message);

@@ -4,7 +4,7 @@ import { ExitCode } from '../exit-code.ts';
 import { grouped, plural } from '../simulate/duration.ts';
 import type { ChaosRecord, LoadResult } from './chaos-run.ts';
 import { isRepairStep } from './fault-script.ts';
-import { formatCounts, hasEnoughSuccesses, formatResult } from './verdict.ts';
+import { formatCounts, formatResult, hasEnoughSuccesses } from './verdict.ts';
 
 export interface ChaosResult extends Pick<ChaosRecord, 'leftOut' | 'failures' | 'interrupted'> {
   /** How many faults of each type were injected. */

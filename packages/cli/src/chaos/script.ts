@@ -89,7 +89,10 @@ export async function pollUntil<T>(
 }
 
 /** Like `pollUntil`, but throws on timeout. `describeFailure` says what did not happen. */
-export async function expectEventually<T>(probe: Parameters<typeof pollUntil<T>>[0], describeFailure: () => string): Promise<T> {
+export async function expectEventually<T>(
+  probe: Parameters<typeof pollUntil<T>>[0],
+  describeFailure: () => string,
+): Promise<T> {
   const found = await pollUntil(probe);
   if (found === null) throw new Error(`after ${LIMIT_MS / 1_000} s, ${describeFailure()}`);
   return found;

@@ -45,14 +45,20 @@ it.each(BYZANTINE_FAULTS)('with one Byzantine member of four, the others keep se
   const file = readClusterFile(directory);
   if (file === null) throw new Error('the cluster runs');
   const [byzantine, ...honest] = file.members;
-  const flagsFor = (member: (typeof honest)[number]) => ['--endpoints', clientUrl(file, member), '--timeout-ms', '60000'];
+  const flagsFor = (member: (typeof honest)[number]) => [
+    '--endpoints',
+    clientUrl(file, member),
+    '--timeout-ms',
+    '60000',
+  ];
   await polder('corrupt', byzantine?.name ?? '', '--mode', fault, '--data', directory);
   for (const member of honest) await polder('put', `${fault} ${member.name}`, 'true', ...flagsFor(member));
   for (const writer of honest) {
     for (const reader of honest) {
-      expect(await polder('get', `${fault} ${writer.name}`, ...flagsFor(reader)), `${writer.name} to ${reader.name}`).toContain(
-        'true',
-      );
+      expect(
+        await polder('get', `${fault} ${writer.name}`, ...flagsFor(reader)),
+        `${writer.name} to ${reader.name}`,
+      ).toContain('true');
     }
   }
   await polder('heal', '--data', directory);

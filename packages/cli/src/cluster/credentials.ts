@@ -18,7 +18,9 @@ export function useCredentials({ cacert, cert, key }: CredentialFiles): void {
   }
   current = {
     ...(cacert === undefined ? {} : { ca: readPemFile('--cacert', cacert) }),
-    ...(cert === undefined || key === undefined ? {} : { cert: readPemFile('--cert', cert), key: readPemFile('--key', key) }),
+    ...(cert === undefined || key === undefined
+      ? {}
+      : { cert: readPemFile('--cert', cert), key: readPemFile('--key', key) }),
   };
 }
 

@@ -73,7 +73,10 @@ export async function fetchStatus(
   asUser = false,
 ): Promise<MemberStatus | null> {
   try {
-    const response = await memberClientFor(url).fetch('/polder/status', { signal: AbortSignal.timeout(timeoutMs), asUser });
+    const response = await memberClientFor(url).fetch('/polder/status', {
+      signal: AbortSignal.timeout(timeoutMs),
+      asUser,
+    });
     if (!response.ok) return null;
     return parseStatus(await response.text());
   } catch {
@@ -106,7 +109,9 @@ export async function membersByPreference({ members }: LocatedCluster): Promise<
 /** Retries a failed status request, and returns the reason for the failure. */
 export async function explainStatusFailure(url: string): Promise<string> {
   try {
-    const response = await memberClientFor(url).fetch('/polder/status', { signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
+    const response = await memberClientFor(url).fetch('/polder/status', {
+      signal: AbortSignal.timeout(STATUS_TIMEOUT_MS),
+    });
     return response.ok ? 'too slow' : `${response.status} ${(await response.text()).trim()}`;
   } catch (error) {
     return messageOf(error);

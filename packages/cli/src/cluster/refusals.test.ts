@@ -41,7 +41,10 @@ afterEach(async () => {
 });
 
 test('requests a backup from the named member, even if only endpoints are known', async () => {
-  cannedResponse = { status: 401, body: { error: { code: 'Unauthenticated', message: 'etcdserver: user name is empty' } } };
+  cannedResponse = {
+    status: 401,
+    body: { error: { code: 'Unauthenticated', message: 'etcdserver: user name is empty' } },
+  };
   const file = join(directory, 'backup');
   await expect(saveSnapshot(located, file, 'm1', QUIET)).rejects.toThrow(
     /sends backups only to users with the role root. Check --user NAME and --password-file FILE\.$/,

@@ -60,14 +60,19 @@ export function resolveFirstValues(
   if (seen !== true) return { values: given, lines: [] };
   const inferred = [...firstValuesSeen(events)].filter(([key]) => given.firstValues?.has(key) !== true);
   const nonNull = inferred.filter(([, value]) => value !== null);
-  const list = nonNull.slice(0, MAX_SHOWN_KEYS).map(([key, value]) => (key === '' ? text(value) : `${key}=${text(value)}`));
+  const list = nonNull
+    .slice(0, MAX_SHOWN_KEYS)
+    .map(([key, value]) => (key === '' ? text(value) : `${key}=${text(value)}`));
   if (nonNull.length > MAX_SHOWN_KEYS) list.push(`and ${nonNull.length - MAX_SHOWN_KEYS} more`);
   const line = `first values, inferred from the first responses: ${nonNull.length === 0 ? 'none' : list.join(', ')}`;
   return { values: { ...given, firstValues: new Map([...inferred, ...(given.firstValues ?? [])]) }, lines: [line] };
 }
 
 /** If another initial value could explain a violation, says which one was assumed and how to change it. */
-export function describeAssumption(events: readonly HistoryEvent[], { assumed, violation, model, keys }: Verdict): string[] {
+export function describeAssumption(
+  events: readonly HistoryEvent[],
+  { assumed, violation, model, keys }: Verdict,
+): string[] {
   if (assumed === undefined || violation === undefined) return [];
   const { key, prefixLength } = violation;
   const flag = (value: string): string => `--first-value ${shellWord(key === '' ? value : `${key}=${value}`)}`;

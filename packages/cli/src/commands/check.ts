@@ -20,9 +20,14 @@ import { formatCounts, formatResult } from '../chaos/verdict.ts';
 import { CommandError, ExitCode, systemReason } from '../exit-code.ts';
 import { readTextFile } from '../files/text-file.ts';
 import { polderCommand } from '../shell-word.ts';
-import { describeAssumption, resolveFirstValues, type GivenValues } from './check-first-value.ts';
+import { describeAssumption, type GivenValues, resolveFirstValues } from './check-first-value.ts';
 import { checkOperations } from './check-models.ts';
-import { shouldCheckTransactions, checkTransactionHistory, TRANSACTION_MODELS, formatTransactionVerdict } from './check-transactions.ts';
+import {
+  checkTransactionHistory,
+  formatTransactionVerdict,
+  shouldCheckTransactions,
+  TRANSACTION_MODELS,
+} from './check-transactions.ts';
 
 /** The model of a store with revisions, which `checkKv` checks. */
 const KV = 'kv';
@@ -97,13 +102,15 @@ function checkHistory(
 ): Pick<CheckOutput, 'text'> & { verdict: Verdict | KvVerdict | TransactionVerdict } {
   const options = { ...limits, where };
   if (model === KV || (model === undefined && isKvHistory(events))) {
-    if (firstValue !== undefined) throw invalidFirstValueError('A store with revisions begins empty; see --first-revision');
+    if (firstValue !== undefined)
+      throw invalidFirstValueError('A store with revisions begins empty; see --first-revision');
     const verdict = markUndecided(checkKv(events, { ...options, firstRevision: firstRevision ?? 1 }), doubt);
     return { verdict, text: formatKvVerdict(verdict, firstRevision) };
   }
   if (firstRevision !== undefined) throw invalidFirstValueError('--first-revision is only for the model kv');
   if (shouldCheckTransactions(events, model)) {
-    if (firstValue !== undefined) throw invalidFirstValueError('Let the file begin with a transaction that wrote the first values');
+    if (firstValue !== undefined)
+      throw invalidFirstValueError('Let the file begin with a transaction that wrote the first values');
     const verdict = markUndecided(checkTransactionHistory(events, model, where), doubt);
     return { verdict, text: formatTransactionVerdict(verdict) };
   }
@@ -130,7 +137,10 @@ function formatIgnoredLines(leftOut: RecordedHistory['leftOut']): string[] {
 }
 
 function formatKvVerdict(verdict: KvVerdict, firstRevision?: number): string {
-  const lines = [`${KV}: up to revision ${verdict.lastRevision}, ${formatCounts(verdict).join('')}`, formatResult(verdict)];
+  const lines = [
+    `${KV}: up to revision ${verdict.lastRevision}, ${formatCounts(verdict).join('')}`,
+    formatResult(verdict),
+  ];
   if (verdict.result !== 'invalid' || verdict.violation === undefined) return lines.join('\n');
   if (firstRevision === undefined)
     lines.push('this assumes that the store was empty at revision 1; see --first-revision');

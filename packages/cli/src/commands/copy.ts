@@ -2,7 +2,7 @@
 import { ClientError, type ConnectOptions, connect } from '@polder/client';
 import { type CopyProgress, copy } from '@polder/client/migration';
 import type { Command } from 'commander';
-import { toCommandError, isWholeName } from '../cluster/clients.ts';
+import { isWholeName, toCommandError } from '../cluster/clients.ts';
 import { type CredentialFiles, credentialsFor, useCredentials } from '../cluster/credentials.ts';
 import { resolveUser } from '../cluster/user.ts';
 import { withExitCodes } from '../command-help.ts';

@@ -104,7 +104,9 @@ test('learners do not count for a majority, and a member that waits to be added 
 
 test('explains a missing leader only for a new cluster', () => {
   const fresh = statusRow(memberEntry('m5', 105), { ...cutOff, commit: 0 }, voters(5));
-  expect(explainMissingLeader([fresh, statusRow(memberEntry('m2', null), null, voters(5))])).toMatch(/The first start needs/);
+  expect(explainMissingLeader([fresh, statusRow(memberEntry('m2', null), null, voters(5))])).toMatch(
+    /The first start needs/,
+  );
   expect(explainMissingLeader(rows)).toBeNull();
   expect(explainMissingLeader([statusRow(memberEntry('m2', null), null, voters(5))])).toBeNull();
 });

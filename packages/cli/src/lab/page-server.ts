@@ -79,7 +79,10 @@ export interface ServeOptions {
  * Starts the server. Port 0 means any free port; no port means the default ones. Throws a `CommandError` if the page is
  * not built or the given port is taken.
  */
-export async function servePage(port?: number, { live = null, opened = new Map() }: ServeOptions = {}): Promise<PageServer> {
+export async function servePage(
+  port?: number,
+  { live = null, opened = new Map() }: ServeOptions = {},
+): Promise<PageServer> {
   const invitations = new Map<string, string>();
   const files = new Map(readPageFiles());
   for (const [path, content] of opened)

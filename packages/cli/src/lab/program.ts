@@ -40,7 +40,9 @@ export function addLab(program: Command, terminal: Terminal, setExit: (code: Exi
       terminal.data(server.address + fragment);
       const shouldOpen = open && hasScreen(process);
       if (shouldOpen) void openBrowser(server.invite(fragment));
-      const advice = shouldOpen ? 'If no browser opens, open this address yourself.' : 'Open this address in a browser.';
+      const advice = shouldOpen
+        ? 'If no browser opens, open this address yourself.'
+        : 'Open this address in a browser.';
       terminal.progress(`${advice} Ctrl-C stops the page.`);
       await new Promise<void>((resolve) => {
         for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, resolve);

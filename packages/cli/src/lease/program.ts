@@ -36,7 +36,11 @@ export function addLeases(program: Command, terminal: Terminal): void {
 }
 
 function leaseIdCommand(parent: Command, name: string): Command {
-  return leaseCommand(parent, name).argument('<id>', 'ID of the lease, as "polder lease grant" prints it', parseLeaseId);
+  return leaseCommand(parent, name).argument(
+    '<id>',
+    'ID of the lease, as "polder lease grant" prints it',
+    parseLeaseId,
+  );
 }
 
 function leaseCommand(parent: Command, name: string): Command {

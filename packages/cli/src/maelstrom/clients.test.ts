@@ -13,7 +13,12 @@ function setUp(): { client: RpcClient; network: Network; wrong: string[]; reply:
   const problems: string[] = [];
   const onWrongMessage = (node: string, problem: string): void => void problems.push(`${node} ${problem}`);
   const rpcClient = new RpcClient({ id: 'c1', network, timeoutMs: 1_000, onWrongMessage });
-  return { client: rpcClient, network, wrong: problems, reply: (body) => network.send({ src: 'n1', dest: 'c1', body }) };
+  return {
+    client: rpcClient,
+    network,
+    wrong: problems,
+    reply: (body) => network.send({ src: 'n1', dest: 'c1', body }),
+  };
 }
 
 test('matches responses to requests in any order, and ignores a second response', async () => {

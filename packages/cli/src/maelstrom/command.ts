@@ -77,7 +77,11 @@ export function addMaelstrom(program: Command, terminal: Terminal, setExit: (cod
         .choices(TOPOLOGIES)
         .default('grid'),
     )
-    .option('--availability <share>', 'minimum share of successful operations, such as 0.9, or "total"', parseAvailability)
+    .option(
+      '--availability <share>',
+      'minimum share of successful operations, such as 0.9, or "total"',
+      parseAvailability,
+    )
     .option('--key-count <n>', 'number of keys in use at a time', numberParser(1, 10_000, 'integer'))
     .option('--max-txn-length <n>', 'maximum number of operations in a transaction', numberParser(1, 1_000, 'integer'))
     .option(

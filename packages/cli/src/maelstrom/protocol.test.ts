@@ -26,7 +26,9 @@ test('timeouts, crashes and unknown error codes are not definite errors', () => 
 });
 
 test('JSON values are equal regardless of the order of their keys', () => {
-  expect(canonicalJson({ b: [1, { d: 1, c: null }], a: 'x' })).toBe(canonicalJson({ a: 'x', b: [1, { c: null, d: 1 }] }));
+  expect(canonicalJson({ b: [1, { d: 1, c: null }], a: 'x' })).toBe(
+    canonicalJson({ a: 'x', b: [1, { c: null, d: 1 }] }),
+  );
   expect(canonicalJson('1')).not.toBe(canonicalJson(1));
 });
 

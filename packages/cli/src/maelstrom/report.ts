@@ -40,7 +40,9 @@ export function buildReport(options: RunOptions, outcome: RunOutcome): Report {
     reasons,
     workload: options.workload,
     figures: findings.figures,
-    operations: Object.fromEntries(names.map((name) => [name, computeStatistics(history.filter(({ f }) => f === name))])),
+    operations: Object.fromEntries(
+      names.map((name) => [name, computeStatistics(history.filter(({ f }) => f === name))]),
+    ),
     availability: computeAvailability(history),
     messages: {
       all: messages.all.sent,
@@ -81,7 +83,9 @@ function findSilentNodes(history: readonly Operation[]): string[] {
     const nodeOperations = history.filter((operation) => operation.node === node);
     const unanswered = nodeOperations.filter(({ error }) => error?.code === 0).length;
     if (unanswered < nodeOperations.length) return [];
-    return [`${node} answered none of its ${nodeOperations.length} requests: it hangs, or does not reply with in_reply_to`];
+    return [
+      `${node} answered none of its ${nodeOperations.length} requests: it hangs, or does not reply with in_reply_to`,
+    ];
   });
 }
 

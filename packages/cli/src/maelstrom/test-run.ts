@@ -260,7 +260,10 @@ export class TestRun {
         if (this.#network.has(message.dest) || isClient(message.dest)) this.#network.send(message, id);
         else {
           const known = `${this.#nodeIds.join(', ')}, clients and services`;
-          this.#failNode(id, `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${known}`);
+          this.#failNode(
+            id,
+            `sent ${message.body.type} to "${message.dest}", which does not exist; there are ${known}`,
+          );
         }
       },
       onFault: (problem) => this.#failNode(id, problem),

@@ -8,7 +8,7 @@ import { CommandError, ExitCode } from '../exit-code.ts';
 import { shellWord } from '../shell-word.ts';
 import type { Terminal } from '../terminal.ts';
 import { type ClusterView, findMember, viewCluster } from './cluster-view.ts';
-import { parseAddress, hasStarted, type JoinOptions, joinAsLearner, waitUntil } from './joining.ts';
+import { hasStarted, type JoinOptions, joinAsLearner, parseAddress, waitUntil } from './joining.ts';
 import { MembershipRejection, performMembership } from './membership-call.ts';
 
 const STEP_TIMEOUT_MS = 5_000;

@@ -68,7 +68,8 @@ async function startJoiner(located: LocatedCluster, name: string, view: ClusterV
   const { file, directory } = local;
   const leftover = file.members.find((member) => member.name === name);
   // Another member has since taken its ID, so the process must start from scratch.
-  if (leftover !== undefined && leftover.id !== view.nextMember) await sendControlRequest(local, { type: 'forget' }, name);
+  if (leftover !== undefined && leftover.id !== view.nextMember)
+    await sendControlRequest(local, { type: 'forget' }, name);
   await sendControlRequest(local, { type: 'join', id: view.nextMember }, name);
   const entry = readClusterFile(directory)?.members.find((member) => member.name === name);
   if (entry === undefined)
@@ -85,7 +86,11 @@ async function startJoiner(located: LocatedCluster, name: string, view: ClusterV
 }
 
 /** Polls until `isDone`. After the time limit, throws an error with the message that `describeFailure` returns. */
-export async function waitUntil(timeoutMs: number, isDone: () => Promise<boolean>, describeFailure: () => string): Promise<void> {
+export async function waitUntil(
+  timeoutMs: number,
+  isDone: () => Promise<boolean>,
+  describeFailure: () => string,
+): Promise<void> {
   const deadlineMs = performance.now() + timeoutMs;
   while (!(await isDone())) {
     if (performance.now() > deadlineMs) throw new CommandError(ExitCode.failure, describeFailure());

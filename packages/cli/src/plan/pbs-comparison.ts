@@ -103,7 +103,10 @@ function nearestMember(spec: PlanSpec, memberRegions: readonly number[], region:
   const own = memberRegions.indexOf(region);
   if (own >= 0) return own;
   const min = (memberRegion: number): number => minLatencyUs(spec.between[region]?.[memberRegion]);
-  return memberRegions.reduce((best, memberRegion, member) => (min(memberRegion) < min(memberRegions[best] ?? 0) ? member : best), 0);
+  return memberRegions.reduce(
+    (best, memberRegion, member) => (min(memberRegion) < min(memberRegions[best] ?? 0) ? member : best),
+    0,
+  );
 }
 
 function minLatencyUs(latency: Latency | undefined): number {

@@ -107,7 +107,8 @@ function parseRegions(fields: Fields): PlanRegion[] {
     },
   );
   const duplicate = regions.find(({ name }, i) => regions.findIndex((other) => other.name === name) !== i);
-  if (duplicate !== undefined) throw planError('regions', `must have different names, and ${duplicate.name} is there twice`);
+  if (duplicate !== undefined)
+    throw planError('regions', `must have different names, and ${duplicate.name} is there twice`);
   const members = regions.reduce((sum, region) => sum + region.members, 0);
   if (members < 1 || members > MAX_MEMBERS)
     throw planError('regions', `must have from 1 to ${MAX_MEMBERS} members in all, not ${members}`);

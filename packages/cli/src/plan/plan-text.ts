@@ -107,7 +107,8 @@ function strongTable({ requests }: PlanReport, comparison: PbsComparison): strin
     (kind === 'read' ? comparison.strongReads : comparison.strongWrites).map(({ region, p50Us, p99Us }) => {
       const planned = requests.find((each) => each.region === region && each.kind === kind && each.level === 'strong');
       const latency = planned?.latency;
-      const ours = latency == null ? ['–', '–'] : [formatMilliseconds(latency.p50Us), formatMilliseconds(latency.p99Us)];
+      const ours =
+        latency == null ? ['–', '–'] : [formatMilliseconds(latency.p50Us), formatMilliseconds(latency.p99Us)];
       return [kind, region, ours[0] ?? '', formatMilliseconds(p50Us), ours[1] ?? '', formatMilliseconds(p99Us)];
     }),
   );

@@ -45,7 +45,9 @@ export function addRegisters(program: Command, terminal: Terminal): void {
       if (siblings !== undefined && siblings.length > 0) return;
       if (siblings === undefined && response.value !== null) return;
       const hint =
-        response.isInStore === true ? ` The key-value store has that key: ${polderCommand()} get ${shellWord(key)}` : '';
+        response.isInStore === true
+          ? ` The key-value store has that key: ${polderCommand()} get ${shellWord(key)}`
+          : '';
       throw new CommandError(ExitCode.failure, `Register "${key}" not found.${hint}`);
     });
   withExitCodes(registerCommand(program, 'write <key> <value>'), WRITE_EXIT_CODES)
@@ -103,7 +105,11 @@ function readContext({ siblings, contextFile }: RegisterOptions): { context?: st
   };
 }
 
-async function sendRequest(operation: RegisterOperation, request: object, options: RegisterOptions): Promise<RegisterAnswer> {
+async function sendRequest(
+  operation: RegisterOperation,
+  request: object,
+  options: RegisterOptions,
+): Promise<RegisterAnswer> {
   const { level, degradeTo, tokenFile, timeoutMs } = options;
   const session = tokenFile === undefined ? {} : { token: existsSync(tokenFile) ? readTextFile(tokenFile).trim() : '' };
   const consistency = { level, ...(degradeTo === undefined ? {} : { degradeTo }), ...session };

@@ -183,7 +183,9 @@ test('the defaults in the help texts match the members’ defaults', () => {
     maxTxnOps: `${MAX_TXN_OPS}`,
     maxRequestBytes: `${MAX_REQUEST_BYTES / MIB} MiB`,
   };
-  expect(Object.fromEntries(Object.keys(used).map((field) => [field, documentedDefault(findOption(field))]))).toEqual(used);
+  expect(Object.fromEntries(Object.keys(used).map((field) => [field, documentedDefault(findOption(field))]))).toEqual(
+    used,
+  );
 });
 
 test('docs/CONFIGURATION.md is up to date (if not, run: npm run commands)', async () => {

@@ -11,7 +11,10 @@ interface SettingType {
   readonly read: (value: unknown) => unknown;
 }
 
-const TEXT: SettingType = { wanted: 'text', read: (value) => (typeof value === 'string' && value !== '' ? value : undefined) };
+const TEXT: SettingType = {
+  wanted: 'text',
+  read: (value) => (typeof value === 'string' && value !== '' ? value : undefined),
+};
 const PATH: SettingType = { ...TEXT, wanted: 'the path of a file' };
 const FLAG: SettingType = { wanted: 'true or false', read: (value) => FLAGS.get(value) };
 const FLAGS = new Map<unknown, boolean>([true, 'true', '1'].map((value) => [value, true]));

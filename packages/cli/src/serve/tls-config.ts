@@ -50,11 +50,13 @@ export function tlsConfig(given: SettingReader): Pick<MemberConfig, 'clientTls' 
 function readTlsFiles(given: SettingReader, fields: readonly [TlsField, TlsField, TlsField, TlsField, TlsField]) {
   const [certFile, keyFile, trustedCaFile, crlFile] = fields.slice(0, 4).map((field) => parsePath(field, given(field)));
   const requiresClientCert = parseBoolean(fields[4], given(fields[4]));
-  if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !requiresClientCert) return null;
+  if ([certFile, keyFile, trustedCaFile, crlFile].every((file) => file === undefined) && !requiresClientCert)
+    return null;
   if (certFile === undefined) throw missingSettingError(fields[0], 'TLS needs a certificate');
   if (keyFile === undefined) throw missingSettingError(fields[1], 'the certificate needs its private key');
   // As in etcd, a trusted CA alone also requires client certificates.
-  if (requiresClientCert && trustedCaFile === undefined) throw missingSettingError(fields[2], 'client certificates are verified with it');
+  if (requiresClientCert && trustedCaFile === undefined)
+    throw missingSettingError(fields[2], 'client certificates are verified with it');
   if (crlFile !== undefined && trustedCaFile === undefined) {
     throw missingSettingError(fields[2], 'revocation lists are for certificates of the CAs in it');
   }

@@ -82,7 +82,11 @@ function addHunt(program: Command, terminal: Terminal, setExit: (code: ExitCode)
         .default(60_000, '1m'),
     )
     .option('--resume <file>', 'save the progress in this file, and continue from it')
-    .option('--part <i/n>', 'run only this shard of the seeds, such as 3/16, and save its result in --out', parsePartFlag)
+    .option(
+      '--part <i/n>',
+      'run only this shard of the seeds, such as 3/16, and save its result in --out',
+      parsePartFlag,
+    )
     .option('--json', 'print the summary as JSON')
     .addOption(
       new Option(

@@ -2,7 +2,7 @@ import type { HistoryEvent } from '@polder/core/checkers';
 import { type Fault, NORMAL_NETWORK, type StoryStep } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
 import { faultSpans, faultSymbol } from './fault-spans.ts';
-import { frameLines, drawRun } from './picture.ts';
+import { drawRun, frameLines } from './picture.ts';
 
 const event = (process: number, type: HistoryEvent['type'], time: number, f = 'write', value: unknown = 1) =>
   ({ index: 0, process, type, f, key: 'k', value, time }) as HistoryEvent;

@@ -73,7 +73,8 @@ function withMembers(
 ): readonly DrawnOperation[] {
   if (story.length === 0) return operations;
   const targetMembers = new Map<string, number>();
-  for (const { atUs, member, event } of story) if (event.type === 'asked') targetMembers.set(`${event.client} ${atUs}`, member);
+  for (const { atUs, member, event } of story)
+    if (event.type === 'asked') targetMembers.set(`${event.client} ${atUs}`, member);
   return operations.flatMap((operation) => {
     const member = targetMembers.get(`${operation.process} ${history[operation.invokedAt]?.time}`);
     return member === undefined ? [] : [{ ...operation, member }];
@@ -85,7 +86,8 @@ function findViolation(
   { history, violation }: DrawableRun,
   operations: readonly DrawnOperation[],
 ): HistoryDrawing['violation'] {
-  const isCheckable = violation?.rule === 'Linearizability' && history.every(({ f }) => REGISTER_OPERATIONS.includes(f));
+  const isCheckable =
+    violation?.rule === 'Linearizability' && history.every(({ f }) => REGISTER_OPERATIONS.includes(f));
   if (!isCheckable) return undefined;
   const offending = checkLinearizable(history).violation?.operation;
   const operation = operations.find(({ invokedAt }) => invokedAt === offending?.invokedAt);

@@ -35,7 +35,10 @@ export async function saveSnapshot(
   }
 }
 
-async function chooseSource({ members }: LocatedCluster, name: string | undefined): Promise<{ name: string; url: string }> {
+async function chooseSource(
+  { members }: LocatedCluster,
+  name: string | undefined,
+): Promise<{ name: string; url: string }> {
   const given = members.find((each) => each.name === name);
   if (given !== undefined) return given;
   const statuses = await Promise.all(members.map(({ url }) => fetchStatus(url)));

@@ -116,7 +116,8 @@ export class ByzantineSteps {
 
   /** Returns no fault if exactly these members are already Byzantine. */
   #corrupt(...byzantine: readonly ClusterMember[]): ClusterFault[] {
-    const isNew = byzantine.length !== this.#byzantine.length || byzantine.some((member) => !this.#byzantine.includes(member));
+    const isNew =
+      byzantine.length !== this.#byzantine.length || byzantine.some((member) => !this.#byzantine.includes(member));
     this.#byzantine = byzantine;
     return isNew ? [{ type: 'lie', members: byzantine.map(({ id }) => id) }] : [];
   }

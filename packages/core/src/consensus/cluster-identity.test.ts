@@ -71,7 +71,8 @@ describe.each([
   ['Raft', raft],
   ['Multi-Paxos', paxos],
 ])('a member of %s', (_, start) => {
-  const member = (cluster: number): Subject => start({ directories: bindingsWith(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
+  const member = (cluster: number): Subject =>
+    start({ directories: bindingsWith(cluster), entries: [bootstrapEntry([1, 2, 3], 2)] });
   const blank = (directories: ReadonlyMap<number, number> = new Map()): Subject =>
     start({ directories, registered: false });
   const registered = (): Subject => start({ directories: new Map(BINDINGS) });

@@ -109,7 +109,9 @@ export class ClusterIdentity extends Archived {
   }
 
   get #isFinal(): boolean {
-    return this.#cluster !== 0 && (this.#persistedId === this.#cluster || this.#options.bootstrapState() === 'committed');
+    return (
+      this.#cluster !== 0 && (this.#persistedId === this.#cluster || this.#options.bootstrapState() === 'committed')
+    );
   }
 
   /** Generates the cluster id. The first leader must call this before it appends the initial configuration. */

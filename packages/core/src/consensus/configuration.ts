@@ -121,7 +121,8 @@ function addLearner(
   if (!Number.isSafeInteger(id + 1) || id < configuration.nextMember) {
     throw invalidChangeError(`a new member's number is at least ${configuration.nextMember}: none is used twice`);
   }
-  if (!Number.isSafeInteger(directory) || directory < 1) throw invalidChangeError('a new member names its data directory');
+  if (!Number.isSafeInteger(directory) || directory < 1)
+    throw invalidChangeError('a new member names its data directory');
   checkContext(context);
   if (configuration.members.length >= CONFIGURED_MEMBERS_MAX) {
     throw invalidChangeError(`a cluster has at most ${CONFIGURED_MEMBERS_MAX} members`);
@@ -137,7 +138,8 @@ function checkDirectory({ directory }: { readonly directory: number }): number {
 }
 
 function checkContext(context: Uint8Array): void {
-  if (context.length > CONTEXT_BYTES_MAX) throw invalidChangeError(`a member's context has at most ${CONTEXT_BYTES_MAX} bytes`);
+  if (context.length > CONTEXT_BYTES_MAX)
+    throw invalidChangeError(`a member's context has at most ${CONTEXT_BYTES_MAX} bytes`);
 }
 
 function withMember(configuration: Configuration, member: ConfiguredMember): Configuration {

@@ -65,7 +65,9 @@ export function mayAdvanceEpoch(
   next: Pick<Membership, 'members' | 'voters'>,
 ): boolean {
   const countRemaining = (ids: readonly number[]): number => voting.filter((id) => ids.includes(id)).length;
-  return countRemaining(next.members) >= blockingCount(voters) && countRemaining(next.voters) >= blockingCount(next.voters);
+  return (
+    countRemaining(next.members) >= blockingCount(voters) && countRemaining(next.voters) >= blockingCount(next.voters)
+  );
 }
 
 export function encodeEpochChange(change: EpochChange): Uint8Array {
@@ -93,7 +95,9 @@ export function applyEpochChange(
   if (epoch !== before.epoch || configuration.length === 0) return current;
   const decoded = decodeConfiguration(configuration);
   // The proposer may have been started with a wrong member list. Only the initial members have directory 0.
-  const hasSameInitialMembers = decoded.members.every(({ id, directory }) => (directory === 0) === before.first.includes(id));
+  const hasSameInitialMembers = decoded.members.every(
+    ({ id, directory }) => (directory === 0) === before.first.includes(id),
+  );
   if (!hasSameInitialMembers) return current;
   const next = nextMembership(before, decoded);
   return next !== null && mayAdvanceEpoch(before, voting, next) ? next : current;

@@ -28,7 +28,13 @@ interface UnconfirmedRead {
 }
 
 const LOCAL = record<LocalRead>({ id: varint, deadlineUs: varint, askUs: varint, batch: varint });
-const UNCONFIRMED_READ = record<UnconfirmedRead>({ from: varint, boot: varint, id: varint, index: varint, round: varint });
+const UNCONFIRMED_READ = record<UnconfirmedRead>({
+  from: varint,
+  boot: varint,
+  id: varint,
+  index: varint,
+  round: varint,
+});
 
 /**
  * What ReadIndex needs from a Raft or Paxos leader. A round is a broadcast of heartbeats: replies from a majority

@@ -45,7 +45,11 @@ describe('the leader', () => {
 
   it('decides nothing as a follower, or on a configuration that may be undone (RI39)', () => {
     const joint = applyChanges(FIVE, [{ type: 'remove', id: 5 }]);
-    const unsure = [leaderStatus(ADMITTED, { role: 'follower' }), leaderStatus(ADMITTED, { commitIndex: 4 }), leaderStatus(joint)];
+    const unsure = [
+      leaderStatus(ADMITTED, { role: 'follower' }),
+      leaderStatus(ADMITTED, { commitIndex: 4 }),
+      leaderStatus(joint),
+    ];
     const replacements = new Replacements();
     expect(unsure.map((status) => replacements.admit(0, status, applicant(1)))).toEqual([
       'NotLeader',
@@ -57,7 +61,9 @@ describe('the leader', () => {
   });
 
   it('admits nobody while members run mixed versions (RI39)', () => {
-    expect(new Replacements().admit(0, leaderStatus(FIVE), { ...applicant(3), isSameVersion: false })).toBe('MixedVersions');
+    expect(new Replacements().admit(0, leaderStatus(FIVE), { ...applicant(3), isSameVersion: false })).toBe(
+      'MixedVersions',
+    );
   });
 
   it('starts no other replacement until the newcomer votes (RI40)', () => {

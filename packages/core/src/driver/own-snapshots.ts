@@ -121,7 +121,8 @@ export class SnapshotWriter extends Archived {
 
   #append(job: Job): null {
     // An empty write yields to the driver, so that other work can run between two slices of the preparation.
-    if (!job.encoder.prepare()) return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
+    if (!job.encoder.prepare())
+      return this.#runStep(job, 'append', { type: 'append', file: PART_FILE, bytes: EMPTY_BYTES });
     const bytes = job.encoder.read(this.#pieceBytes);
     if (bytes.length === 0) {
       job.encoder.close();

@@ -77,8 +77,14 @@ export class Retention extends Archived {
 
   /** Returns the last index that may be dropped from memory, now that there is a snapshot at `snapshotIndex`. */
   through(snapshotIndex: number): number {
-    const sizeLimitSample = this.#samples.findLast(({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes);
-    const through = Math.max(0, snapshotIndex - this.#trailingEntries, Math.min(snapshotIndex, sizeLimitSample?.index ?? 0));
+    const sizeLimitSample = this.#samples.findLast(
+      ({ totalBytes }) => this.#totalBytes - totalBytes >= this.#trailingBytes,
+    );
+    const through = Math.max(
+      0,
+      snapshotIndex - this.#trailingEntries,
+      Math.min(snapshotIndex, sizeLimitSample?.index ?? 0),
+    );
     const firstKept = this.#samples.indexOf(this.#sampleAt(through));
     this.#samples = this.#samples.slice(Math.max(0, firstKept));
     return through;

@@ -66,14 +66,17 @@ class Link {
 }
 
 describe('a snapshot transfer', () => {
-  it.each([1, 2, 10])('retransmits only a few windows after its receiver has paused for %i time-outs (RI31)', (stalls) => {
-    const link = new Link();
-    link.deliver(3);
-    for (let i = 0; i < stalls; i++) link.stall();
-    link.deliver();
-    expect(link.isComplete).toBe(true);
-    expect(link.sent).toBeLessThanOrEqual(CHUNKS + (stalls + 1) * WINDOW);
-  });
+  it.each([1, 2, 10])(
+    'retransmits only a few windows after its receiver has paused for %i time-outs (RI31)',
+    (stalls) => {
+      const link = new Link();
+      link.deliver(3);
+      for (let i = 0; i < stalls; i++) link.stall();
+      link.deliver();
+      expect(link.isComplete).toBe(true);
+      expect(link.sent).toBeLessThanOrEqual(CHUNKS + (stalls + 1) * WINDOW);
+    },
+  );
 
   it('continues after all acknowledgements of a window were lost (RI31)', () => {
     const link = new Link();

@@ -70,7 +70,8 @@ class Member {
    * stops after an operation of that type.
    */
   work(prefix = '', until: DiskOperation['type'] | null = null): void {
-    const isNext = ({ operation }: PendingOperation) => ('file' in operation ? operation.file.startsWith(prefix) : prefix !== 'log');
+    const isNext = ({ operation }: PendingOperation) =>
+      'file' in operation ? operation.file.startsWith(prefix) : prefix !== 'log';
     for (let at = this.#waiting.findIndex(isNext); at >= 0; at = this.#waiting.findIndex(isNext)) {
       const [next] = this.#waiting.splice(at, 1) as [PendingOperation];
       this.#driver.onDisk(next.token, this.disk.execute(next.operation));

@@ -14,7 +14,7 @@ import { type Archive, Archived, archivePart, varint } from '../consensus/codecs
 import type { Recovered } from '../consensus/replica.ts';
 import type { SnapshotSource, SnapshotStage } from '../consensus/state-machine.ts';
 import type { DiskOperation, DiskResult } from '../world/world.ts';
-import { type ReadChunk, SnapshotReads, SnapshotWriter, type ChunkRequest } from './own-snapshots.ts';
+import { type ChunkRequest, type ReadChunk, SnapshotReads, SnapshotWriter } from './own-snapshots.ts';
 import {
   corruptSnapshot,
   diskError,

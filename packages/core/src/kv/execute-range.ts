@@ -34,7 +34,9 @@ export function range(store: VersionedStore, request: RangeRequest): RangeRespon
   const limit = Math.max(0, request.limit ?? 0);
   // Reads one key beyond the limit, to find out whether there are more.
   const found = store.range(request.key, to, revision, needsFullScan(request) ? 0 : limit + 1);
-  let versions = hasFilter(request) ? found.versions.filter((version) => passesFilters(request, version)) : found.versions;
+  let versions = hasFilter(request)
+    ? found.versions.filter((version) => passesFilters(request, version))
+    : found.versions;
   versions = sortVersions(request, versions);
   const more = limit > 0 && versions.length > limit;
   if (more) versions = versions.slice(0, limit);
@@ -62,7 +64,10 @@ function sortVersions(request: RangeRequest, versions: Version[]): Version[] {
 }
 
 /** Returns the comparator for the request's sort order. Ties stay in key order. */
-export function createComparator({ sortTarget = 'key', sortOrder }: RangeRequest): (a: Sortable, b: Sortable) => number {
+export function createComparator({
+  sortTarget = 'key',
+  sortOrder,
+}: RangeRequest): (a: Sortable, b: Sortable) => number {
   const compare = (a: Sortable, b: Sortable): number => {
     switch (sortTarget) {
       case 'key':

@@ -6,9 +6,9 @@
  * Versions from a peer's snapshot or an older release contain their values inline, whatever the size.
  */
 import { assert, defined } from '../base/assert.ts';
-import type { PartialCount, OrderedStore, Visit } from './ordered-store.ts';
+import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 import type { OverlayStore, ValueCodec } from './overlay-store.ts';
-import { revisionKey, extractRevisionKey } from './past-key.ts';
+import { extractRevisionKey, revisionKey } from './past-key.ts';
 import { STORED_APART, type Version, type VersionStores } from './version.ts';
 
 /** From about this size on, LMDB gives a value pages of its own anyway. */

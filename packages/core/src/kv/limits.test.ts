@@ -121,7 +121,12 @@ describe('limits for one request', () => {
     const nested = (each: number): RequestOp => txn(times(42, txn(times(42, txn(times(each, range))))));
     expect(checkKvRequest(nested(40))).toBe('requestTooLarge');
     const longestInteger = -(2 ** 53 - 1);
-    const revisions = { minModRevision: longestInteger, maxModRevision: longestInteger, minCreateRevision: longestInteger, maxCreateRevision: longestInteger };
+    const revisions = {
+      minModRevision: longestInteger,
+      maxModRevision: longestInteger,
+      minCreateRevision: longestInteger,
+      maxCreateRevision: longestInteger,
+    };
     const longest: RequestOp = { ...range, limit: longestInteger, revision: longestInteger, ...revisions };
     const admitted = txn(times(42, txn(times(42, txn(times(11, longest))))));
     expect(checkKvRequest(admitted)).toBeNull();

@@ -4,7 +4,7 @@
  */
 import { assert, defined } from '../base/assert.ts';
 import { compareBytes } from '../base/bytes.ts';
-import type { PartialCount, OrderedStore, Visit } from './ordered-store.ts';
+import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 
 const CHUNK_KEYS = 256;
 

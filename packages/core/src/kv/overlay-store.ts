@@ -9,7 +9,7 @@ import { assert } from '../base/assert.ts';
 import { type ByteReader, type ByteWriter, compareBytes, EMPTY_BYTES } from '../base/bytes.ts';
 import type { Change, Tree } from './engine.ts';
 import { type Direction, MemoryStore, type StoreCursor } from './memory-store.ts';
-import type { PartialCount, OrderedStore, Visit } from './ordered-store.ts';
+import type { OrderedStore, PartialCount, Visit } from './ordered-store.ts';
 
 export interface ValueCodec<Value> {
   /** Encodes into `memory` if it is given, and otherwise into a new buffer. */

@@ -82,7 +82,8 @@ function* leaseList(state: QueryState, caller: Caller | null): Steps<KvResult> {
   for (let isLast = false; !isLast; ) {
     const next = state.leases.allAfter(leases.at(-1)?.id ?? null, STEP.versions);
     for (const lease of next) {
-      const refusal = caller === null ? null : checkPermission(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
+      const refusal =
+        caller === null ? null : checkPermission(state, caller, { type: 'leaseGet', id: lease.id, keys: true });
       if (refusal !== null) return { type: 'error', code: refusal };
       leases.push(lease);
     }

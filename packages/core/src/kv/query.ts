@@ -6,7 +6,7 @@ import type { KvErrorCode } from './errors.ts';
 import { execute, type KvState } from './execute.ts';
 import { hasFilter, keyValue } from './execute-range.ts';
 import type { CountCache } from './key-count.ts';
-import { answerInSteps, type QueryState, checkRevision } from './query-steps.ts';
+import { answerInSteps, checkRevision, type QueryState } from './query-steps.ts';
 import { RangeReading } from './range-reading.ts';
 import type { KeyValue, KvRequest, KvResult, OwnRequest, RangeRequest, RangeResponse } from './request.ts';
 import type { VersionsView } from './versioned-store.ts';

@@ -4,8 +4,8 @@
  */
 import { isEmpty, type KeyRange, upperBound } from './bounds.ts';
 import type { KvErrorCode } from './errors.ts';
-import { KeyCount, type CountCache } from './key-count.ts';
-import { type Pairs, createPairs } from './range-pairs.ts';
+import { type CountCache, KeyCount } from './key-count.ts';
+import { createPairs, type Pairs } from './range-pairs.ts';
 import type { KeyValue, RangeRequest } from './request.ts';
 import { STEP, type StepSize } from './step-size.ts';
 import type { VersionsView } from './versioned-store.ts';

@@ -48,7 +48,13 @@ export class VersionReader {
     this.lookedAtBytes += VERSION_COST_BYTES + sizeOf(version);
   }
 
-  #pastRange(view: VersionsView, from: Uint8Array, to: Uint8Array | null, revision: number, limit: number): RangeResult {
+  #pastRange(
+    view: VersionsView,
+    from: Uint8Array,
+    to: Uint8Array | null,
+    revision: number,
+    limit: number,
+  ): RangeResult {
     const ended = this.#endedAfter(view, revision, from, to);
     const versions: Version[] = [];
     let count = 0;

@@ -18,7 +18,7 @@ import { execute, type KvState } from './execute.ts';
 import { CountCache } from './key-count.ts';
 import { type LeaseStores, LeaseTable, leaseStoresInMemory } from './lease/lease-table.ts';
 import { LongDeletion } from './long-deletion.ts';
-import { runQuery, type LongQuery, type LongRange } from './query.ts';
+import { type LongQuery, type LongRange, runQuery } from './query.ts';
 import { isReadOnly, type KvRequest, type KvResult, type OwnRequest } from './request.ts';
 import { KV_RULES } from './rules.ts';
 import { type Head, type KvScalars, KvSnapshotSource, KvSnapshotStage } from './snapshot.ts';

@@ -35,7 +35,7 @@ import {
   segmentName,
   segmentNumber,
 } from './format.ts';
-import { HardState, entryIndex, type StoredRecord, writeRecord } from './records.ts';
+import { entryIndex, HardState, type StoredRecord, writeRecord } from './records.ts';
 import { corruptLogError, Recovery, SEGMENT, type Segment } from './recovery.ts';
 
 /**
@@ -254,7 +254,8 @@ export class Log extends Archived {
     this.#unreadSegments.sort((a, b) => a - b);
     for (let i = 1; i < this.#unreadSegments.length; i++) {
       const expected = defined(this.#unreadSegments[i - 1], 'inside the list') + 1;
-      if (this.#unreadSegments[i] !== expected) return this.#fail(corruptLogError(expected, 0, 'is missing, yet later segments exist'));
+      if (this.#unreadSegments[i] !== expected)
+        return this.#fail(corruptLogError(expected, 0, 'is missing, yet later segments exist'));
     }
     this.#readNext();
   }
@@ -295,7 +296,8 @@ export class Log extends Archived {
     const bytes = this.#buffer;
     this.#buffer = new Uint8Array(0);
     this.#unreadSegments.shift();
-    if (this.#tryOrFail(() => this.#recovery.addSegment(number, bytes, this.#unreadSegments.length === 0))) this.#readNext();
+    if (this.#tryOrFail(() => this.#recovery.addSegment(number, bytes, this.#unreadSegments.length === 0)))
+      this.#readNext();
   }
 
   /** Truncates a torn tail and syncs the rest. If only the process crashed, valid data may not be durable yet. */

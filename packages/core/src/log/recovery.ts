@@ -16,7 +16,7 @@ import {
   SEGMENT_HEADER_BYTES,
   segmentName,
 } from './format.ts';
-import { HardState, entryIndex, readRecord } from './records.ts';
+import { entryIndex, HardState, readRecord } from './records.ts';
 
 export interface Segment {
   readonly number: number;
@@ -88,7 +88,11 @@ export class Recovery extends Archived {
     const first = entries[0];
     if (first !== undefined && first.index !== state.snapshotIndex + 1) {
       const segment = defined(this.segments[0], 'entries lie in a segment');
-      throw corruptLogError(segment.number, 0, `begins with entry ${first.index}, after a gap: older segments are missing`);
+      throw corruptLogError(
+        segment.number,
+        0,
+        `begins with entry ${first.index}, after a gap: older segments are missing`,
+      );
     }
     return {
       boot,
@@ -128,7 +132,8 @@ export class Recovery extends Archived {
    */
   #handleInvalidBytes(number: number, bytes: Uint8Array, offset: number, isLast: boolean): void {
     // A segment is created only after the one before it is durable, so this cannot be a torn end.
-    if (!isLast) throw corruptLogError(number, offset, `is damaged, yet ${segmentName(number + 1)} was written after it`);
+    if (!isLast)
+      throw corruptLogError(number, offset, `is damaged, yet ${segmentName(number + 1)} was written after it`);
     const proofOffset = findDurabilityProof(bytes, number, offset);
     if (this.#rules.isCorruptMiddle(proofOffset)) {
       throw corruptLogError(
@@ -154,10 +159,18 @@ export class Recovery extends Archived {
       this.#decode(batch, () => this.hardState.load(new ByteReader(batch.payload)));
     } else {
       if (batch.synced.segment !== previous.number || batch.synced.offset !== previous.sizeBytes) {
-        throw corruptLogError(previous.number, previous.sizeBytes, `ends here, but held ${batch.synced.offset} durable bytes`);
+        throw corruptLogError(
+          previous.number,
+          previous.sizeBytes,
+          `ends here, but held ${batch.synced.offset} durable bytes`,
+        );
       }
       if (!equalBytes(batch.payload, this.hardState.encode())) {
-        throw corruptLogError(batch.segment, batch.offset, 'begins with another state than the segment before it ends with');
+        throw corruptLogError(
+          batch.segment,
+          batch.offset,
+          'begins with another state than the segment before it ends with',
+        );
       }
     }
     this.#advance(batch);
@@ -186,7 +199,11 @@ export class Recovery extends Archived {
 
   #advance(batch: Batch): void {
     if (batch.ordinal !== this.ordinal + 1) {
-      throw corruptLogError(batch.segment, batch.offset, `holds batch ${batch.ordinal} where ${this.ordinal + 1} belongs`);
+      throw corruptLogError(
+        batch.segment,
+        batch.offset,
+        `holds batch ${batch.ordinal} where ${this.ordinal + 1} belongs`,
+      );
     }
     this.ordinal = batch.ordinal;
   }
@@ -196,7 +213,11 @@ export class Recovery extends Archived {
     if (first !== undefined) {
       const keep = Math.max(0, entry.index - first.index);
       if (keep > this.#entries.length) {
-        throw corruptLogError(batch.segment, batch.offset, `holds entry ${entry.index}, but the one before it is missing`);
+        throw corruptLogError(
+          batch.segment,
+          batch.offset,
+          `holds entry ${entry.index}, but the one before it is missing`,
+        );
       }
       while (this.#entries.length > keep) this.#entries.pop();
     }

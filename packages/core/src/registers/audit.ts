@@ -56,7 +56,8 @@ export class Audit extends Archived {
       const own = checksumRange(current, range);
       if (own.sum === range.sum && own.count === range.count) continue;
       const inside = current.filter(({ tag }) => isInRange(tag, range));
-      if (inside.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS) this.#sendAll(from, range, inside, true);
+      if (inside.length <= MAX_LEAF_VERSIONS || range.count <= MAX_LEAF_VERSIONS)
+        this.#sendAll(from, range, inside, true);
       else divided.push(...splitRange(inside, range).map((part) => checksumRange(inside, part)));
     }
     if (divided.length === 0) return;

@@ -10,10 +10,11 @@ import { VectorClock } from '../clocks/index.ts';
 import { type Archive, Archived, archivePart, mapBy, varint } from '../consensus/codecs.ts';
 import type { AntiEntropy } from './anti-entropy.ts';
 import type { RegisterMessage } from './message.ts';
-import { addSeen, OPERATION, type Operation, type Reply, participantIds, countableReplies } from './operation.ts';
-import { scanLocal, StrongRanges } from './range.ts';
+import { addSeen, countableReplies, OPERATION, type Operation, participantIds, type Reply } from './operation.ts';
+import { StrongRanges, scanLocal } from './range.ts';
 import type { OnDurable, RegistersContext } from './registers-context.ts';
 import {
+  checkRequest,
   type FailureCode,
   isWrite,
   type Level,
@@ -21,7 +22,6 @@ import {
   type RegisterEntry,
   type RegisterRequest,
   refused,
-  checkRequest,
   repeatedTag,
   type Service,
 } from './request.ts';
@@ -472,7 +472,12 @@ export class Coordinator extends Archived {
       assert(version !== null, 'a version is being stored');
       this.#antiEntropy.remember(version);
       const level = degradeTo === 'weak' ? 'eventual' : degradeTo;
-      return this.#answerWrite(operation, version, level, participantIds(this.#context, countableReplies(this.#context, operation)));
+      return this.#answerWrite(
+        operation,
+        version,
+        level,
+        participantIds(this.#context, countableReplies(this.#context, operation)),
+      );
     }
     operation.request = { ...request, level: degradeTo, degradeTo: null };
     operation.degradesUs = Number.POSITIVE_INFINITY;

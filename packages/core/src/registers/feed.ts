@@ -154,7 +154,8 @@ export class Checkpoint extends Archived {
   }
 
   get isRead(): boolean {
-    const isAllRead = this.#awaitingIndex >= this.#awaitingDependencies.length && this.#preimages.length === 0 && this.#at >= this.#end;
+    const isAllRead =
+      this.#awaitingIndex >= this.#awaitingDependencies.length && this.#preimages.length === 0 && this.#at >= this.#end;
     return this.#metadata === null && isAllRead;
   }
 

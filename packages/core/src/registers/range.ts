@@ -1,7 +1,7 @@
 /** Range reads: scanning the local store, and merging the pages that a quorum returns. */
 import { defined } from '../base/assert.ts';
 import type { KeyPage } from './message.ts';
-import { addSeen, type RangeScan, type Operation, type Reply, participantIds } from './operation.ts';
+import { addSeen, type Operation, participantIds, type RangeScan, type Reply } from './operation.ts';
 import type { RegistersContext } from './registers-context.ts';
 import type { RegisterEntry, RegisterRequest } from './request.ts';
 import { isSameVersion, laterVersion, type RegisterRules } from './rules.ts';
@@ -133,7 +133,9 @@ export class StrongRanges {
     const { through, agreed, disputed } = mergePages(pages, this.#context.ownVote, rules, mayReturn);
     gathering.through = through;
     gathering.open = disputed.length;
-    gathering.reached = [...new Set([...gathering.reached, ...participantIds(this.#context, votes)])].sort((a, b) => a - b);
+    gathering.reached = [...new Set([...gathering.reached, ...participantIds(this.#context, votes)])].sort(
+      (a, b) => a - b,
+    );
     range.stage = 'gathering';
     for (const version of agreed) this.#add(range, gathering, version);
     if (disputed.length === 0) return this.#finishPage(range, request, gathering);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type RegisterRequest, checkRequest } from './request.ts';
+import { checkRequest, type RegisterRequest } from './request.ts';
 
 const COMMON_OPTIONS = { level: 'eventual', degradeTo: null, timeoutUs: 1_000, token: null } as const;
 const EMPTY = new Uint8Array(0);

@@ -4,7 +4,7 @@ import { bytes, messages, oneOf, orNull, string, varint } from '../consensus/cod
 import type { Codec } from '../consensus/replica.ts';
 import type { Bucket } from './options.ts';
 import { MAX_CONTEXT_BYTES } from './seen.ts';
-import { MAX_KEY_BYTES, MAX_VALUE_BYTES, isAcceptableTime, type Sibling, TAG, type Tag } from './version.ts';
+import { isAcceptableTime, MAX_KEY_BYTES, MAX_VALUE_BYTES, type Sibling, TAG, type Tag } from './version.ts';
 
 export const LEVELS = ['weak', 'eventual', 'causal', 'strong'] as const;
 export type Level = (typeof LEVELS)[number];
@@ -226,7 +226,8 @@ function checkWrite(
 ): FailureCode | null {
   if (isTooLong(value)) return 'InvalidRequest';
   // At a weaker level the retried write would get a new tag and undo later writes (zoo rule G5).
-  if (tag !== null && (level !== 'strong' || degradeTo !== null || !isAcceptableTime(tag.time))) return 'InvalidRequest';
+  if (tag !== null && (level !== 'strong' || degradeTo !== null || !isAcceptableTime(tag.time)))
+    return 'InvalidRequest';
   if (admits === 'siblings') return 'SiblingsOnly';
   return admits === 'strong' && (level !== 'strong' || degradeTo !== null) ? 'LevelRefused' : null;
 }

@@ -88,7 +88,9 @@ describe('siblings', () => {
           else {
             const value = act === 'write' ? `${i}` : null;
             const context = pick % 3 === 0 ? new Uint8Array(0) : read.context;
-            expect(cluster.later(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe('written at eventual');
+            expect(cluster.later(cluster.writeSibling(member, KEY, value, { context }), MS)).toBe(
+              'written at eventual',
+            );
             if (value !== null) written.add(value);
             if (context.length > 0) for (const each of read.values) seen.add(each);
           }
@@ -189,7 +191,8 @@ describe('siblings', () => {
 
   it('a key has a maximum number of siblings; then only a write that replaces some is accepted (REG15, G9)', () => {
     const cluster = createCluster({ limits: { siblings: 4 } });
-    for (let i = 0; i < 4; i++) expect(cluster.later(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
+    for (let i = 0; i < 4; i++)
+      expect(cluster.later(cluster.writeSibling(1, KEY, `${i}`), MS)).toBe('written at eventual');
     expect(cluster.told(cluster.writeSibling(1, KEY, 'too many'))).toBe('NotApplied: SiblingLimit');
     const { context } = cluster.siblings(1, KEY);
     expect(cluster.later(cluster.writeSibling(1, KEY, 'all', { context }))).toBe('written at eventual');

@@ -24,21 +24,21 @@ import type { Part } from './message.ts';
 import {
   type CollectedTombstone,
   dotName,
+  internVersion,
   KEY_STATE,
   keyOf,
   type RegisterRecord,
   type Slot,
   STORE_METADATA,
   type StoreMetadata,
-  internVersion,
 } from './record.ts';
 import type { RegisterRules } from './rules.ts';
 import { isCollectable, latestTag, type Siblings, toSiblingSet, withVersion } from './siblings.ts';
 import { SortedKeys } from './sorted-keys.ts';
 import {
   compareTags,
-  coversVersion,
   covers,
+  coversVersion,
   includes,
   laterTag,
   originOf,
@@ -307,7 +307,11 @@ export class Store extends Archived {
 
   /** Starts a checkpoint. `readCheckpoint` then returns the store as it is now, even if it changes meanwhile. */
   beginCheckpoint(): void {
-    this.#checkpoint = new Checkpoint(copyMetadata(this.#metadata), [...this.#awaitingDependencies.values()], this.#feed.length);
+    this.#checkpoint = new Checkpoint(
+      copyMetadata(this.#metadata),
+      [...this.#awaitingDependencies.values()],
+      this.#feed.length,
+    );
   }
 
   get isCheckpointing(): boolean {
@@ -553,7 +557,8 @@ export class Store extends Archived {
   lastSequence(member: number, incarnation: number): number {
     const origin = originOf(member, incarnation);
     let last = this.#metadata.vector.get(origin);
-    for (const { dot } of this.#awaitingDependencies.values()) if (dot?.origin === origin) last = Math.max(last, dot.sequence);
+    for (const { dot } of this.#awaitingDependencies.values())
+      if (dot?.origin === origin) last = Math.max(last, dot.sequence);
     return last;
   }
 }

@@ -96,7 +96,8 @@ function plusOne(retries: unknown): unknown {
 function kyAttempts({ retry, method }: Fields, response: unknown): unknown {
   const { limit, methods, statusCodes } = asFields(retry);
   const listIncludes = (list: unknown, value: unknown): boolean => Array.isArray(list) && list.includes(value);
-  const isRetried = listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, statusOf(response));
+  const isRetried =
+    listIncludes(methods, String(method).toLowerCase()) && listIncludes(statusCodes, statusOf(response));
   return isRetried ? plusOne(limit) : undefined;
 }
 

@@ -19,7 +19,7 @@ function setUp(options: BreakerOptions) {
   const guard = breaker({ runtime: clock.runtime, jitter: 0, openFor: '10s', ...options });
   const succeed = () => guard.tryRun(() => 'ok');
   const fail = (error: unknown = failure()) => guard.tryRun(() => Promise.reject(error));
-  return { clock, guard, ok: succeed, bad: fail };
+  return { clock, guard, succeed, fail };
 }
 
 async function setUpOpen(options: BreakerOptions = { consecutiveFailures: 1 }) {
@@ -31,7 +31,7 @@ async function setUpOpen(options: BreakerOptions = { consecutiveFailures: 1 }) {
 
 describe('a closed breaker', () => {
   test('P4, S12: with a threshold of five, four failures, a success and a failure leave it closed', async () => {
-    const { guard, ok: succeed, bad: fail } = setUp({ consecutiveFailures: 5 });
+    const { guard, succeed, fail } = setUp({ consecutiveFailures: 5 });
     for (let call = 0; call < 4; call++) await fail();
     await succeed();
     await fail();
@@ -44,7 +44,7 @@ describe('a closed breaker', () => {
   });
 
   test('P5: failures spread over hours do not open a breaker with a time window', async () => {
-    const { clock, guard, ok: succeed, bad: fail } = setUp({ failureRate: 0.5, window: '30s', minimumCalls: 5 });
+    const { clock, guard, succeed, fail } = setUp({ failureRate: 0.5, window: '30s', minimumCalls: 5 });
     for (let hour = 0; hour < 50; hour++) {
       await fail();
       await succeed();
@@ -56,7 +56,7 @@ describe('a closed breaker', () => {
   });
 
   test('P5: the failure rate is ignored below minimumCalls', async () => {
-    const { guard, bad: fail, ok: succeed } = setUp({ failureRate: 0.5, minimumCalls: 4 });
+    const { guard, fail, succeed } = setUp({ failureRate: 0.5, minimumCalls: 4 });
     for (let call = 0; call < 3; call++) await fail();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 3, threshold: 0.5 });
     await succeed();
@@ -66,7 +66,7 @@ describe('a closed breaker', () => {
   });
 
   test('expires calls from its time window one bucket at a time', async () => {
-    const { clock, guard, bad: fail } = setUp({ failureRate: 0.5, window: '10s', minimumCalls: 100 });
+    const { clock, guard, fail } = setUp({ failureRate: 0.5, window: '10s', minimumCalls: 100 });
     for (let second = 0; second < 20; second++) {
       await fail();
       await clock.advance(1_000);
@@ -77,7 +77,7 @@ describe('a closed breaker', () => {
   });
 
   test('counts only the last calls with a count window', async () => {
-    const { guard, bad: fail, ok: succeed } = setUp({ failureRate: 0.5, calls: 4 });
+    const { guard, fail, succeed } = setUp({ failureRate: 0.5, calls: 4 });
     await fail();
     for (let call = 0; call < 4; call++) await succeed();
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
@@ -106,7 +106,7 @@ describe('a closed breaker', () => {
     ['too many requests', () => status(429)],
     ['a programming error', () => new TypeError('x is undefined')],
   ])('P6, S12: %s is no failure', async (_, error) => {
-    const { guard, bad: fail } = setUp({ consecutiveFailures: 1 });
+    const { guard, fail } = setUp({ consecutiveFailures: 1 });
     await fail(error());
     expect(guard.state).toMatchObject({ state: 'closed', failures: 0 });
   });
@@ -193,7 +193,7 @@ describe('an open breaker', () => {
   });
 
   test('P11: a late result from an earlier epoch changes nothing', async () => {
-    const { clock, guard, ok: succeed } = setUp({ consecutiveFailures: 1 });
+    const { clock, guard, succeed } = setUp({ consecutiveFailures: 1 });
     const [lateGood, lateBad] = [new Deferred<number>(), new Deferred<number>()];
     watch(guard.run(() => lateGood.promise));
     watch(guard.run(() => lateBad.promise));
@@ -210,7 +210,7 @@ describe('an open breaker', () => {
   });
 
   test('P13: the open time doubles with each failed probe up to a limit, and resets on closing', async () => {
-    const { clock, guard, bad: fail, ok: succeed } = await setUpOpen({ consecutiveFailures: 1, maxOpenFor: '35s' });
+    const { clock, guard, fail, succeed } = await setUpOpen({ consecutiveFailures: 1, maxOpenFor: '35s' });
     const opens: number[] = [];
     for (let round = 0; round < 4; round++) {
       opens.push(guard.state.retryAfterMs);
@@ -370,7 +370,7 @@ describe('a half-open breaker', () => {
   });
 
   test('P9: a probe that hangs eventually frees its permit, and its late result is ignored', async () => {
-    const { clock, guard, ok: succeed } = await setUpHalfOpen({ consecutiveFailures: 1, probeFor: '5s' });
+    const { clock, guard, succeed } = await setUpHalfOpen({ consecutiveFailures: 1, probeFor: '5s' });
     const hung = new Deferred<number>();
     watch(guard.run(() => hung.promise));
     await clock.advance(4_999);
@@ -387,7 +387,7 @@ describe('a half-open breaker', () => {
   });
 
   test('P10: a cancelled probe releases its permit without changing the state', async () => {
-    const { clock, guard, ok: succeed } = await setUpHalfOpen({ consecutiveFailures: 1 });
+    const { clock, guard, succeed } = await setUpHalfOpen({ consecutiveFailures: 1 });
     const controller = new AbortController();
     watch(guard.run(() => new Promise(() => {}), { signal: controller.signal }));
     await clock.settle();
@@ -399,7 +399,7 @@ describe('a half-open breaker', () => {
   });
 
   test('P10: an ignored probe releases its permit without changing the state', async () => {
-    const { guard, ok: succeed, bad: fail } = await setUpHalfOpen({ consecutiveFailures: 1 });
+    const { guard, succeed, fail } = await setUpHalfOpen({ consecutiveFailures: 1 });
     for (let probe = 0; probe < 5; probe++) await fail(new TypeError('x is undefined'));
     expect(guard.state.state).toBe('half-open');
     await succeed();
@@ -439,7 +439,12 @@ describe('a half-open breaker', () => {
 describe('a breaker’s modes and manual controls', () => {
   test('metrics-only: reports state changes, but rejects no call', async () => {
     const changes: BreakerChange[] = [];
-    const { clock, guard, bad: fail, ok: succeed } = setUp({
+    const {
+      clock,
+      guard,
+      fail,
+      succeed,
+    } = setUp({
       consecutiveFailures: 2,
       mode: 'metrics-only',
       onStateChange: (change) => changes.push(change),
@@ -458,13 +463,13 @@ describe('a breaker’s modes and manual controls', () => {
   });
 
   test('forced-closed: never opens', async () => {
-    const { guard, bad: fail } = setUp({ consecutiveFailures: 1, mode: 'forced-closed' });
+    const { guard, fail } = setUp({ consecutiveFailures: 1, mode: 'forced-closed' });
     for (let call = 0; call < 10; call++) await fail();
     expect(guard.state.state).toBe('closed');
   });
 
   test('P20: a listener that throws changes nothing', async () => {
-    const { guard, bad: fail } = setUp({
+    const { guard, fail } = setUp({
       consecutiveFailures: 1,
       onStateChange: () => {
         throw new Error('a broken listener');
@@ -475,7 +480,7 @@ describe('a breaker’s modes and manual controls', () => {
   });
 
   test('isolation is counted, and ends with the last hold', async () => {
-    const { guard, ok: succeed } = setUp({ consecutiveFailures: 1 });
+    const { guard, succeed } = setUp({ consecutiveFailures: 1 });
     const [first, second] = [guard.isolate(), guard.isolate()];
     first.release();
     first.release();
@@ -571,7 +576,7 @@ describe('a breaker whose target is seldom called', () => {
   });
 
   test('with enough traffic, the failure rate applies instead of consecutive failures', async () => {
-    const { guard, ok: succeed, bad: fail } = setUp({ failureRate: 0.5 });
+    const { guard, succeed, fail } = setUp({ failureRate: 0.5 });
     for (let call = 0; call < 100; call++) await succeed();
     for (let call = 0; call < 20; call++) await fail();
     expect(guard.state.state).toBe('closed');
@@ -583,7 +588,7 @@ test.each<BreakerOptions>([
   { failureRate: 0.5, minimumCalls: 5 },
   { failureRate: 1, calls: 5 },
 ])('with %j, the failures are reported until the breaker closes, also after a restart', async (options) => {
-  const { clock, guard, ok: succeed, bad: fail } = setUp({ probes: 2, ...options });
+  const { clock, guard, succeed, fail } = setUp({ probes: 2, ...options });
   for (let call = 0; call < 7; call++) await fail();
   await clock.advance(60_000);
   expect(guard.state).toMatchObject({ state: 'open', failures: 5 });

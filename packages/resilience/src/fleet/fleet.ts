@@ -226,7 +226,13 @@ class Client {
   readonly #throttle: ThrottleCore | null;
   #running = 0;
 
-  constructor(clock: VirtualPlatform, backend: Backend, counters: Counters, options: FleetOptions, random: () => number) {
+  constructor(
+    clock: VirtualPlatform,
+    backend: Backend,
+    counters: Counters,
+    options: FleetOptions,
+    random: () => number,
+  ) {
     const { policies } = options;
     this.#clock = clock;
     this.#backend = backend;

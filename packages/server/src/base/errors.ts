@@ -85,7 +85,9 @@ export function abortError(signal: AbortSignal, hasStarted: boolean): OperationE
     ? 'The operation was aborted. It may or may not take effect. Read the data before you try again.'
     : 'The operation was aborted before it began, so nothing was changed.';
   // The reason of a signal can be any value.
-  return new OperationError('Aborted', hasStarted ? 'unknown' : 'notApplied', message, { cause: signal.reason as unknown });
+  return new OperationError('Aborted', hasStarted ? 'unknown' : 'notApplied', message, {
+    cause: signal.reason as unknown,
+  });
 }
 
 /** `why` is the error that stopped the member, or null if it was closed. */

@@ -153,7 +153,8 @@ export class CausalService {
         const status = typeof parameters[0] === 'number' ? parameters[0] : response.statusCode;
         const sent = this.#record(() => this.#recorder.send(`${status} ${name}`));
         if (sent !== null)
-          for (const [header, value] of this.#clockHeaders(sent.clock, new Headers())) response.setHeader(header, value);
+          for (const [header, value] of this.#clockHeaders(sent.clock, new Headers()))
+            response.setHeader(header, value);
       }
       // After `setHeader`, Node takes a list of headers only in its flat form, not as pairs.
       return writeHead(

@@ -51,7 +51,10 @@ export class PendingCalls<Value> {
   readonly #convertError: (error: OperationError) => OperationError;
 
   /** `convertError` maps each error before the caller gets it. */
-  constructor(observer: CallObserver<Value>, convertError: (error: OperationError) => OperationError = (error) => error) {
+  constructor(
+    observer: CallObserver<Value>,
+    convertError: (error: OperationError) => OperationError = (error) => error,
+  ) {
     this.#observer = observer;
     this.#convertError = convertError;
   }

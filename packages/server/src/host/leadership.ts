@@ -45,7 +45,8 @@ export async function transferLeadership(
   if (host.status().role !== 'leader') throw new NotLeaderError(host.leader());
   const { self } = host.options;
   const targetId = host.clusterMembers.members.find(({ name }) => name === to)?.id ?? null;
-  if (targetId === null && to !== undefined) throw invalidTargetError('UnknownMember', `There is no member named ${to}`);
+  if (targetId === null && to !== undefined)
+    throw invalidTargetError('UnknownMember', `There is no member named ${to}`);
   if (targetId === self.id) return self;
   const successor = findSuccessor(host, targetId);
   if (successor === undefined)
@@ -60,7 +61,9 @@ export async function handOver(host: LeadershipHost): Promise<void> {
   if (protocolOf(host.options.consensus).signs) return;
   if (host.status().role !== 'leader' || findSuccessor(host, null) === undefined) return;
   const condition = ({ role }: DriverStatus): boolean => role !== 'leader';
-  await retryTransfer(host, null, () => host.until(condition, { timeoutMs: HAND_OVER_TIMEOUT_MS })).catch(() => undefined);
+  await retryTransfer(host, null, () => host.until(condition, { timeoutMs: HAND_OVER_TIMEOUT_MS })).catch(
+    () => undefined,
+  );
 }
 
 async function retryTransfer(host: LeadershipHost, targetId: number | null, wait: () => Promise<void>): Promise<void> {

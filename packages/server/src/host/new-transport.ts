@@ -2,7 +2,7 @@
 import { PLAIN_TCP, tlsSockets } from '../transport/peer-sockets.ts';
 import { PeerTransport, type PeerTransportOptions } from '../transport/peer-transport.ts';
 import type { ClusterMembers } from './membership/cluster-members.ts';
-import { resolveBindAddress, peerHost, type ResolvedOptions, withDefaultAddresses } from './options.ts';
+import { peerHost, type ResolvedOptions, resolveBindAddress, withDefaultAddresses } from './options.ts';
 
 /** Throws `InvalidOptions`. */
 export function newTransport(

@@ -37,7 +37,7 @@ import { Certificates, type ClientTlsFiles, type PeerTlsFiles, type TlsFiles } f
 import { isCipherSuite } from '../transport/tls/cipher-suites.ts';
 import type { LocalNetwork } from './local-network.ts';
 import type { NumberedMember, Scheme } from './membership/cluster-members.ts';
-import { type SigningKeys, createSigner } from './signatures.ts';
+import { createSigner, type SigningKeys } from './signatures.ts';
 
 export interface EmbeddedOptions {
   /** Name of the cluster. Members of other clusters are rejected. Default: "polder". */
@@ -231,7 +231,8 @@ export function resolveOptions(
   if (self === undefined) {
     throw new PolderError('UnknownMember', `Member ${name} is not in the list of members: ${names}.`);
   }
-  const isUnique = (key: 'id' | 'name'): boolean => new Set(members.map((member) => member[key])).size === members.length;
+  const isUnique = (key: 'id' | 'name'): boolean =>
+    new Set(members.map((member) => member[key])).size === members.length;
   if (!isUnique('id') || !isUnique('name') || members.some(({ id }) => !Number.isSafeInteger(id) || id < 1)) {
     throw new PolderError('InvalidMembers', `Each member needs a unique name and a unique id from 1 on: ${names}.`);
   }

@@ -168,7 +168,10 @@ export async function retryUntilSettled<Value>(
   for (let unknown = isRetry; ; ) {
     const remainingMs = Math.ceil(endMs - performance.now());
     try {
-      return await attempt({ timeoutMs: Math.max(1, remainingMs), ...(signal === undefined ? {} : { signal }) }, unknown);
+      return await attempt(
+        { timeoutMs: Math.max(1, remainingMs), ...(signal === undefined ? {} : { signal }) },
+        unknown,
+      );
     } catch (error) {
       if (!(error instanceof OperationError) || error.code === 'SessionMisused') throw error;
       unknown ||= error.outcome === 'unknown';

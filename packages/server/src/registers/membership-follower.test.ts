@@ -44,7 +44,11 @@ describe('while the registers have fewer voters than the cluster', () => {
   });
 
   it('the leader proposes once per epoch, and again as soon as the next one has begun', () => {
-    const { following: follower, machine, submit } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
+    const {
+      following: follower,
+      machine,
+      submit,
+    } = createLeader({ members: [1, 2, 3, 4], voters: [1, 2], voting: [1, 2] });
     follower.check();
     expect(submit).toHaveBeenCalledTimes(1);
     machine.registers = { ...machine.registers, epoch: 2, voters: [1, 2, 3] };

@@ -117,7 +117,12 @@ export class MembershipFollower {
     this.check();
     const status = this.#registers.status();
     const hasTimedOut = performance.now() >= this.#changedMs + MAX_WAIT_MS;
-    if (hasTimedOut || status === null || status.phase !== 'running' || this.#cluster.machine.rules.agreed < MIN_RULES_VERSION)
+    if (
+      hasTimedOut ||
+      status === null ||
+      status.phase !== 'running' ||
+      this.#cluster.machine.rules.agreed < MIN_RULES_VERSION
+    )
       return null;
     const isSafe = mayAdvanceEpoch(status.membership, status.voting, { members, voters: [] });
     if (isSafe && !this.#awaitsVoters(status, members)) return null;

@@ -16,7 +16,7 @@ import { deepClone, isUint8Array } from '../base/deep-clone.ts';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 import { invalidRequest, RegisterError } from './error.ts';
 import type { RegistersService } from './registers-service.ts';
-import { type RegistersStatus, buildRegistersStatus } from './registers-status.ts';
+import { buildRegistersStatus, type RegistersStatus } from './registers-status.ts';
 import { formatTag, parseTag } from './tag.ts';
 
 export type WeakerLevel = Exclude<Level, 'strong'>;

@@ -145,7 +145,8 @@ it('metrics count requests by level, operation and outcome, and show missing mem
   );
 
   const metricValue = await scrapeMetrics(one);
-  const requestCount = (labels: Record<string, string>): number => metricValue('polder_registers_requests_total', labels);
+  const requestCount = (labels: Record<string, string>): number =>
+    metricValue('polder_registers_requests_total', labels);
   expect(requestCount({ level: 'causal', operation: 'write', outcome: 'ok' })).toBe(3);
   expect(requestCount({ level: 'strong', operation: 'write', outcome: 'ok' })).toBe(1);
   expect(requestCount({ level: 'strong', operation: 'write', outcome: 'notApplied' })).toBeGreaterThanOrEqual(1);

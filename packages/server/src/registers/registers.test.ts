@@ -161,7 +161,12 @@ describe('registers', () => {
     const weaker = one.registers.write('locks/a', 'yours', { level: 'eventual' });
     await expect(weaker).rejects.toMatchObject({ code: 'LevelRefused', outcome: 'notApplied' });
     await one.registers.write('elsewhere', 'v');
-    const invalidSettings = [{ buckets: [{ prefix: 'x', admits: 'weak' }] }, { bucket: [] }, { initial: { k: 1 } }, 'strong'];
+    const invalidSettings = [
+      { buckets: [{ prefix: 'x', admits: 'weak' }] },
+      { bucket: [] },
+      { initial: { k: 1 } },
+      'strong',
+    ];
     for (const wrong of invalidSettings) {
       const started = startMember({ registers: wrong as object });
       await expect(started).rejects.toMatchObject({ code: 'InvalidRegisters' });

@@ -64,7 +64,11 @@ const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array
 const VALUES = kind(Array.isArray, 'an array of values');
 const CALL_OPTIONS = fields<CallOptions>(WAIT_OPTIONS);
 const READ_OPTIONS = fields<SqliteReadOptions>({ ...WAIT_OPTIONS, local: FLAG });
-const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({ ...WAIT_OPTIONS, local: FLAG, readBigInts: FLAG });
+const STATEMENT_OPTIONS = fields<SqliteReadOptions & StatementOptions>({
+  ...WAIT_OPTIONS,
+  local: FLAG,
+  readBigInts: FLAG,
+});
 const TRANSACTION_OPTIONS = fields<TransactionOptions>({ version: TEXT });
 const MIGRATE_OPTIONS = fields<MigrateOptions>({ ...WAIT_OPTIONS, baseline: TEXT, onProgress: FUNCTION });
 const BOUND_STATEMENTS = listOf(fields<BoundStatement>({ text: TEXT, values: VALUES, readBigInts: FLAG }, 'text'));

@@ -58,7 +58,10 @@ describe('a compaction', () => {
 
   it('needs the caller’s permission at each step, and stops when it is missing', async () => {
     const asClient = (request: KvRequest): KvRequest => ({ type: 'client', caller: ANN, request }) as KvRequest;
-    expect(await stepsProposedBefore(compact(3), { isClient: true })).toEqual([asClient(compact(1)), asClient(compact(2))]);
+    expect(await stepsProposedBefore(compact(3), { isClient: true })).toEqual([
+      asClient(compact(1)),
+      asClient(compact(2)),
+    ]);
     const result: KvResult = { type: 'error', code: 'permissionDenied' };
     expect(await stepsProposedBefore(compact(3), { isClient: true, result })).toEqual([asClient(compact(1))]);
   });

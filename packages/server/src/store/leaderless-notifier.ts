@@ -27,7 +27,8 @@ export class LeaderlessNotifier {
   check(): void {
     const nowMs = performance.now();
     this.#leaderlessSinceMs = this.#hasLeader() ? null : (this.#leaderlessSinceMs ?? nowMs);
-    const isWaiting = this.#leaderlessSinceMs !== null && (this.#isReported || nowMs >= this.#leaderlessSinceMs + this.#afterMs);
+    const isWaiting =
+      this.#leaderlessSinceMs !== null && (this.#isReported || nowMs >= this.#leaderlessSinceMs + this.#afterMs);
     if (isWaiting === this.#isReported) return;
     this.#isReported = isWaiting;
     this.#onWaiting(isWaiting);

@@ -23,14 +23,14 @@ import { HostedMember } from '../host/hosted-member.ts';
 import { checkRequest, unwrapResponse } from './kv-errors.ts';
 import {
   type Bytes,
-  toBytes,
   type LeaseReference,
-  toLeaseId,
   type RangeInput,
   rangeRequest,
   type Span,
-  toKeyRange,
   type TxnInput,
+  toBytes,
+  toKeyRange,
+  toLeaseId,
   txnRequest,
 } from './kv-requests.ts';
 import { LeaderlessNotifier } from './leaderless-notifier.ts';

@@ -38,7 +38,7 @@ import {
   tokenValidator,
 } from '../host/session.ts';
 import { unwrapResponse } from './kv-errors.ts';
-import { type Bytes, toBytes, type Span, type TxnInput, txnRequest } from './kv-requests.ts';
+import { type Bytes, type Span, type TxnInput, toBytes, txnRequest } from './kv-requests.ts';
 import { deleteRequest, putRequest, type StoreClient } from './store-client.ts';
 import { TRANSACTION } from './validators.ts';
 
@@ -157,7 +157,10 @@ export class StoreSession implements AsyncDisposable {
   #executeOnce(request: TxnRequest, options?: SessionOptions): Promise<OnceResult> {
     // Copy the request now, because its caller may change the bytes while it waits for earlier operations.
     const copy = deepClone(request);
-    return this.#sequence.run((sequence, each, accepted) => this.#attempt({ sequence, claim: accepted }, copy, each), options);
+    return this.#sequence.run(
+      (sequence, each, accepted) => this.#attempt({ sequence, claim: accepted }, copy, each),
+      options,
+    );
   }
 
   async #attempt(
@@ -174,7 +177,12 @@ export class StoreSession implements AsyncDisposable {
       failure: [...failure, putRecord(this.#key, { ...done, succeeded: false })],
     };
     const readRecord: RangeRequest = { type: 'range', key: this.#key };
-    const guarded: TxnRequest = { type: 'txn', compare: this.#preconditions(sequence), success: [operation], failure: [readRecord] };
+    const guarded: TxnRequest = {
+      type: 'txn',
+      compare: this.#preconditions(sequence),
+      success: [operation],
+      failure: [readRecord],
+    };
     const response = unwrapResponse(await this.#store.propose(guarded, options), 'txn');
     const [inner] = response.responses;
     if (inner?.type === 'txn') {

@@ -131,7 +131,8 @@ function findOverlaps(events: readonly Event<Hold>[]): string[] {
     holdersByResource.set(what, holders);
     if (holders.length <= limit) continue;
     const who = holders.map(
-      ({ process, token, fromMs, toMs }) => `${process} (token ${token}) from ${formatSeconds(fromMs)} to ${formatSeconds(toMs)}`,
+      ({ process, token, fromMs, toMs }) =>
+        `${process} (token ${token}) from ${formatSeconds(fromMs)} to ${formatSeconds(toMs)}`,
     );
     findings.push(
       `${holders.length === 2 ? 'Two' : holders.length} held ${what} at the same time: ${who.join(', and ')}.`,

@@ -81,7 +81,8 @@ export async function loadWorkload(name: string): Promise<LoadedWorkload> {
   const path = builtIn === undefined ? resolve(name) : fileURLToPath(new URL(builtIn, import.meta.url));
   const loadError = (what: string, cause?: unknown): CommandError =>
     new CommandError(ExitCode.unknown, `Cannot run the workload ${name}: ${what}`, { cause });
-  if (!existsSync(path)) throw loadError(`there is no such file. Name a module, or ${[...BUILT_IN.keys()].join(', ')}.`);
+  if (!existsSync(path))
+    throw loadError(`there is no such file. Name a module, or ${[...BUILT_IN.keys()].join(', ')}.`);
   const workload = await importWorkload(path).catch((cause: unknown) => {
     throw loadError(messageOf(cause), cause);
   });

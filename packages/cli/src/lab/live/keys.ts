@@ -69,7 +69,9 @@ export async function readHistory(
   // Revision 0 means the current revision.
   while (values.length < VALUES_PER_PAGE && (revision > 0 || (values.length === 0 && before === null))) {
     const request = { key, revision: BigInt(revision) };
-    const response = await client.call('read', 'range', request, { signal, timeout: TIMEOUT_MS }).catch(ignoreCompacted);
+    const response = await client
+      .call('read', 'range', request, { signal, timeout: TIMEOUT_MS })
+      .catch(ignoreCompacted);
     if (response === null) return { ...history, before: null, isCompacted: true };
     const [found] = response.kvs;
     if (found === undefined) return { ...history, before: null, isCompacted: false };

@@ -20,7 +20,8 @@ export class Leadership {
     // A term has only one leader, so the same leader and term imply no change during a gap in the observations.
     const isSame = last?.leader === leader && (leader === '' ? isContiguous : last.term === term);
     // The previous leader may have led until now, but not longer.
-    if (last !== undefined && (isSame || isContiguous)) this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
+    if (last !== undefined && (isSame || isContiguous))
+      this.#periods[this.#periods.length - 1] = { ...last, toMs: atMs };
     if (!isSame) this.#periods.push({ fromMs: atMs, toMs: atMs, leader, term });
     this.#periods = this.#periods.filter(({ toMs }) => toMs >= atMs - HOUR_MS).slice(-MAX_PERIODS);
   }

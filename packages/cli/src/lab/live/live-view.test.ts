@@ -34,7 +34,10 @@ afterAll(async () => {
 const get = (path: string, headers: Record<string, string> = PAGE_HEADERS): Promise<Response> =>
   fetch(page.url + path, { headers });
 const id = (text: string): string => Buffer.from(text).toString('base64url');
-const login = (...credentials: readonly [string, string]) => ({ ...PAGE_HEADERS, authorization: `Polder ${id(JSON.stringify(credentials))}` });
+const login = (...credentials: readonly [string, string]) => ({
+  ...PAGE_HEADERS,
+  authorization: `Polder ${id(JSON.stringify(credentials))}`,
+});
 
 /** Returns the first streamed state that matches. */
 async function waitForState(matches: (state: LiveState) => boolean, headers = PAGE_HEADERS): Promise<LiveState> {

@@ -5,7 +5,7 @@ import { text as readText } from 'node:stream/consumers';
 import { ClientError, type EtcdClient } from '@polder/client/etcd';
 import type { LocatedCluster } from '../../cluster/locate.ts';
 import { CommandError, messageOf } from '../../exit-code.ts';
-import { performAction, parseAction } from './actions.ts';
+import { parseAction, performAction } from './actions.ts';
 import { listKeys, listLeases, readHistory } from './keys.ts';
 import { LiveError, Visitor } from './visitor.ts';
 import { ClusterWatch } from './watch.ts';
@@ -26,7 +26,12 @@ const STREAM_LIFETIME_MS = 300_000;
 const QUERIES: Readonly<Record<string, (client: EtcdClient, params: URLSearchParams, signal: AbortSignal) => unknown>> =
   {
     '/live/keys': (client, params, signal) =>
-      listKeys(client, decodeBase64Url(params.get('prefix')), params.has('from') ? decodeBase64Url(params.get('from')) : null, signal),
+      listKeys(
+        client,
+        decodeBase64Url(params.get('prefix')),
+        params.has('from') ? decodeBase64Url(params.get('from')) : null,
+        signal,
+      ),
     '/live/key': (client, params, signal) =>
       readHistory(client, decodeBase64Url(params.get('key')), Number(params.get('before')) || null, signal),
     '/live/leases': (client, _, signal) => listLeases(client, signal),

@@ -132,7 +132,11 @@ export class Load {
     if (last?.atMs !== windowStartMs) this.#latencySamples.push({ atMs: windowStartMs, slowestMs, slow });
     else {
       const max = Math.max(last.slowestMs, slowestMs);
-      this.#latencySamples[this.#latencySamples.length - 1] = { atMs: windowStartMs, slowestMs: max, slow: last.slow + slow };
+      this.#latencySamples[this.#latencySamples.length - 1] = {
+        atMs: windowStartMs,
+        slowestMs: max,
+        slow: last.slow + slow,
+      };
     }
     this.#latencySamples = this.#latencySamples.filter((each) => each.atMs >= atMs - HOUR_MS);
   }

@@ -3,7 +3,7 @@
 import type { LiveMember, LiveState } from '@polder/lab/live-api.d.ts';
 import { expect, test } from 'vitest';
 import { HOUR_MS, Leadership } from './leadership.ts';
-import { Load, parseCounters, quantileMs, increaseSince } from './load.ts';
+import { increaseSince, Load, parseCounters, quantileMs } from './load.ts';
 import { findLeader } from './observe.ts';
 import { ClusterWatch } from './watch.ts';
 

@@ -1,10 +1,10 @@
 import {
-  formatExamples,
   type Findings,
-  readField,
-  toFindings,
+  formatExamples,
   isInteger,
   type Operation,
+  readField,
+  toFindings,
   type Workload,
   type WorkloadOptions,
 } from './workload.ts';

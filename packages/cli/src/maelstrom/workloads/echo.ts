@@ -1,10 +1,10 @@
 import { canonicalJson } from '../protocol.ts';
 import {
   type Findings,
-  readField,
-  toFindings,
   isPresent,
   type Operation,
+  readField,
+  toFindings,
   type Workload,
   type WorkloadOptions,
 } from './workload.ts';
@@ -12,7 +12,8 @@ import {
 export function echoWorkload({ stream }: WorkloadOptions): Workload {
   return {
     session: (call) => ({
-      perform: async ({ value }) => readField(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
+      perform: async ({ value }) =>
+        readField(await call({ type: 'echo', echo: value }), 'echo', isPresent, 'the payload'),
     }),
     next: () => ({ f: 'echo', value: `Please echo ${stream.below(1_000_000)}` }),
     check: checkEcho,

@@ -1,5 +1,5 @@
 import { canonicalJson } from '../protocol.ts';
-import { formatExamples, type Findings, toFindings, type Operation } from './workload.ts';
+import { type Findings, formatExamples, type Operation, toFindings } from './workload.ts';
 
 export type OffsetMessage = [offset: number, message: unknown];
 

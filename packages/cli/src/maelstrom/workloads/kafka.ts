@@ -2,11 +2,11 @@ import type { Body } from '../protocol.ts';
 import { type Batch, checkLog, type OffsetMessage } from './kafka-checker.ts';
 import {
   type Call,
-  readField,
   type Invocation,
   isArray,
   isInteger,
   isRecord,
+  readField,
   type Session,
   type Workload,
   type WorkloadOptions,

@@ -3,10 +3,10 @@ import { RpcError } from '@polder/testing/maelstrom';
 import {
   type Call,
   type Findings,
-  readField,
-  toFindings,
   isPresent,
   type Operation,
+  readField,
+  toFindings,
   type Workload,
   type WorkloadOptions,
 } from './workload.ts';

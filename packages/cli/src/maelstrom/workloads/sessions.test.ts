@@ -78,7 +78,8 @@ describe('transactions', () => {
       ['r', 1, null],
       ['w', 1, 2],
     ];
-    const performWithResponse = (txn: unknown) => scriptedSession('txn-rw-register', { type: 'txn_ok', txn }).perform('txn', requests);
+    const performWithResponse = (txn: unknown) =>
+      scriptedSession('txn-rw-register', { type: 'txn_ok', txn }).perform('txn', requests);
     expect(
       await performWithResponse([
         ['r', 1, 7],

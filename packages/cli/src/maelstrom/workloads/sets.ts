@@ -2,13 +2,13 @@
 
 import { canonicalJson } from '../protocol.ts';
 import {
-  formatExamples,
   type Findings,
-  readField,
-  toFindings,
+  formatExamples,
   isArray,
   type Operation,
   percentiles,
+  readField,
+  toFindings,
   type Workload,
   type WorkloadOptions,
 } from './workload.ts';

@@ -4,11 +4,11 @@ import {
   type Call,
   type ConsistencyModel,
   type Findings,
-  readField,
-  toFindings,
   type Invocation,
   isArray,
   type Operation,
+  readField,
+  toFindings,
   type Workload,
   type WorkloadOptions,
   WrongReply,
@@ -80,7 +80,9 @@ export function checkTxnHistory(history: readonly Operation[], model: Consistenc
   for (const anomaly of new Set(broken.map((each) => each.anomaly))) {
     counts[reportName(anomaly)] = (counts[reportName(anomaly)] ?? 0) + (anomalies[anomaly] ?? 0);
   }
-  const reasons = broken.slice(0, SHOWN_ANOMALIES).map(({ anomaly, sentence }) => `${reportName(anomaly)}: ${sentence}`);
+  const reasons = broken
+    .slice(0, SHOWN_ANOMALIES)
+    .map(({ anomaly, sentence }) => `${reportName(anomaly)}: ${sentence}`);
   return toFindings(reasons, reason === null ? [] : [reason], { judgedAs: model, anomalies: counts });
 }
 

@@ -1,5 +1,5 @@
 import { canonicalJson } from '../protocol.ts';
-import { type Findings, readField, toFindings, isPresent, type Operation, type Workload } from './workload.ts';
+import { type Findings, isPresent, type Operation, readField, toFindings, type Workload } from './workload.ts';
 
 export function uniqueIdsWorkload(): Workload {
   return {

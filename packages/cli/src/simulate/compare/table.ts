@@ -8,7 +8,10 @@ export function comparisonTable(all: readonly Compared[], markdown: boolean): st
   const rows: [string, (of: Compared) => string][] = [
     ['members', ({ members }) => String(members)],
     ['tolerates', ({ theory }) => theory?.tolerates ?? '-'],
-    ['messages per write', ({ commit, theory }) => formatWithExpected(commit.messages, theory?.messages, theory?.formula)],
+    [
+      'messages per write',
+      ({ commit, theory }) => formatWithExpected(commit.messages, theory?.messages, theory?.formula),
+    ],
     ['message delays per write', ({ commit, theory }) => formatWithExpected(commit.delays, theory?.delays)],
     ['bytes per write of 256 bytes', ({ commit }) => String(Math.round(commit.bytes))],
     ['disk syncs per write', ({ commit }) => formatShort(commit.syncs)],

@@ -63,7 +63,9 @@ export class Findings {
     this.#lowest.set(name, seed);
     print(`${describeViolation(rule, seed)}: ${sentence}`);
     const { source } = this.#options;
-    const trace = await this.#withThread(thread, (liveThread) => liveThread.run<'record'>({ type: 'record', source, seed }));
+    const trace = await this.#withThread(thread, (liveThread) =>
+      liveThread.run<'record'>({ type: 'record', source, seed }),
+    );
     const before = this.#saved.get(name);
     if (trace === null || (before !== undefined && before.violation.seed < seed)) return;
     this.#save(violation, trace);

@@ -1,6 +1,6 @@
 import type { CampaignReport } from '@polder/core/simulation';
 import { expect, test } from 'vitest';
-import { traceFileName, firstPerRule } from './findings.ts';
+import { firstPerRule, traceFileName } from './findings.ts';
 import {
   findingText,
   formatProgress,

@@ -7,7 +7,7 @@ import {
   unseen,
 } from '@polder/core/simulation';
 import { grouped, plural } from '../duration.ts';
-import { frameLines, drawRun } from '../picture.ts';
+import { drawRun, frameLines } from '../picture.ts';
 import { evidenceJson, evidenceLines } from './evidence-text.ts';
 import type { WrittenFinding } from './findings.ts';
 

@@ -7,7 +7,7 @@ import { CommandError, ExitCode, messageOf } from '../../exit-code.ts';
 import { polderCommand, shellWord } from '../../shell-word.ts';
 import type { Terminal } from '../../terminal.ts';
 import { ProgressLine } from '../progress-line.ts';
-import { toScenarioFlags, type ScenarioFlags, type ScenarioSource, sourceOf } from '../scenarios.ts';
+import { type ScenarioFlags, type ScenarioSource, sourceOf, toScenarioFlags } from '../scenarios.ts';
 import type { Result } from '../threads/jobs.ts';
 import { Interrupted, type WorkerThread, withThreads } from '../threads/worker-thread.ts';
 import { Campaign } from './campaign.ts';
@@ -21,7 +21,7 @@ import {
   huntSummary,
   missedExpectations,
 } from './hunt-text.ts';
-import { mergeAdvice, type Part, type PartSelector, resolvePart, partResultPath } from './part.ts';
+import { mergeAdvice, type Part, type PartSelector, partResultPath, resolvePart } from './part.ts';
 import { assertSameCampaign, type CampaignProgress, readResumeFile, writeResumeFile } from './resume-file.ts';
 
 export interface HuntFlags extends ScenarioFlags {

@@ -65,7 +65,8 @@ function mergeError(path: string, why: string): CommandError {
 
 /** Chooses the campaign to which most files belong, and one file for each of its parts. */
 function selectParts(files: readonly PartFile[]): { own: PartFile[]; doubts: MergeProblems } {
-  const filesOfSameCampaign = (file: PartFile): PartFile[] => files.filter((other) => campaignKey(other) === campaignKey(file));
+  const filesOfSameCampaign = (file: PartFile): PartFile[] =>
+    files.filter((other) => campaignKey(other) === campaignKey(file));
   const main = files.map(filesOfSameCampaign).reduce((max, each) => (each.length > max.length ? each : max));
   const first = main[0] as PartFile;
   // A part that ran twice counts once, with the file that has more seeds.
@@ -80,7 +81,9 @@ function selectParts(files: readonly PartFile[]): { own: PartFile[]; doubts: Mer
     own: selected,
     doubts: {
       missing: Array.from({ length: first.part.count }, (_, i) => i + 1).filter((index) => !present.has(index)),
-      foreign: files.filter((file) => !main.includes(file)).map((file) => `${file.path}: ${describeDifference(file, first)}`),
+      foreign: files
+        .filter((file) => !main.includes(file))
+        .map((file) => `${file.path}: ${describeDifference(file, first)}`),
       repeated: main.filter((file) => !selected.includes(file)).map(({ path }) => path),
       unfinished: selected
         .filter(({ report, part }) => report.violations.length === 0 && report.seeds < part.seeds)
@@ -107,7 +110,10 @@ function describeDifference(file: PartFile, first: PartFile): string {
   return `it ran other code, in which seed ${file.hashOfSeed} runs differently`;
 }
 
-function formatProblems({ missing, foreign, repeated, unfinished }: MergeProblems, selected: readonly PartFile[]): string[] {
+function formatProblems(
+  { missing, foreign, repeated, unfinished }: MergeProblems,
+  selected: readonly PartFile[],
+): string[] {
   const count = selected[0]?.part.count ?? 0;
   return [
     ...(missing.length === 0 ? [] : [`Missing: part ${missing.join(', ')} of ${count}.`]),

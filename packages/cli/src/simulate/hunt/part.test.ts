@@ -80,9 +80,11 @@ function merge(...paths: string[]): { code: number; report: Record<string, unkno
 }
 
 test('merges the results of all parts, even if the scenario’s path differs', () => {
-  const { code, report, said: stderr } = merge(
-    ...[3, 1, 4, 2].map((index) => writePart({ index, source: `/machine-${index}/a.ts` })),
-  );
+  const {
+    code,
+    report,
+    said: stderr,
+  } = merge(...[3, 1, 4, 2].map((index) => writePart({ index, source: `/machine-${index}/a.ts` })));
   expect(report).toMatchObject({ seeds: 40, events: 4_000, violations: [], missing: [], foreign: [] });
   expect([code, stderr]).toEqual([0, '']);
 });

@@ -36,7 +36,10 @@ export function parsePartFlag(text: string): PartSelector {
 }
 
 /** Throws a `CommandError` if the campaign cannot be split like this. */
-export function resolvePart({ index, count }: PartSelector, { from, seeds }: Partial<Seeds> & Pick<Seeds, 'from'>): Part {
+export function resolvePart(
+  { index, count }: PartSelector,
+  { from, seeds }: Partial<Seeds> & Pick<Seeds, 'from'>,
+): Part {
   const name = `--part ${index}/${count}`;
   if (seeds === undefined) {
     throw usageError(

@@ -27,7 +27,8 @@ export interface CampaignProgress {
   readonly realMs: number;
 }
 
-export type ResumeFile = PartIdentity & CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
+export type ResumeFile = PartIdentity &
+  CampaignProgress & { readonly polder: 'hunt'; readonly version: typeof VERSION };
 
 /** Returns null if there is no file yet. If the file is invalid, throws the error that `createError` returns. */
 export function readResumeFile(path: string, createError = resumeError): ResumeFile | null {
@@ -47,7 +48,8 @@ export function readResumeFile(path: string, createError = resumeError): ResumeF
 
 /** Throws a `CommandError` if the file belongs to another campaign. */
 export function assertSameCampaign(path: string, saved: PartIdentity, current: PartIdentity): void {
-  if (saved.scenario !== current.scenario) throw resumeError(path, `it belongs to another campaign, with ${saved.scenario}`);
+  if (saved.scenario !== current.scenario)
+    throw resumeError(path, `it belongs to another campaign, with ${saved.scenario}`);
   if (JSON.stringify(saved.part) !== JSON.stringify(current.part)) {
     throw resumeError(path, `it belongs to ${partText(saved.part)}, not to ${partText(current.part)}`);
   }

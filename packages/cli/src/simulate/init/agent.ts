@@ -168,7 +168,10 @@ function watchKoa(prototype: object): void {
   afterCall<{ readonly middleware: readonly { readonly router?: KoaRouter }[] }>(prototype, 'handleRequest', (app) => {
     if (!isFirstVisit(app)) return;
     const layers = app.middleware.flatMap(({ router }) => router?.stack ?? []);
-    reportRoutes([...layers.flatMap(({ methods, path }) => toDeclaredRoutes(methods, path, '')), ...feathersRoutes(app)]);
+    reportRoutes([
+      ...layers.flatMap(({ methods, path }) => toDeclaredRoutes(methods, path, '')),
+      ...feathersRoutes(app),
+    ]);
   });
 }
 

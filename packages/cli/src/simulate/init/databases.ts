@@ -61,7 +61,8 @@ export function findDatabases(project: Project): Databases {
   const sqlite = project.dependsOn(...SQLITE) || sqliteVariable !== undefined;
   const codeMigrator = findKnexMigrator(project) ?? findTypeormMigrator(project) ?? findSequelizeMigrator(project);
   const sql = codeMigrator === null && (postgres || sqlite) ? findSqlFiles(project) : null;
-  const sqlMigrator = sql !== null && postgres ? { migrations: sql.glob, setup: null } : sqliteSetup(sql, sqliteVariable);
+  const sqlMigrator =
+    sql !== null && postgres ? { migrations: sql.glob, setup: null } : sqliteSetup(sql, sqliteVariable);
   const { migrations, setup } = codeMigrator ?? sqlMigrator ?? { migrations: null, setup: null };
   const unsupported = postgres || sqlite ? [] : UNSUPPORTED.filter((name) => project.dependsOn(name));
   const seeds = Object.keys(project.scripts).filter((name) => /(?:^|:)seed(?!.*create)/.test(name));

@@ -6,7 +6,7 @@ import { type Environment, fillVariables, findEnvironment, redact } from './envi
 import { type Hints, isSuccess } from './explorer.ts';
 import { type ProbeResult, probe } from './probe.ts';
 import type { Project } from './project.ts';
-import { parseDocument, type Route, parseOpenApiRoutes } from './routes.ts';
+import { parseDocument, parseOpenApiRoutes, type Route } from './routes.ts';
 import type { StartCommand } from './start.ts';
 
 export interface Discovery extends ProbeResult {

@@ -3,7 +3,7 @@ import type { Client } from '@polder/testing';
 import { type BodyReply, type Fields, isCredential, learnBody, repairBody } from './bodies.ts';
 import { exampleByName } from './examples.ts';
 import type { Report } from './report.ts';
-import { METHODS, mergeRoutes, parseDocument, type Route, routeKey, parseOpenApiRoutes, toRoute } from './routes.ts';
+import { METHODS, mergeRoutes, parseDocument, parseOpenApiRoutes, type Route, routeKey, toRoute } from './routes.ts';
 
 /** How clients log in. */
 export interface Login {
@@ -306,7 +306,8 @@ function withAccount({ method, path, body = {} }: Route): Route {
 
 /** The password is optional where users may also log in through another provider. */
 function withPassword(route: Route): Route {
-  const lacksPassword = Object.keys(pickCredentials(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
+  const lacksPassword =
+    Object.keys(pickCredentials(route.body)).length > 0 && !/password/i.test(JSON.stringify(route.body));
   return lacksPassword ? { ...route, body: { ...Object(route.body), password: exampleByName('password') } } : route;
 }
 

@@ -143,7 +143,10 @@ test('runs an existing setup module, logs in by cookie, and shows the printed ca
 });
 
 test('says why a service did not start, and that the port is a guess', async () => {
-  const folder = createService({ '.env.example': 'LICENCE=', 'server.js': "console.log('no licence'); process.exit(1)" });
+  const folder = createService({
+    '.env.example': 'LICENCE=',
+    'server.js': "console.log('no licence'); process.exit(1)",
+  });
   const { started, todo } = await runInit(folder);
   expect(started).toBe(false);
   expect(todo.join('\n')).toMatch(/process\.exit\(1\).*no licence.*are empty: LICENCE/s);

@@ -46,7 +46,8 @@ export async function init(
   const starts = findStartCommands(project, flags.init === true ? undefined : flags.init);
   const databases = findDatabases(project);
   const path = resolve(folder, scenario);
-  const toUrlLiteral = (file: string): string => literal(relativeUrl(dirname(path), resolve(folder, file), file === ''));
+  const toUrlLiteral = (file: string): string =>
+    literal(relativeUrl(dirname(path), resolve(folder, file), file === ''));
   const setupName = `${scenario.replace(/(?:\.scenario)?\.\w+$/, '')}.setup.mjs`;
   // The user may have written or extended this module before a second attempt.
   const hasSetup = project.has(setupName);
@@ -60,7 +61,8 @@ export async function init(
   try {
     // Creating the file empty reserves its name before the slow part.
     create(scenario, '');
-    if (!hasSetup && databases.setup !== null) create(setupName, setupText(databases.setup(toUrlLiteral), databases.postgres));
+    if (!hasSetup && databases.setup !== null)
+      create(setupName, setupText(databases.setup(toUrlLiteral), databases.postgres));
     terminal.progress(`Starting ${starts[0].file} in the simulator.`);
     discovery = await discover({ project, starts, databases, setupFile, signal });
   } catch (cause) {

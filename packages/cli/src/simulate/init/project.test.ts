@@ -30,7 +30,10 @@ test('prefers the compiled program only if decorators need metadata', () => {
   const startFiles = (project: Project): string[] => findStartCommands(project).map(({ file }) => file);
   expect(startFiles(createProject(files))).toEqual(['src/main.ts', 'dist/src/main.js']);
   const tsconfig = '{ "compilerOptions": {\n "emitDecoratorMetadata": true } }';
-  expect(startFiles(createProject({ ...files, 'tsconfig.json': tsconfig }))).toEqual(['dist/src/main.js', 'src/main.ts']);
+  expect(startFiles(createProject({ ...files, 'tsconfig.json': tsconfig }))).toEqual([
+    'dist/src/main.js',
+    'src/main.ts',
+  ]);
 });
 
 test.each([

@@ -24,7 +24,11 @@ export function toRoute({ method, path: declared, body, query }: DeclaredRoute, 
   const search = hasQuery
     ? `?${new URLSearchParams(Object(exampleFromSchema(query, document)))}`.replaceAll('%7Bn%7D', '1')
     : '';
-  return { method, path: path + search, ...(body !== undefined && { body: exampleFromSchema(body, document ?? body) }) };
+  return {
+    method,
+    path: path + search,
+    ...(body !== undefined && { body: exampleFromSchema(body, document ?? body) }),
+  };
 }
 
 /** Returns a key that is equal for routes that differ only in their query or parameter names. */

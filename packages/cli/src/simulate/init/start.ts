@@ -65,7 +65,11 @@ function findInScript(project: Project, name: string, depth: number): StartComma
   return [];
 }
 
-function parseRunnerArgs(project: Project, runner: string, words: readonly string[]): Pick<StartCommand, 'file' | 'args'>[] {
+function parseRunnerArgs(
+  project: Project,
+  runner: string,
+  words: readonly string[],
+): Pick<StartCommand, 'file' | 'args'>[] {
   const withArgs = (path: string, args: readonly string[]) => project.variantsOf(path).map((file) => ({ file, args }));
   if (runner === 'nest') return withArgs('src/main', []);
   // An application from Fastify's generator is a plugin, for which the command listens.

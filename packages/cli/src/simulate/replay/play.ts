@@ -54,7 +54,11 @@ async function findDivergence(scenario: AnyScenario, trace: Trace, report: RunRe
 }
 
 /** Returns the times at which the run reaches these numbers of events. */
-async function findEventTimes(scenario: AnyScenario, trace: Trace, events: readonly number[]): Promise<(number | null)[]> {
+async function findEventTimes(
+  scenario: AnyScenario,
+  trace: Trace,
+  events: readonly number[],
+): Promise<(number | null)[]> {
   const times: (number | null)[] = events.map((event) => (event === 0 ? 0 : null));
   const onBegin = ({ simulation }: Run<ProtocolTypes>): void => {
     simulation.trace = ({ timeUs }) => {

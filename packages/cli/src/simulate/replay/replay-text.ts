@@ -1,7 +1,7 @@
 /** Formats the result of a replay, as text and as JSON. */
 import type { Trace } from '@polder/core/simulation';
 import { formatSeconds, grouped, plural } from '../duration.ts';
-import { frameLines, drawRun } from '../picture.ts';
+import { drawRun, frameLines } from '../picture.ts';
 import type { Divergence, Replayed } from '../threads/jobs.ts';
 
 const MAX_UNPLAYED = 5;

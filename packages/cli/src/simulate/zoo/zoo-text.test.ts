@@ -47,7 +47,9 @@ test('the table shows which bugs were caught, and the score', () => {
 });
 
 test('the JSON has the result of each bug', () => {
-  const { bugs } = JSON.parse(zooJson([tallyTrials(bug('a'), [caughtAfter(4)], 1), tallyTrials(bug('b'), [missed], 1)]));
+  const { bugs } = JSON.parse(
+    zooJson([tallyTrials(bug('a'), [caughtAfter(4)], 1), tallyTrials(bug('b'), [missed], 1)]),
+  );
   expect(bugs[0]).toMatchObject({ id: 'a', rule: 'Election Safety', caught: true, seedsToDetection: 4, seconds: 0.4 });
   expect(bugs[0].violation).toBe('two leaders after 4');
   expect(bugs[1]).toMatchObject({ id: 'b', rule: null, caught: false, seedsToDetection: null, violation: null });

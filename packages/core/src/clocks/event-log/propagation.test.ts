@@ -107,7 +107,9 @@ test('a hostile header is rejected with a code, and never read as another clock 
   }
   expect(catchCode(() => parseClockHeader(`${'x'.repeat(256)}:1`))).toBe('InvalidMemberId');
   expect(catchCode(() => parseClockHeader('a:1|'.repeat(3000)))).toBe('ClockLimit');
-  expect(catchCode(() => parseClockHeader(Array.from({ length: 1025 }, (_, i) => `${i}:1`).join('|')))).toBe('ClockLimit');
+  expect(catchCode(() => parseClockHeader(Array.from({ length: 1025 }, (_, i) => `${i}:1`).join('|')))).toBe(
+    'ClockLimit',
+  );
   expect(catchCode(() => extractClock({ baggage: `polder-clock=a:1,${'x'.repeat(MAX_CLOCK_HEADER_LENGTH)}` }))).toBe(
     'ClockLimit',
   );

@@ -243,7 +243,9 @@ describe('malformed logs', () => {
     expect(catchCode(() => readShiViz(''))).toBe('NoEvents');
     expect(catchCode(() => readShiViz('just\nsome\ntext\n'))).toBe('NoEvents');
     expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>.*) (?<clock>.*)' }))).toBe('MalformedPattern');
-    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>(?<clock>(?<event>' }))).toBe('MalformedPattern');
+    expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>(?<clock>(?<event>' }))).toBe(
+      'MalformedPattern',
+    );
     expect(catchCode(() => readShiViz(DEFAULT_BODY, { delimiter: 'x*' }))).toBe('MalformedPattern');
     expect(catchCode(() => readShiViz(DEFAULT_BODY, { parser: '(?<host>)(?<clock>)(?<event>)' }))).toBe('NoEvents');
     expect(catchCode(() => readShiViz(`x\n${'h'.repeat(300)} {"a":1}`))).toBe('InvalidMemberId');

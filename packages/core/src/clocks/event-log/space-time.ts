@@ -54,7 +54,9 @@ function causalOrder(log: EventLog, limit: number): EventId[] {
     const stack = [next];
     while (stack.length > 0 && order.length < limit) {
       const event = stack.at(-1) as EventId;
-      const missing = emitted.has(event) ? undefined : directPredecessors(log, event).find((cause) => !emitted.has(cause));
+      const missing = emitted.has(event)
+        ? undefined
+        : directPredecessors(log, event).find((cause) => !emitted.has(cause));
       if (missing !== undefined) stack.push(missing);
       else {
         stack.pop();

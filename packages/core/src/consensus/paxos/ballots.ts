@@ -16,7 +16,8 @@ export const MEMBER_MAX = PERIOD - 1;
 
 /** Returns `member`'s lowest ballot above `ballot`. `members` are the initial members, which share the lower ballots. */
 export function ballotAbove(ballot: number, member: number, members: readonly number[]): number {
-  if (ballot >= FIRST_STABLE_BALLOT) return FIRST_STABLE_BALLOT + nextInSeries(ballot - FIRST_STABLE_BALLOT, member, PERIOD);
+  if (ballot >= FIRST_STABLE_BALLOT)
+    return FIRST_STABLE_BALLOT + nextInSeries(ballot - FIRST_STABLE_BALLOT, member, PERIOD);
   const position = members.indexOf(member) + 1;
   assert(position > 0, 'only members have ballots');
   return nextInSeries(ballot, position, members.length);

@@ -112,7 +112,8 @@ export class Election extends Archived {
     const context = this.#context;
     this.#highestSeenBallot = Math.max(this.#highestSeenBallot, ballot);
     const minBallot = Math.max(this.#promised, this.#candidacy?.ballot ?? 0);
-    if (ballot < minBallot) return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
+    if (ballot < minBallot)
+      return context.send(from, { type: 'preempted', ballot: minBallot, leader: this.#liveLeader });
     const isNew = ballot > this.#promised;
     if (isNew && this.#ignores(from, handover)) return;
     if (!this.#rules.canTell(fromIndex, this.#slots.firstIndex)) return context.send(from, { type: 'behind', ballot });

@@ -64,8 +64,11 @@ export class Leadership extends Archived implements ReadLeader {
   #configurationRound = NO_REPLY + 1;
   /** The membership change in progress, whose client waits for its outcome. 0 if there is none. */
   #changeId = 0;
-  #cachedAccept: { readonly message: MessageOf<'accept'>; readonly fromIndex: number; readonly lastIndex: number } | null =
-    null;
+  #cachedAccept: {
+    readonly message: MessageOf<'accept'>;
+    readonly fromIndex: number;
+    readonly lastIndex: number;
+  } | null = null;
 
   constructor(options: LeadershipOptions) {
     super();

@@ -113,7 +113,8 @@ export class Membership extends Archived {
    * stable ballots, and take effect once they are chosen.
    */
   adoptInitial(entry: Entry): boolean {
-    if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_STABLE_BALLOT) return false;
+    if (this.#index > 0 || this.#isJoining || !isConfiguration(entry) || entry.term >= FIRST_STABLE_BALLOT)
+      return false;
     const before = String(this.ids);
     this.#use(decodeConfiguration(entry.command), 0);
     return String(this.ids) !== before;

@@ -193,7 +193,11 @@ export class Paxos extends Archived implements Replica<PaxosMessage> {
       return Math.min(waiting, this.#heartbeatDeadlineUs, this.#leadership.quorumDeadlineUs);
     }
     const needsRetransmit = this.#election.role === 'candidate' || this.#registration.isAsking;
-    return Math.min(waiting, this.#election.deadlineUs, needsRetransmit ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY);
+    return Math.min(
+      waiting,
+      this.#election.deadlineUs,
+      needsRetransmit ? this.#heartbeatDeadlineUs : Number.POSITIVE_INFINITY,
+    );
   }
 
   status(): ReplicaStatus {

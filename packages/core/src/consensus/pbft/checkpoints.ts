@@ -4,7 +4,7 @@
  */
 
 import { type Archive, Archived, map, varint } from '../codecs.ts';
-import { signedCodec, proofCodec } from './codec.ts';
+import { proofCodec, signedCodec } from './codec.ts';
 import type { Context } from './context.ts';
 import type { Checkpoint } from './message.ts';
 

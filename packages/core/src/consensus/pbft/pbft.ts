@@ -19,10 +19,10 @@ import {
   DEFAULT_PBFT_LIMITS,
   DEFAULT_PBFT_SHAPE,
   DEFAULT_PBFT_TIMING,
-  sortMembers,
   type PbftLimits,
   type PbftOptions,
   type PbftTiming,
+  sortMembers,
 } from './options.ts';
 import { Ordering } from './ordering.ts';
 import { SlowPrimaryDetector } from './pace.ts';
@@ -276,7 +276,8 @@ export class Pbft extends Archived {
       const waited = this.#pending.settle(client, this.#execution.answered(client)?.timestamp ?? 0);
       if (waited === null) continue;
       waitedUs = Math.max(waitedUs, this.#nowUs - waited.sinceUs);
-      if (waited.proposedIn === view && !this.#isPrimary()) this.#slowPrimary.onExecuted(this.#nowUs, waited, timeoutUs);
+      if (waited.proposedIn === view && !this.#isPrimary())
+        this.#slowPrimary.onExecuted(this.#nowUs, waited, timeoutUs);
     }
     if (waitedUs < 0) return;
     this.#progressUs = this.#nowUs;
@@ -450,7 +451,8 @@ export class Pbft extends Archived {
 
   /** Retransmits what a member lacks. This is rate-limited, because replies are larger than status messages. */
   #onStatus(from: number, status: Status): void {
-    const nextReplyUs = (this.#repliedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
+    const nextReplyUs =
+      (this.#repliedAtUs.get(from) ?? Number.NEGATIVE_INFINITY) + Math.floor(this.#timing.statusUs / 2);
     if (!this.#others.includes(from)) return;
     this.#reports.add(from, status);
     if (this.#nowUs < nextReplyUs) return;
@@ -554,7 +556,14 @@ export class Pbft extends Archived {
     const saved = field<PbftRecord>(recordCodec, image);
     if (saved !== image) this.#recover(saved);
     archivePart(field, this.#execution);
-    for (const each of [this.#checkpoints, this.#ordering, this.#views, this.#pending, this.#slowPrimary, this.#reports])
+    for (const each of [
+      this.#checkpoints,
+      this.#ordering,
+      this.#views,
+      this.#pending,
+      this.#slowPrimary,
+      this.#reports,
+    ])
       each.archive(field);
     this.#suspicions.archive(field);
     this.#started = field(bool, this.#started);

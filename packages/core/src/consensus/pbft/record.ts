@@ -2,7 +2,7 @@
 
 import { ByteReader, encodeShortLived } from '../../base/bytes.ts';
 import { bytes, list, messages, orNull, pair, record, varint } from '../codecs.ts';
-import { batchCodec, certificateCodec, signedCodec, proofCodec } from './codec.ts';
+import { batchCodec, certificateCodec, proofCodec, signedCodec } from './codec.ts';
 import type { Certificate, Checkpoint, NewView, Request, Vote } from './message.ts';
 
 /** What an image stores about one sequence number. */

@@ -55,13 +55,15 @@ export class Suspicions extends Archived {
 
   /** Drops the hint, unless the primary may have sent this message before it died. */
   onHeard(): void {
-    if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedUs >= this.#statusUs) this.#disconnect = null;
+    if (this.#disconnect !== null && this.#context.nowUs() - this.#disconnect.closedUs >= this.#statusUs)
+      this.#disconnect = null;
     this.waitAgain();
   }
 
   /** Restarts the silence timer. */
   waitAgain(): void {
-    if (this.#disconnect !== null) this.#disconnect = { ...this.#disconnect, silentSinceUs: this.#context.nowUs(), isConfirmed: false };
+    if (this.#disconnect !== null)
+      this.#disconnect = { ...this.#disconnect, silentSinceUs: this.#context.nowUs(), isConfirmed: false };
   }
 
   /** Signs a suspicion if the primary has been silent for long enough since its connection closed. */

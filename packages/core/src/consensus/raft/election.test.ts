@@ -50,7 +50,8 @@ describe('a vote', () => {
   ])('goes by last term, then last index: $why (R3, RI2)', ({ lastLogTerm, lastLogIndex, granted }) => {
     const answer = (preVote: boolean, rules: Partial<RaftRules> = {}): boolean | undefined => {
       const voter = new RaftBench({ log: [1, 2, 2], rules });
-      return sends(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message.granted;
+      return sends(voter.receive(2, voteRequest({ preVote, lastLogTerm, lastLogIndex })), 'voteReply')[0]?.message
+        .granted;
     };
     expect([answer(false), answer(true)]).toEqual([granted, granted]);
     // Voters that compared only the term or only the index would decide otherwise.

@@ -220,7 +220,9 @@ describe('a change of membership', () => {
 describe('the initial members of a cluster', () => {
   it("are written to the log by the first leader, so editing a member's list between two starts changes nothing (R14, RI33)", () => {
     const leader = new RaftBench().lead();
-    const [initialEntry] = persists(leader.effects, 'entry').map(({ record }) => record.type === 'entry' && record.entry);
+    const [initialEntry] = persists(leader.effects, 'entry').map(
+      ({ record }) => record.type === 'entry' && record.entry,
+    );
     if (initialEntry === undefined || initialEntry === false) throw new Error('a leader opens its term with an entry');
     const edited = new RaftBench({ member: 2, members: 5 });
     edited.append(1, { term: initialEntry.term, entries: [initialEntry] });

@@ -67,7 +67,11 @@ describe('a new commit index', () => {
     leader.receive(2, { type: 'forward', proposals: [{ origin, command: new Uint8Array(1) }] });
     leader.persisted();
     const committed = leader.appended(2);
-    expect([leader.commitIndex, sentCommitIndexes(committed, 2), sentCommitIndexes(committed, 3)]).toEqual([2, [2], []]);
+    expect([leader.commitIndex, sentCommitIndexes(committed, 2), sentCommitIndexes(committed, 3)]).toEqual([
+      2,
+      [2],
+      [],
+    ]);
     expect(sentCommitIndexes(leader.propose(1), 3)).toEqual([2]);
     leader.persisted();
     const own = leader.appended(2);

@@ -137,7 +137,8 @@ export class PbftHost extends JournalHost<Event, PbftEffect, Hint> {
         return this.journal.send(effect.reply.client, this.#encodeFrame(effect.reply), effect.after);
       case 'persist':
         this.#founded ||= provesAgreement(effect.record);
-        if (this.#founded && !this.#isBound) for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
+        if (this.#founded && !this.#isBound)
+          for (const member of this.#members) this.journal.bind(member, PLACEHOLDER_DIRECTORY);
         this.#isBound = this.#founded;
         this.journal.append(encodePbftRecord(effect.record), effect.mark);
         if (effect.record.type === 'image') this.journal.beginWithLast();

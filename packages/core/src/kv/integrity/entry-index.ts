@@ -79,7 +79,8 @@ export class EntryIndex {
   /** `before` reads the tree without the transaction's changes. It is null if the transaction failed. */
   onSettled(before: BucketSource | null): void {
     const buildTally = this.#buildTally;
-    const changes = buildTally === null ? this.#pending : this.#pending.filter(([, { key }]) => buildTally.hasPassed(key));
+    const changes =
+      buildTally === null ? this.#pending : this.#pending.filter(([, { key }]) => buildTally.hasPassed(key));
     this.#pending = [];
     if (before === null) return;
     // While the index is being built, its last bucket also covers entries that it has not counted yet.

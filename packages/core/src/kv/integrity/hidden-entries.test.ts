@@ -20,7 +20,10 @@ const KEY = keyOf(7);
 const ALL: KvRequest = { type: 'range', key: utf8('a'), rangeEnd: utf8('z') };
 
 /** Returns a store in which `KEY` is hidden, or shown as it was before its last change. */
-function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): { store: OpenStore; engine: MisleadingEngine } {
+function createDamagedStore(damage: 'hidden' | 'outdated' | 'resurrected'): {
+  store: OpenStore;
+  engine: MisleadingEngine;
+} {
   const engine = new MisleadingEngine();
   const store = open(engine);
   checkpoint(store, encodeRaise(4), ...Array.from({ length: 20 }, (_, n) => put(n)));

@@ -83,7 +83,8 @@ export class VerifiedTree implements Tree {
       const stored = this.#tree.get(key);
       if (stored !== undefined) return this.#decode(key, stored, hash);
       // The index has the key's hash, so the entry is hidden unless hashes collide.
-      if (buckets !== null && buckets.get(key) !== undefined) throw this.#damageError('a search misses an existing key');
+      if (buckets !== null && buckets.get(key) !== undefined)
+        throw this.#damageError('a search misses an existing key');
       if (this.#context.isReferenced) throw this.#damageError('a value is missing');
       if (!this.#verifiesGaps) return undefined;
       const gap = this.#gapAt(key);
@@ -143,7 +144,8 @@ export class VerifiedTree implements Tree {
       let digest = 0;
       this.#tree.scan(bucket.from, bucket.to, (key, stored) => {
         const previous = entries.at(-1)?.key;
-        if (previous !== undefined && compareBytes(previous, key) >= 0) throw this.#damageError('keys are out of order');
+        if (previous !== undefined && compareBytes(previous, key) >= 0)
+          throw this.#damageError('keys are out of order');
         const [value, fingerprint] = [this.#verifyChecksum(key, stored), this.#fingerprint(key, stored)];
         entries.push({ key, value, fingerprint, valueBytes: value.length });
         digest = updateDigest(digest, null, fingerprint);

@@ -96,7 +96,9 @@ export class FoundChanges {
 
   #sort(block: Block): void {
     const sorted = block.changes.sort(compareChanges);
-    block.changes = sorted.filter((change, at) => at === 0 || compareChanges(sorted[at - 1] as FoundChange, change) !== 0);
+    block.changes = sorted.filter(
+      (change, at) => at === 0 || compareChanges(sorted[at - 1] as FoundChange, change) !== 0,
+    );
     block.isSorted = true;
     this.#size -= sorted.length - block.changes.length;
   }

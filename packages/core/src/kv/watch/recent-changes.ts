@@ -18,10 +18,7 @@ export class RecentChanges {
   #first = 1;
 
   /** `onEvicted` receives all changes of the revisions that are evicted. */
-  constructor(
-    limits: RecentLimits,
-    onEvicted: (versions: readonly Version[], from: number, through: number) => void,
-  ) {
+  constructor(limits: RecentLimits, onEvicted: (versions: readonly Version[], from: number, through: number) => void) {
     this.#limits = limits;
     this.#onEvicted = onEvicted;
   }

@@ -5,7 +5,7 @@ import { NO_LEASE } from '../lease/lease.ts';
 import { MemoryStore } from '../memory-store.ts';
 import type { Version } from '../version.ts';
 import { ChangeHistory } from './change-history.ts';
-import { HISTORY_ENTRIES_PER_VERSION, Search, loadVersion } from './search.ts';
+import { HISTORY_ENTRIES_PER_VERSION, loadVersion, Search } from './search.ts';
 
 const ALL = { from: utf8('k'), to: null };
 const revisions = (from: number, through: number): number[] =>

@@ -47,7 +47,12 @@ export class Search {
    * `historyCursor` is where these changes start in the history. It is null if the history lacks them, or scanning the
    * store is faster.
    */
-  constructor(keys: KeyRange, fromRevision: number, throughRevision: number, historyCursor: HistoryCursor | null = null) {
+  constructor(
+    keys: KeyRange,
+    fromRevision: number,
+    throughRevision: number,
+    historyCursor: HistoryCursor | null = null,
+  ) {
     this.#keys = keys;
     this.#historyCursor = historyCursor;
     this.#stage = historyCursor === null ? 'current' : 'listed';
@@ -104,8 +109,11 @@ export class Search {
   #readHistory(versionsMax: number): number {
     const historyCursor = this.#historyCursor as HistoryCursor;
     const wanted = { keys: this.#keys, through: this.#through };
-    const next = historyCursor.history.read(historyCursor.next, versionsMax * HISTORY_ENTRIES_PER_VERSION, wanted, (key, revision, sub) =>
-      this.#found.add(key, revision, sub, generationOf(revision)),
+    const next = historyCursor.history.read(
+      historyCursor.next,
+      versionsMax * HISTORY_ENTRIES_PER_VERSION,
+      wanted,
+      (key, revision, sub) => this.#found.add(key, revision, sub, generationOf(revision)),
     );
     if (next === 'done') this.#stage = 'done';
     else if (next === 'lost') this.#stage = 'current';

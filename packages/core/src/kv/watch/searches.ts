@@ -4,7 +4,7 @@ import type { Version, VersionStores } from '../version.ts';
 import type { ChangeHistory } from './change-history.ts';
 import { LoadedVersions } from './loaded-versions.ts';
 import type { RecentLimits } from './recent-changes.ts';
-import { HISTORY_ENTRIES_PER_VERSION, type HistoryCursor, Search, loadVersion } from './search.ts';
+import { HISTORY_ENTRIES_PER_VERSION, type HistoryCursor, loadVersion, Search } from './search.ts';
 import type { WatchedRange } from './watched-ranges.ts';
 
 /**
@@ -61,7 +61,12 @@ export class Searches {
   /**
    * Returns null if the history lacks the changes, or if the range has so few keys that scanning the store is faster.
    */
-  #findInHistory({ from, to }: KeyRange, next: number, lastPast: number, { current }: VersionStores): HistoryCursor | null {
+  #findInHistory(
+    { from, to }: KeyRange,
+    next: number,
+    lastPast: number,
+    { current }: VersionStores,
+  ): HistoryCursor | null {
     const { history } = this;
     const first = history?.find(next, lastPast) ?? null;
     if (history === null || first === null) return null;
@@ -88,7 +93,8 @@ export class Searches {
 
   /** Yields the versions that a search has found, from `revision` on. */
   *versions(search: Search, stores: VersionStores, revision: number): Generator<Version> {
-    for (const change of search.changes(revision)) yield this.#versionCache.get(change, () => loadVersion(stores, change));
+    for (const change of search.changes(revision))
+      yield this.#versionCache.get(change, () => loadVersion(stores, change));
   }
 
   /**

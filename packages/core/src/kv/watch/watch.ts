@@ -1,7 +1,7 @@
 import { isWithin, type KeyRange } from '../bounds.ts';
 import type { Version } from '../version.ts';
 import type { VersionedStore } from '../versioned-store.ts';
-import { toEvent, sizeOfEvent, type WatchEvent } from './event.ts';
+import { sizeOfEvent, toEvent, type WatchEvent } from './event.ts';
 import type { RecentChanges } from './recent-changes.ts';
 import type { Search } from './search.ts';
 import type { Searches } from './searches.ts';
@@ -178,7 +178,11 @@ export class Watch {
   }
 
   /** Reports the matching `versions`, up to revision `end` or until a limit is reached. */
-  #reportVersions(versions: Iterable<Version>, end: number, versionsMax: number): Extract<WatchNews, { type: 'events' }> {
+  #reportVersions(
+    versions: Iterable<Version>,
+    end: number,
+    versionsMax: number,
+  ): Extract<WatchNews, { type: 'events' }> {
     const { limits, shared } = this.#feed;
     if (shared !== null && this.#mayShare(shared)) return this.#report(shared.events, shared.through);
     const next = this.#next;

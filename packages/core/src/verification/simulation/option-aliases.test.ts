@@ -2,7 +2,10 @@ import { expect, test } from 'vitest';
 import * as simulation from '../index.ts';
 import { generalPbft, pbft, pbftStore, raft, Scenario, scenario } from '../index.ts';
 
-const ALIAS_CONFLICT = expect.objectContaining({ code: 'InvalidArgument', message: expect.stringContaining('deprecated alias') });
+const ALIAS_CONFLICT = expect.objectContaining({
+  code: 'InvalidArgument',
+  message: expect.stringContaining('deprecated alias'),
+});
 
 test('troubleUs is an alias of faultPhaseUs, also where a scenario has a default of its own', () => {
   for (const options of [{ faultPhaseUs: 50_000 }, { troubleUs: 50_000 }]) {

@@ -396,7 +396,12 @@ export class Simulation<Types extends ProtocolTypes> {
   }
 
   setWeather(weather: NetworkConditions): void {
-    checkArgument(CONDITIONS, weather, 'weather', 'simulation.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })');
+    checkArgument(
+      CONDITIONS,
+      weather,
+      'weather',
+      'simulation.setWeather({ ...NORMAL_NETWORK, lossPerMillion: 100_000 })',
+    );
     this.network.setWeather(weather);
   }
 

@@ -102,7 +102,8 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
     if (behind || nearest.event > this.event) this.#load(nearest);
     const stopBefore = behind && event - this.event > 2 * NEAR_EVENTS ? event - NEAR_EVENTS : 0;
     while (this.event < event && this.#step()) {
-      if (this.event === stopBefore && this.#recentCheckpoint?.event !== stopBefore) this.#recentCheckpoint = this.#takeCheckpoint(false);
+      if (this.event === stopBefore && this.#recentCheckpoint?.event !== stopBefore)
+        this.#recentCheckpoint = this.#takeCheckpoint(false);
     }
     return this.event;
   }
@@ -136,7 +137,10 @@ export class Timeline<Types extends ProtocolTypes> implements Strand {
 
   /** Returns an independent timeline with the same past, at the same event. Changes to one do not affect the other. */
   fork(): Timeline<Types> {
-    const fork = new Timeline(this.#createRun, { memoryBytesMax: this.#memoryBytesMax, checkpointEvents: this.#spacing });
+    const fork = new Timeline(this.#createRun, {
+      memoryBytesMax: this.#memoryBytesMax,
+      checkpointEvents: this.#spacing,
+    });
     fork.#log = this.#log.copy(this.#log.length);
     fork.#checkpoints = [...this.#checkpoints];
     fork.#load(this.#takeCheckpoint(false));

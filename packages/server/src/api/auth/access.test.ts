@@ -184,9 +184,11 @@ describe('members of a cluster', () => {
       const authorization = `Basic ${Buffer.from(user).toString('base64')}`;
       return (await client.http('/polder/registers/read', { key }, { authorization }))[0];
     };
-    expect([await readStatus('ann:ann', 'a'), await readStatus('ann:ann', 'secret'), await readStatus('ann:no', 'a')]).toEqual([
-      200, 403, 401,
-    ]);
+    expect([
+      await readStatus('ann:ann', 'a'),
+      await readStatus('ann:ann', 'secret'),
+      await readStatus('ann:no', 'a'),
+    ]).toEqual([200, 403, 401]);
   });
 
   test('require authentication after a restart, and store no passwords or tokens in their files', async () => {

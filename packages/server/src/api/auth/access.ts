@@ -10,7 +10,7 @@ import type { LoginService } from '../etcd/auth.ts';
 import { etcdError } from '../etcd/errors.ts';
 import type { Claims, JsonWebTokens } from './json-web-tokens.ts';
 import { Passwords } from './passwords.ts';
-import { type Services, guardServices } from './services.ts';
+import { guardServices, type Services } from './services.ts';
 import { type GuardedHost, isAlwaysOpen, StartGuard } from './start-guard.ts';
 import { hashToken, type Tokens } from './tokens.ts';
 

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { GrpcCode, GrpcError } from '@polder/client/grpc/status';
 import { PolderError } from '@polder/core';
 import { parseDuration } from '@polder/resilience/duration';
-import { type SigningKeys, loadSigningKeys } from './signing-keys.ts';
+import { loadSigningKeys, type SigningKeys } from './signing-keys.ts';
 
 /** The claims of a token. */
 export interface Claims {
@@ -41,8 +41,10 @@ export function readAuthToken(setting = 'simple', warn: (message: string) => voi
   const given = new Map<string, string>();
   for (const pair of pairs) {
     const [name = '', value = '', ...rest] = pair.split('=');
-    if (!OPTIONS.includes(name)) throw invalidSettingError(`"${name}" is unknown. After "jwt" there can be ${OPTIONS.join(', ')}`);
-    if (value === '' || rest.length > 0 || given.has(name)) throw invalidSettingError(`${name} needs one value, as in ${name}=…`);
+    if (!OPTIONS.includes(name))
+      throw invalidSettingError(`"${name}" is unknown. After "jwt" there can be ${OPTIONS.join(', ')}`);
+    if (value === '' || rest.length > 0 || given.has(name))
+      throw invalidSettingError(`${name} needs one value, as in ${name}=…`);
     given.set(name, value);
   }
   const method = given.get('sign-method');

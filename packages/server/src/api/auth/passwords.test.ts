@@ -5,7 +5,10 @@ const NEVER_ABORTED = new AbortController().signal;
 
 describe('a password', () => {
   test('matches its hash, which does not contain it and differs each time', async () => {
-    const hashes = [await new Passwords().hash('secret', NEVER_ABORTED), await new Passwords().hash('secret', NEVER_ABORTED)];
+    const hashes = [
+      await new Passwords().hash('secret', NEVER_ABORTED),
+      await new Passwords().hash('secret', NEVER_ABORTED),
+    ];
     expect(Buffer.from(hashes[0] ?? []).includes('secret')).toBe(false);
     expect(hashes[0]).not.toEqual(hashes[1]);
     const passwords = new Passwords(0);
@@ -27,7 +30,10 @@ describe('a password', () => {
     expect(await passwords.matches(hash, 'secret', NEVER_ABORTED)).toBe(true);
     const controller = new AbortController();
     const ended = Promise.allSettled([1, 2, 3].map((n) => passwords.matches(hash, String(n), controller.signal)));
-    const first = await Promise.race([passwords.matches(hash, 'secret', NEVER_ABORTED), ended.then(() => 'the guesses')]);
+    const first = await Promise.race([
+      passwords.matches(hash, 'secret', NEVER_ABORTED),
+      ended.then(() => 'the guesses'),
+    ]);
     expect(first).toBe(true);
     controller.abort();
     expect((await ended).map(({ status }) => status)).toEqual(['rejected', 'rejected', 'rejected']);

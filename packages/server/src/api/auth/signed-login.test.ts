@@ -48,7 +48,8 @@ test('all members accept a token until users or roles change, without an entry i
   }
   await (await anonymous.as('root')).call('Auth/RoleAdd', rpc.AuthRoleAddRequest, { name: 'other' });
   // Each member rejects the token as soon as it has received the change.
-  for (const client of everywhere) await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
+  for (const client of everywhere)
+    await expect.poll(() => client.put('a').catch((error) => error)).toMatchObject(OLD_REVISION);
   // This error makes clients of etcd 3.4 log in again, too.
   await expect(everywhere[0]?.call('Maintenance/Status', rpc.StatusRequest)).rejects.toMatchObject(INVALID_TOKEN);
   await (await anonymous.as('ann')).put('a');

@@ -78,7 +78,11 @@ function createHmacKeys(digest: string, digestBytes: number, secret: Buffer | nu
   const isShort = secret.length < digestBytes;
   const length = `the secret is shorter than ${digestBytes} bytes`;
   return {
-    weakness: PUBLIC_KEY_PATTERN.test(secret.toString('latin1')) ? 'the secret is a public key' : isShort ? length : null,
+    weakness: PUBLIC_KEY_PATTERN.test(secret.toString('latin1'))
+      ? 'the secret is a public key'
+      : isShort
+        ? length
+        : null,
     sign: signed,
     verify: (data, signature) => {
       const expected = signed(data);

@@ -166,9 +166,11 @@ describe.each(['lmdb', 'memory'] as const)('a member with its storage in %s that
     const alone = await start('m3', storage);
     const readStatus = async (user: string, key: string): Promise<number> =>
       (await alone.http('/polder/registers/read', { key, level: 'weak' }, basic(user)))[0];
-    expect([await readStatus('ann:ann', 'a'), await readStatus('ann:ann', 'secret'), await readStatus('ann:no', 'a')]).toEqual([
-      200, 403, 401,
-    ]);
+    expect([
+      await readStatus('ann:ann', 'a'),
+      await readStatus('ann:ann', 'secret'),
+      await readStatus('ann:no', 'a'),
+    ]).toEqual([200, 403, 401]);
     // The KV store stays unavailable, because its permissions may have changed since the restart.
     expect((await alone.http('/v3/kv/range', SECRET, basic('root:root')))[0]).toBe(503);
   });

@@ -52,7 +52,9 @@ async function requestAlarm(
   memberID = '0',
 ): Promise<AlarmResponse> {
   const body = JSON.stringify({ action, alarm: 'NOSPACE', memberID });
-  return (await (await fetch(`${member?.clientUrl}/v3/maintenance/alarm`, { method: 'POST', body })).json()) as AlarmResponse;
+  return (await (
+    await fetch(`${member?.clientUrl}/v3/maintenance/alarm`, { method: 'POST', body })
+  ).json()) as AlarmResponse;
 }
 
 async function putErrorCodes(): Promise<(string | null)[]> {

@@ -16,7 +16,7 @@ import { FILE_MODE } from '../../storage/disk/file-system.ts';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 import { type CorruptionAlarms, HASHES_DIFFER } from '../../store/integrity/alarms.ts';
 import type { Alarms } from '../../store/store.ts';
-import { mergeAlarmSets, NO_ALARMS, parseAlarmSet, type AlarmSet, withAlarm, withoutAlarm } from './raised-alarms.ts';
+import { type AlarmSet, mergeAlarmSets, NO_ALARMS, parseAlarmSet, withAlarm, withoutAlarm } from './raised-alarms.ts';
 
 const FILE = 'alarms.json';
 const BROADCAST_INTERVAL_MS = 1_000;

@@ -59,11 +59,17 @@ function userMethods(store: Store, access: LoginService): [string, GrpcMethod][]
       do: 'deleteUser',
       user,
     })),
-    commandMethod(store, 'UserGrantRole', rpc.AuthUserGrantRoleRequest, rpc.AuthUserGrantRoleResponse, ({ user, role }) => ({
-      do: 'grantRole',
-      user,
-      role,
-    })),
+    commandMethod(
+      store,
+      'UserGrantRole',
+      rpc.AuthUserGrantRoleRequest,
+      rpc.AuthUserGrantRoleResponse,
+      ({ user, role }) => ({
+        do: 'grantRole',
+        user,
+        role,
+      }),
+    ),
     commandMethod(
       store,
       'UserRevokeRole',

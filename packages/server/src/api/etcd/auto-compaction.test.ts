@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type AutoCompactionOptions, type Schedule, createSchedule } from './auto-compaction.ts';
+import { type AutoCompactionOptions, createSchedule, type Schedule } from './auto-compaction.ts';
 
 const MINUTE_MS = 60_000;
 

@@ -28,7 +28,11 @@ export class EncodedResponse implements LongResponse {
     this.#pieces = pieces;
   }
 
-  static async #encodeInSteps(encoding: Encoding, hasWholeFields: boolean, signal: AbortSignal): Promise<EncodedResponse> {
+  static async #encodeInSteps(
+    encoding: Encoding,
+    hasWholeFields: boolean,
+    signal: AbortSignal,
+  ): Promise<EncodedResponse> {
     const pieces = await runInSteps(
       () => {
         const { done, value } = encoding.next();

@@ -49,7 +49,10 @@ export function leaseMethods(store: Store, leases: LeaseOperations): [string, Gr
       LeaseLeasesResponse,
       async (_, signal) => {
         const found = await executeRequest(store, { type: 'leaseList' }, 'leaseList', signal);
-        return { header: responseHeader(store, found.header.revision), leases: found.leases.map(({ id: ID }) => ({ ID })) };
+        return {
+          header: responseHeader(store, found.header.revision),
+          leases: found.leases.map(({ id: ID }) => ({ ID })),
+        };
       },
       'leases',
     ),

@@ -119,7 +119,9 @@ describe('etcd’s Lock service', () => {
 
 async function campaign(lease: bigint, value: string): Promise<LeaderKey> {
   const request = CampaignRequest.encode({ name: utf8('mayor'), lease, value: utf8(value) }).finish();
-  const response = CampaignResponse.decode(await client.call('/v3electionpb.Election/Campaign', request, { timeoutMs }));
+  const response = CampaignResponse.decode(
+    await client.call('/v3electionpb.Election/Campaign', request, { timeoutMs }),
+  );
   if (response.leader === undefined) throw new Error('who has won gets a key');
   return response.leader;
 }

@@ -60,7 +60,12 @@ afterEach(async () => {
   await listener.close();
 });
 
-function call<Request extends object>(method: string, codec: rpc.MessageFns<Request>, fields: object, signal = NEVER_ABORTED) {
+function call<Request extends object>(
+  method: string,
+  codec: rpc.MessageFns<Request>,
+  fields: object,
+  signal = NEVER_ABORTED,
+) {
   const message = codec.encode({ ...codec.decode(new Uint8Array(0)), ...fields }).finish();
   return client.call(`/etcdserverpb.KV/${method}`, message, { timeoutMs: 30_000, signal });
 }

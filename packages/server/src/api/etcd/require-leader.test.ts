@@ -53,7 +53,10 @@ test.each(['isCutOff', 'isDiskStalled'] as const)(
     const closed: string[] = [];
     const open = (name: string, metadata: DuplexClient['metadata']) => {
       const handler = { onMessage: () => {}, onClose: () => closed.push(name) };
-      const [, method] = leaderGuard.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [string, GrpcMethod]);
+      const [, method] = leaderGuard.guard(['/a', { type: 'duplex', open: () => handler }] satisfies [
+        string,
+        GrpcMethod,
+      ]);
       if (method.type !== 'duplex') throw new Error('it was duplex');
       return method.open({ metadata, send: () => true, fail: (error) => failures.push(error), end: () => {} });
     };

@@ -37,7 +37,7 @@ import { leaseMethods } from './leases.ts';
 import { lockMethods } from './locks.ts';
 import { LongRangeResponse } from './long-range.ts';
 import { maintenanceMethods } from './maintenance.ts';
-import { decode, forRoot, headerFields, responseHeader, findMemberId, unary } from './method.ts';
+import { decode, findMemberId, forRoot, headerFields, responseHeader, unary } from './method.ts';
 import { rangeStreamMethod } from './range-stream.ts';
 import { putResponseBytes, rangeResponseBytes } from './response-bytes.ts';
 import { deleteRangeToWire, txnToWire } from './to-wire.ts';

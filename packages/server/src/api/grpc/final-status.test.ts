@@ -161,7 +161,9 @@ describe('a damaged store is UNAVAILABLE', () => {
 
   test('for a watch that reads its events', async () => {
     const open = store.watches.open.bind(store.watches);
-    vi.spyOn(store.watches, 'open').mockImplementation((...given) => Object.assign(open(...given), { read: throwCorruptStore }));
+    vi.spyOn(store.watches, 'open').mockImplementation((...given) =>
+      Object.assign(open(...given), { read: throwCorruptStore }),
+    );
     expect(await callForStatus('/etcdserverpb.Watch/Watch', watch)).toEqual(DAMAGED);
   });
 

@@ -14,7 +14,7 @@ import { ErrorCode } from './http2/frames.ts';
 import { encodeHeaders } from './http2/hpack.ts';
 import type { ServerStream, StreamReader } from './http2/stream.ts';
 import { forEachTimeSliced } from './http2/time-slice.ts';
-import { type LongResponse, encodeMessagePrefix } from './long-response.ts';
+import { encodeMessagePrefix, type LongResponse } from './long-response.ts';
 
 /**
  * Handles a unary call. `signal` aborts when the client's deadline has passed or the client is gone. `timeoutMs` is the

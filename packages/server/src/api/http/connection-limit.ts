@@ -96,7 +96,11 @@ export class ConnectionLimit {
   write(out: Exposition): void {
     out.gauge('polder_client_connections', 'Client connections.', this.sockets.size);
     out.gauge('polder_client_connections_max', 'Maximum number of client connections.', this.#max);
-    out.counter('polder_client_connections_refused_total', 'Client connections beyond the maximum.', this.#rejectedCount);
+    out.counter(
+      'polder_client_connections_refused_total',
+      'Client connections beyond the maximum.',
+      this.#rejectedCount,
+    );
   }
 }
 

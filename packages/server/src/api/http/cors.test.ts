@@ -10,7 +10,11 @@ let member: Member | undefined;
 
 afterEach(async () => member?.close());
 
-async function requestFrom(cors: readonly string[], origin: string, method: string): Promise<[number, string | null, Headers]> {
+async function requestFrom(
+  cors: readonly string[],
+  origin: string,
+  method: string,
+): Promise<[number, string | null, Headers]> {
   await member?.close();
   member = await startMember({ name: 'a', members: [{ name: 'a', id: 1, clientPort: 0 }], cors });
   const body = method === 'POST' ? { body: '{"key":"Zg=="}' } : {};

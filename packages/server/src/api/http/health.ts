@@ -140,7 +140,9 @@ async function whyUnreadable({ store }: HealthContext): Promise<string | null> {
 
 /** A member serves clients only once it has caught up. */
 async function whyNotServing(context: HealthContext): Promise<string | null> {
-  return whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHING_UP : whyUnreadable(context));
+  return (
+    whyRepairing(context) ?? (context.store.status().catchUp === 'underWay' ? CATCHING_UP : whyUnreadable(context))
+  );
 }
 
 async function whyUnready({ store }: HealthContext): Promise<string | null> {

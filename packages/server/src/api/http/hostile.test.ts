@@ -96,7 +96,10 @@ describe('a request', () => {
   });
 
   test('with an empty key gets "key is not provided"', async () => {
-    expect(await callForError(PUT, encodePut(new Uint8Array(0), bytes('v')))).toEqual([3, 'etcdserver: key is not provided']);
+    expect(await callForError(PUT, encodePut(new Uint8Array(0), bytes('v')))).toEqual([
+      3,
+      'etcdserver: key is not provided',
+    ]);
     expect(await callForError(RANGE, new Uint8Array(0))).toEqual([3, 'etcdserver: key is not provided']);
   });
 

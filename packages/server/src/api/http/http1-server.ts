@@ -17,7 +17,10 @@ const MAX_PIPELINED_REQUESTS = 1_000;
 const TOO_MANY_MESSAGE = 'Too many pipelined requests on one connection. Wait for some responses first.\n';
 
 /** Returns a server that does not listen itself. Sockets are passed to it with the event `connection`. */
-export function createHttp1Server(serve: (request: HttpRequest, response: HttpResponse) => void, stallMs: number): Server {
+export function createHttp1Server(
+  serve: (request: HttpRequest, response: HttpResponse) => void,
+  stallMs: number,
+): Server {
   /** Pipelined requests by connection. They run one at a time; node:http would start them all concurrently. */
   const queues = new WeakMap<Socket, (() => void)[]>();
   const runNext = (socket: Socket, queue: (() => void)[]): void => {

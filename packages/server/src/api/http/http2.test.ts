@@ -148,9 +148,13 @@ test('every path behaves the same over HTTP/2 and HTTP/1.1, including limits and
   };
   for (const testRequest of REQUESTS) {
     const { host, ...headers } = testRequest.headers ?? {};
-    const http2Request = host === undefined ? testRequest : { ...testRequest, headers: { ...headers, ':authority': host } };
+    const http2Request =
+      host === undefined ? testRequest : { ...testRequest, headers: { ...headers, ':authority': host } };
     const what = `${testRequest.method} ${testRequest.path} ${JSON.stringify(testRequest.headers)}`;
-    expect([what, normalize(await overHttp2(session, http2Request))]).toEqual([what, normalize(await overHttp1(testRequest))]);
+    expect([what, normalize(await overHttp2(session, http2Request))]).toEqual([
+      what,
+      normalize(await overHttp1(testRequest)),
+    ]);
   }
   expect((await overHttp2(session, get('/metrics'))).body).toContain('\netcd_server_has_leader 1\n');
 });

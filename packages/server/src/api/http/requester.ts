@@ -36,7 +36,8 @@ export function httpRequester(request: HttpRequest, users: CertificateUsers): Re
     headers,
     path: findMethod(path) ?? path,
     address: socket.remoteAddress ?? '',
-    certificateName: users?.nameUsers === true && isValidProof(headers[PROOF_HEADER], socket) ? readCommonName(socket) : null,
+    certificateName:
+      users?.nameUsers === true && isValidProof(headers[PROOF_HEADER], socket) ? readCommonName(socket) : null,
   };
 }
 

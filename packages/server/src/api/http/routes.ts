@@ -13,7 +13,7 @@ import { type CorsRules, checkDnsRebinding, checkOrigin, handleCors, isHostAllow
 import { type HttpRequest, type HttpResponse, requestPath } from './exchange.ts';
 import { parseLinkRules } from './faults.ts';
 import type { GatewayContext } from './gateway/index.ts';
-import { type HealthContext, health, PROBE_PATHS, probe, buildStatus, writeHealth } from './health.ts';
+import { buildStatus, type HealthContext, health, PROBE_PATHS, probe, writeHealth } from './health.ts';
 import { REGISTERS_PATHS, serveRegisters } from './registers-routes.ts';
 
 const HOST_NOT_ALLOWED =

@@ -99,13 +99,17 @@ test('with a trusted CA, only clients with a certificate from it are served', as
   const port = await listen({ ...server, trustedCaFile: authority.caFile });
   expect(await callStatus(port, credentialsFor(clientFiles))).toBeGreaterThan(0);
   await expect(callStatus(port, { ca: text(authority.caFile) })).rejects.toThrow('it asks for a certificate');
-  await expect(callStatus(port, credentialsFor(await untrustedAuthority.issue('alien')))).rejects.toThrow('perhaps it does not trust');
+  await expect(callStatus(port, credentialsFor(await untrustedAuthority.issue('alien')))).rejects.toThrow(
+    'perhaps it does not trust',
+  );
   expect(warnings[0]).toContain('it shows no certificate');
 });
 
 test('only certificates for the allowed host are accepted', async () => {
   const port = await listen({ ...server, trustedCaFile: authority.caFile, allowedHostname: 'app.example' });
-  expect(await callStatus(port, credentialsFor(await authority.issue('app', { hosts: ['app.example'] })))).toBeGreaterThan(0);
+  expect(
+    await callStatus(port, credentialsFor(await authority.issue('app', { hosts: ['app.example'] }))),
+  ).toBeGreaterThan(0);
   await expect(callStatus(port, credentialsFor(clientFiles))).rejects.toThrow();
   expect(warnings[0]).toContain('its certificate does not have the allowed name');
 });
@@ -174,7 +178,8 @@ test('replaced certificates are used for new connections; broken ones are ignore
   expect((await before.call(STATUS, NOTHING, { timeoutMs: 60_000 })).length).toBeGreaterThan(0);
   await before.close();
   writeFileSync(files.certFile, 'half a certif');
-  for (let n = 0; n < 2; n++) expect(await callStatus(port, { ca: text(untrustedAuthority.caFile) })).toBeGreaterThan(0);
+  for (let n = 0; n < 2; n++)
+    expect(await callStatus(port, { ca: text(untrustedAuthority.caFile) })).toBeGreaterThan(0);
   const broken = warnings.filter((warning) => warning.includes('live.crt does not hold a certificate'));
   expect(broken, 'it is said once').toHaveLength(1);
 });

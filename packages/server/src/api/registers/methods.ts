@@ -55,13 +55,19 @@ export function registersMethods(registers: RegistersClient | null, store: Store
       const options = toOptions(terms, call, { tag, context });
       const keepsSiblings = context !== undefined;
       return writeResultToWire(
-        await (keepsSiblings ? requireRegisters().writeSibling(key, value, options) : requireRegisters().write(key, value, options)),
+        await (keepsSiblings
+          ? requireRegisters().writeSibling(key, value, options)
+          : requireRegisters().write(key, value, options)),
       );
     }),
     method('Delete', DeleteRequest, WriteResponse, async ({ key, terms, tag, context }, call) => {
       const options = toOptions(terms, call, { tag, context });
       const keepsSiblings = context !== undefined;
-      return writeResultToWire(await (keepsSiblings ? requireRegisters().deleteSiblings(key, options) : requireRegisters().delete(key, options)));
+      return writeResultToWire(
+        await (keepsSiblings
+          ? requireRegisters().deleteSiblings(key, options)
+          : requireRegisters().delete(key, options)),
+      );
     }),
     method('Siblings', ReadRequest, SiblingsResponse, async ({ key, terms }, call) => {
       const { siblings, context, ...rest } = await requireRegisters().siblings(key, toOptions(terms, call));

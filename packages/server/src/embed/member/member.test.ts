@@ -170,7 +170,8 @@ describe('a member', () => {
     const members = await loopbackMembers(1);
     await start(members, 'm1');
     const [created, cleared] = [vi.spyOn(globalThis, 'setInterval'), vi.spyOn(globalThis, 'clearInterval')];
-    const leakedTimers = () => created.mock.results.filter(({ value }) => !cleared.mock.calls.some(([timer]) => timer === value));
+    const leakedTimers = () =>
+      created.mock.results.filter(({ value }) => !cleared.mock.calls.some(([timer]) => timer === value));
     await expect(start(members, 'm1')).rejects.toMatchObject({ code: 'DirectoryLocked' });
     expect(created).toHaveBeenCalled();
     expect(leakedTimers()).toEqual([]);

@@ -28,9 +28,9 @@ import { startReplacing } from '../../host/membership/self-replacement.ts';
 import {
   clientHost,
   type EmbeddedOptions,
-  resolveBindAddress,
   type MemberEnvironment,
   type Placement,
+  resolveBindAddress,
   resolveOptions,
   schemeOf,
 } from '../../host/options.ts';
@@ -280,7 +280,12 @@ async function startRegisters(
 ): Promise<RegistersService> {
   const first = findInitialMembers(host);
   const fileSystemOption = fileSystem === undefined ? {} : { fileSystem };
-  const service = await RegistersService.start(host, { ...registers, ...fileSystemOption, first, isFull: () => space.isFull });
+  const service = await RegistersService.start(host, {
+    ...registers,
+    ...fileSystemOption,
+    first,
+    isFull: () => space.isFull,
+  });
   host.changes.guardWith((next) => service.whyRemovalMustWait(next));
   host.replacement.watchRegisters(() => service.failure);
   return service;
@@ -395,7 +400,9 @@ async function listen(
     port: self.clientPort,
   };
   const faults =
-    breakable && host.tcp !== null ? createLinkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie)) : null;
+    breakable && host.tcp !== null
+      ? createLinkFaults(host.clusterMembers, self, host.tcp, (lie) => host.corrupt(lie))
+      : null;
   const services: MemberServices = { ...served, membership: host.changes, faults };
   const listener = await startClientListener({
     ...services,

@@ -19,7 +19,8 @@ export interface CommandRules<Command> {
 
 /** Returns the command in a plain envelope. Throws `InvalidCommand`, `CommandRefused` or `CommandTooLarge`. */
 export function encodeCommand<Command>(command: Command, { codec, check, isRead }: CommandRules<Command>): Uint8Array {
-  const envelope = codec === undefined ? encodePlain(encodeJsonCommand(command, isRead)) : encodeAndVerify(command, codec);
+  const envelope =
+    codec === undefined ? encodePlain(encodeJsonCommand(command, isRead)) : encodeAndVerify(command, codec);
   const { length } = unwrapPlain(envelope);
   if (length > MAX_COMMAND_BYTES) {
     const message = `The command has ${length} bytes, but the maximum is ${MAX_COMMAND_BYTES}. Split it into smaller commands.`;

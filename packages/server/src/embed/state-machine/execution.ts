@@ -120,7 +120,8 @@ export class Execution<Result> {
         return { type: 'done' };
       case 'end': {
         const { session, settled } = envelope;
-        const isResumedElsewhere = this.#tracksHolders && settled !== undefined && this.#sessions.isContinued(session, settled, by);
+        const isResumedElsewhere =
+          this.#tracksHolders && settled !== undefined && this.#sessions.isContinued(session, settled, by);
         if (!isResumedElsewhere) this.#sessions.end(session);
         return { type: 'done' };
       }

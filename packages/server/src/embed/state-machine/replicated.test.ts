@@ -378,7 +378,9 @@ describe('verifyDeterminism', () => {
     };
   }
 
-  async function runAndReport(machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>) {
+  async function runAndReport(
+    machine: new () => ReplicatedStateMachine<Seen, string, readonly string[], readonly string[]>,
+  ) {
     const replicated = await startReplicated({ stateMachine: () => new machine(), verifyDeterminism: true });
     await track(replicated);
     await replicated.propose({ command: 'one' }).catch(() => null);

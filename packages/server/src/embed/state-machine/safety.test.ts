@@ -141,7 +141,8 @@ describe('a command', () => {
 
     const network = new LocalNetwork();
     const members = ['a', 'b', 'c'].map((name, i) => ({ name, id: i + 1 }));
-    const again = (name: string, skipEntries: number[]) => start({ name, members, network, ...storageOptions(name), skipEntries });
+    const again = (name: string, skipEntries: number[]) =>
+      start({ name, members, network, ...storageOptions(name), skipEntries });
     const [a, b, c] = [await again('a', [index]), await again('b', [index]), await again('c', [])];
     expect(await a.propose({ add: 1 })).toBe(2);
     expect(await b.read(({ total }) => total)).toBe(2);

@@ -21,7 +21,12 @@ let links: ReturnType<Admission['over']>;
 
 const hello = (joins = false): Hello => ({ cluster: 'c', member: 2, directory: 200, to: 1, about: ABOUT, joins });
 const createGreeting = (state: StateKind, supported: number, clusterId = 0): Uint8Array =>
-  new Admission({ state, rules: () => new RulesVersion(supported), cluster: () => clusterId, logger: silent }).greeting();
+  new Admission({
+    state,
+    rules: () => new RulesVersion(supported),
+    cluster: () => clusterId,
+    logger: silent,
+  }).greeting();
 const silent = { debug: () => {}, info: () => {}, warn: () => {} };
 const channelsTo = (peer: number) => sent.filter(({ to }) => to === peer).map(({ channel }) => channel);
 

@@ -268,7 +268,8 @@ export class Admission implements RulesPeers {
     if (this.#newcomer?.isApplicant === true) return beingReplacedRejection(this.#options.self?.name);
     const connectedProcess = this.#peers.get(member)?.greeting?.process ?? greeting?.process;
     // A second process must not displace the one that is connected.
-    if (connectedProcess !== greeting?.process && this.#transport?.hears?.(member) === true) return secondProcessRejection(member);
+    if (connectedProcess !== greeting?.process && this.#transport?.hears?.(member) === true)
+      return secondProcessRejection(member);
     const refusal =
       greeting === null ? this.#cachedRejection(this.#peers.get(member)) : this.#checkGreeting(member, greeting);
     if (refusal === null || greeting !== null) {
@@ -340,7 +341,8 @@ export class Admission implements RulesPeers {
       this.#warnings.warn({ code: 'NotAdded', peer: foreignMember.id }, notAddedMessage(foreignMember.id));
       return true;
     }
-    const isInGracePeriod = this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
+    const isInGracePeriod =
+      this.#nowMs() < this.#startedMs + (GRACE_TIMEOUTS * (timing?.electionTimeoutUs ?? 1e6)) / 1_000;
     return others.some(({ id }) => this.#isStillLoading(id) || (isInGracePeriod && this.#peer(id).greeting === null));
   }
 

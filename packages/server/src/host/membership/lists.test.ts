@@ -30,7 +30,11 @@ async function createMemberList(count: number): Promise<ListedMember[]> {
   return Promise.all(names.map(async (name, i) => ({ name, id: i + 1, peerPort: await freePort() })));
 }
 
-async function start(name: string, members: readonly ListedMember[], options: Partial<MemberOptions> = {}): Promise<Member> {
+async function start(
+  name: string,
+  members: readonly ListedMember[],
+  options: Partial<MemberOptions> = {},
+): Promise<Member> {
   const common = { timing: TIMING, ...options, dataDirectory: join(directory, name) };
   const member = await startMember({ ...common, name, members });
   running.set(name, member);

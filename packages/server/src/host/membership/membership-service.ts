@@ -113,7 +113,8 @@ export class MembershipService {
         const code = error instanceof PolderError ? error.code : '';
         const isRetryable = code === 'ChangeUnderWay' || code === 'NoLeader' || (code === 'NotLeader' && !forwarded);
         const waitsForLearner = code === 'LearnerBehind' && request.type === 'change' && request.waits;
-        if ((!isRetryable && !waitsForLearner) || this.#ended || !(await sleepUnlessAborted(RETRY_MS, signal))) throw error;
+        if ((!isRetryable && !waitsForLearner) || this.#ended || !(await sleepUnlessAborted(RETRY_MS, signal)))
+          throw error;
       }
     }
   }
@@ -200,7 +201,9 @@ export class MembershipService {
     const isRemoved = (id: number): boolean => changes.some((change) => change.type === 'remove' && change.id === id);
     const staying = members.filter(({ id }) => !isRemoved(id));
     if (staying.length === members.length) return this.#change(changes, signal);
-    const remaining = changes.filter(({ type, id }) => type !== 'promote' || !staying.some((m) => m.id === id && m.votes));
+    const remaining = changes.filter(
+      ({ type, id }) => type !== 'promote' || !staying.some((m) => m.id === id && m.votes),
+    );
     this.#check(remaining);
     const why = this.#guard(staying.map(({ id }) => id));
     const allowed = why === null ? remaining : remaining.filter(({ type }) => type === 'promote');

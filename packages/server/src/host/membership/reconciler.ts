@@ -64,7 +64,8 @@ export class MembershipReconciler {
 
   async #check(): Promise<void> {
     const { status, clusterMembers } = this.#options;
-    for (const { id, directory } of clusterMembers.members) if (directory === RESERVED_FOR_VOTER) this.#pendingVoters.add(id);
+    for (const { id, directory } of clusterMembers.members)
+      if (directory === RESERVED_FOR_VOTER) this.#pendingVoters.add(id);
     const { leader, role } = status();
     if (leader === 0 || this.#isChecking) return;
     this.#isChecking = true;

@@ -54,7 +54,8 @@ export class Relay {
    */
   async ask(leader: number, request: MembershipRequest, signal: AbortSignal): Promise<number> {
     const isConnected = (): boolean => this.#options.reachable().includes(leader);
-    if (!isConnected()) throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
+    if (!isConnected())
+      throw new PolderError('NotLeader', `The leader, member ${leader}, is not connected. Try again.`);
     const number = this.#nextRequestId++;
     const { member, error } = await new Promise<RelayResponse>((resolve) => {
       const settle = (response: RelayResponse): void => {

@@ -37,7 +37,9 @@ function parseRequest(request: Record<string, unknown>): MembershipRequest {
         type: 'readdress',
         member: parseMemberId(request['member']),
         ...parseAddress(request),
-        ...(request['client'] === undefined ? {} : { client: parseAddress(requireObject(request['client'], 'client')) }),
+        ...(request['client'] === undefined
+          ? {}
+          : { client: parseAddress(requireObject(request['client'], 'client')) }),
       };
     case 'transfer':
       return { type: 'transfer', to: request['to'] === 0 ? 0 : parseMemberId(request['to']) };

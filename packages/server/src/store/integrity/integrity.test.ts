@@ -62,7 +62,8 @@ async function metric(member: Member, series: string): Promise<number> {
   return Number(lines.find((line) => line.startsWith(`${series} `))?.slice(series.length));
 }
 
-const metricOfAll = (series: string) => (): Promise<number[]> => Promise.all(members.map((member) => metric(member, series)));
+const metricOfAll = (series: string) => (): Promise<number[]> =>
+  Promise.all(members.map((member) => metric(member, series)));
 const checksums = metricOfAll('polder_store_checksums_complete');
 const comparisons = async (result: string): Promise<number> =>
   (await metricOfAll(`polder_hash_comparisons_total{result="${result}"}`)()).reduce((sum, count) => sum + count);

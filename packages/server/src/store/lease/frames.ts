@@ -31,5 +31,7 @@ export function decodeLeaseFrame(bytes: Uint8Array): LeaseFrame | null {
     return { type: 'answer', number, seconds: seconds === 0 ? null : seconds - 1 };
   }
   const requestType = REQUEST_TYPES[kind - 1];
-  return requestType === undefined ? null : { type: 'question', number, question: requestType, id: readLeaseId(reader) };
+  return requestType === undefined
+    ? null
+    : { type: 'question', number, question: requestType, id: readLeaseId(reader) };
 }

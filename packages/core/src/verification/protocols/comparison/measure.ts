@@ -48,7 +48,8 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
   const busy = meter.traffic;
   simulation.run(busyUs);
   const idle = meter.traffic;
-  const perWrite = (metric: keyof Traffic): number => (busy[metric] - before[metric] - (idle[metric] - busy[metric])) / count;
+  const perWrite = (metric: keyof Traffic): number =>
+    (busy[metric] - before[metric] - (idle[metric] - busy[metric])) / count;
   const delays = quantile(writers.done.map(latencyUs), 0.5) / DELAY_US;
   return { messages: perWrite('messages'), bytes: perWrite('bytes'), syncs: perWrite('syncs'), delays };
 }
@@ -56,7 +57,10 @@ export function measureCommit(contestant: Contestant, members: number): CommitCo
 export function measureLatency(contestant: Contestant, members: number, where: 'LAN' | 'regions'): Latencies {
   const regions = Array.from({ length: members }, (_, i) => REGIONS[i % REGIONS.length] as Region);
   const latency: Latency = where === 'LAN' ? LOCAL_LATENCY : { type: 'regions', regions, jitterPercent: 10 };
-  const { simulation, writers, leader } = startCluster(contestant, members, { latency, isAtFirst: where === 'regions' });
+  const { simulation, writers, leader } = startCluster(contestant, members, {
+    latency,
+    isAtFirst: where === 'regions',
+  });
   writers.begin([leader]);
   simulation.runUntil(() => writers.done.length >= 10 * WRITES, 100 * OBSERVED_US);
   const took = writers.done.map(latencyUs);
@@ -65,7 +69,10 @@ export function measureLatency(contestant: Contestant, members: number, where: '
 
 /** Returns the longest time without any response, while clients at all running members write continuously. */
 export function measureOutage(contestant: Contestant, members: number, fault: Trouble): number {
-  const { simulation, writers, leader } = startCluster(contestant, members, { latency: LOCAL_LATENCY, paceUs: PROBE_INTERVAL_US });
+  const { simulation, writers, leader } = startCluster(contestant, members, {
+    latency: LOCAL_LATENCY,
+    paceUs: PROBE_INTERVAL_US,
+  });
   const others = simulation.ids.filter((id) => id !== leader);
   const [victim = leader] = others;
   writers.begin(simulation.ids);

@@ -11,7 +11,7 @@ import { PBFT_MESSAGE_TYPES, type Suspicion, type Unsigned } from '../../../cons
 import { Proofs } from '../../../consensus/pbft/proofs.ts';
 import { PBFT_RULES } from '../../../consensus/pbft/rules.ts';
 import { json } from '../../simulation/json-codecs.ts';
-import { decodeFrame, encodeFrame, invalidSignature, tryDecodeFrame, createSigner } from './frames.ts';
+import { createSigner, decodeFrame, encodeFrame, invalidSignature, tryDecodeFrame } from './frames.ts';
 
 export const BEHAVIOURS = [
   'honest',
@@ -95,7 +95,8 @@ export class ByzantineMember extends Archived {
   hear(frame: Uint8Array): void {
     if (this.#oneIn(4)) this.#capturedFrames = [...this.#capturedFrames.slice(1 - MAX_REMEMBERED), frame];
     const message = frame[0] === SUSPICION ? tryDecodeFrame(frame) : null;
-    if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member)) this.#backSuspicion(message);
+    if (message?.type === 'suspicion' && !this.#options.byzantine.includes(message.member))
+      this.#backSuspicion(message);
   }
 
   /** Backs a member's suspicion of the primary, to that member only: with its own suspicion or a forged quorum. */
@@ -137,7 +138,9 @@ export class ByzantineMember extends Archived {
     // View changes are rare, so it tampers with them regardless of its current behaviour.
     if (message.type === 'newView' && behaviour !== 'silent' && this.#oneIn(2)) return [this.#forgeNewView(message)];
     if (message.type === 'viewChange' && behaviour !== 'silent' && this.#oneIn(2))
-      return [this.#oneIn(2) ? this.#emptyViewChange(message.view) : this.#forgeViewChange(message.view, message.stable)];
+      return [
+        this.#oneIn(2) ? this.#emptyViewChange(message.view) : this.#forgeViewChange(message.view, message.stable),
+      ];
     switch (behaviour) {
       case 'silent':
         return [];
@@ -179,7 +182,10 @@ export class ByzantineMember extends Archived {
     if (message.type !== 'proposal') return message;
     const batch = message.batch.slice(1);
     const digest = this.#proofs.digestOf(batch);
-    this.#conflictingDigests = [...this.#conflictingDigests.slice(1 - MAX_REMEMBERED), [message.prePrepare.digest, digest]];
+    this.#conflictingDigests = [
+      ...this.#conflictingDigests.slice(1 - MAX_REMEMBERED),
+      [message.prePrepare.digest, digest],
+    ];
     return { ...message, prePrepare: this.#sign({ ...message.prePrepare, digest }), batch };
   }
 

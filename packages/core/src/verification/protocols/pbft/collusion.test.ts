@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import type { PbftRules } from '../../../consensus/pbft/index.ts';
-import { type RandomBelow, Colluders } from './collusion.test-support.ts';
+import { Colluders, type RandomBelow } from './collusion.test-support.ts';
 import { CLIENT, MS, PbftCluster } from './manual-cluster.ts';
 
 /** Set POLDER_SCHEDULES=1000 to run more schedules. */
@@ -9,7 +9,12 @@ const SCHEDULES = Number(process.env['POLDER_SCHEDULES'] ?? 6);
 const STEPS = 40;
 
 /** Performs a random fault, repair or client request. */
-function disturb(cluster: PbftCluster, correct: readonly number[], randomSubset: () => number[], below: RandomBelow): void {
+function disturb(
+  cluster: PbftCluster,
+  correct: readonly number[],
+  randomSubset: () => number[],
+  below: RandomBelow,
+): void {
   const id = correct[below(correct.length)] as number;
   switch (below(7)) {
     case 0: {

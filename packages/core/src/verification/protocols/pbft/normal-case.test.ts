@@ -152,7 +152,8 @@ describe('PBFT, the normal case (§4.2)', () => {
     const MIB = 1_024 * 1_024;
     cluster.cut = (_, to) => to === 1;
     const sizes = [0.4 * MIB, 2.7 * MIB];
-    for (const [i, size] of sizes.entries()) cluster.tell(cluster.request(CLIENT + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
+    for (const [i, size] of sizes.entries())
+      cluster.tell(cluster.request(CLIENT + i, 1, 'k'.repeat(size), 1), [2, 3, 4]);
     cluster.cut = () => false;
     cluster.run(3_000 * MS);
     expect(sizes.map((_, i) => cluster.answers(CLIENT + i, 1).size)).toEqual([1, 1]);

@@ -28,7 +28,11 @@ describe('PBFT, messages in an unlikely order', () => {
     cluster.crash(1);
     cluster.cut = (_, __, { type }) => type === 'committed';
     cluster.run(1_000 * MS);
-    expect([2, 3, 4].map((id) => cluster.status(id))).toMatchObject([{ executed: 1 }, { executed: 1 }, { executed: 1 }]);
+    expect([2, 3, 4].map((id) => cluster.status(id))).toMatchObject([
+      { executed: 1 },
+      { executed: 1 },
+      { executed: 1 },
+    ]);
     expect(cluster.executions.map(({ member }) => member).sort()).toEqual([2, 3, 4]);
   });
 

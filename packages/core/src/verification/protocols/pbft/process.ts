@@ -7,9 +7,9 @@ import type { Answer, Control, Environment, Process } from '../../simulation/pro
 import type { Intent } from '../../simulation/workloads/workload.ts';
 import type { DiskPath } from '../store/sabotage.ts';
 import { ByzantineMember, Equivocator } from './byzantine.ts';
-import { encodeFrame, tryDecodeReply, createSigner } from './frames.ts';
+import { createSigner, encodeFrame, tryDecodeReply } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
-import { decodeResult, decodeOperation, encodeOperation, RegisterStore } from './register-store.ts';
+import { decodeOperation, decodeResult, encodeOperation, RegisterStore } from './register-store.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, QUICK_PBFT, SMALL_PBFT } from './types.ts';
 
 /**

@@ -22,7 +22,7 @@ import { WrappedStateMachine } from '../store/observed.ts';
 import { answerOf, encodeStoreRequest, lost, StoreRequests } from '../store/requests.ts';
 import type { StoreOutcome, StoreRequest } from '../store/types.ts';
 import { ByzantineMember } from './byzantine.ts';
-import { PBFT_FRAMES, createSigner } from './frames.ts';
+import { createSigner, PBFT_FRAMES } from './frames.ts';
 import type { PbftInvariants } from './invariants.ts';
 import { PbftRun, readablePbft } from './protocol.ts';
 import { type PbftSimulationOptions, type PbftStatusOfMember, SMALL_PBFT } from './types.ts';

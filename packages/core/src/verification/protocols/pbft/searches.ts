@@ -2,7 +2,7 @@
 
 import { PBFT_RULES } from '../../../consensus/pbft/index.ts';
 import { blackout, clock, crash, disk, freeze, network, partition, pause } from '../../simulation/faults/index.ts';
-import { pickRandom, type FaultSource, type PlannedStep, source } from '../../simulation/faults/source.ts';
+import { type FaultSource, type PlannedStep, pickRandom, source } from '../../simulation/faults/source.ts';
 import { resolveAliases } from '../../simulation/option-aliases.ts';
 import { consistent, linearizable } from '../../simulation/search/check.ts';
 import { type Scenario, type Swarm, scenario, swarm } from '../../simulation/search/scenario.ts';

@@ -196,7 +196,9 @@ describe('PBFT, view changes (§4.4)', () => {
     cluster.cut = (_, to, { type }) => type === 'commit' || (type === 'prepare' && to !== 4);
     cluster.tell(cluster.request(CLIENT, 1, 'x', 1), [1]);
     cluster.run(MS);
-    const proposed = cluster.heard.flatMap(({ message }) => (message.type === 'proposal' ? [message.prePrepare] : []))[0];
+    const proposed = cluster.heard.flatMap(({ message }) =>
+      message.type === 'proposal' ? [message.prePrepare] : [],
+    )[0];
     const digest = proposed?.digest ?? '';
     cluster.run(450 * MS);
     const changes = receivedViewChanges(cluster, 1);

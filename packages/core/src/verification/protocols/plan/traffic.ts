@@ -213,7 +213,9 @@ export class Traffic extends Agent<Action> {
    */
   #latencyTo(region: number, memberRegion: number): Latency {
     const { client, between } = this.#spec;
-    return region === memberRegion ? client : defined(between[region]?.[memberRegion], 'every pair of regions has a latency');
+    return region === memberRegion
+      ? client
+      : defined(between[region]?.[memberRegion], 'every pair of regions has a latency');
   }
 
   #sortByDistance(region: number) {

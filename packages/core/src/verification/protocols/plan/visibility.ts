@@ -130,7 +130,9 @@ export class Visibility extends Agent<Probe> {
     const all = this.#spec.regions.map((_, region) => region);
     return this.#pairs.flatMap((pair) => [
       this.#summarize(pair, all, all, null, null),
-      ...(all.length === 1 ? [] : all.flatMap((writer) => all.map((reader) => this.#summarizeLink(pair, writer, reader)))),
+      ...(all.length === 1
+        ? []
+        : all.flatMap((writer) => all.map((reader) => this.#summarizeLink(pair, writer, reader)))),
     ]);
   }
 

@@ -6,7 +6,14 @@ import type { ExplorableSystem, SystemBounds } from '../../explore/system.ts';
 import { type SystemAction, SystemModel, type SystemState } from '../../explore/system-model.ts';
 import { raftSystem } from './explorable-system.ts';
 
-const ZERO_BOUNDS: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
+const ZERO_BOUNDS: SystemBounds = {
+  timeouts: 0,
+  proposals: 0,
+  crashes: 0,
+  duplicates: 0,
+  drops: 0,
+  persists: 'immediate',
+};
 
 interface ExplorationResult extends Exploration<SystemState, SystemAction> {
   /** The number of distinct single-member states that the exploration reached. */

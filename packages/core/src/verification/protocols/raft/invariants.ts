@@ -410,6 +410,7 @@ function acknowledge(commitments: Commitments, term: number, index: number): voi
     commitments.term = term;
     commitments.votedFor = 0;
   }
-  if (term > commitments.acknowledgedTerm || index > commitments.acknowledgedIndex) commitments.acknowledgedIndex = index;
+  if (term > commitments.acknowledgedTerm || index > commitments.acknowledgedIndex)
+    commitments.acknowledgedIndex = index;
   commitments.acknowledgedTerm = term;
 }

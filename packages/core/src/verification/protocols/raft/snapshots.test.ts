@@ -115,7 +115,8 @@ describe.each(STORAGES)('a member with its state %s', (_, durable) => {
       let seen = 0;
       let behind: World | null = null;
       const sabotage = observeDisk((world, operation) => {
-        const counts = isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list';
+        const counts =
+          isSnapshotOperation(operation) || operation.type === 'syncDirectory' || operation.type === 'list';
         if (world === behind && counts) seen++;
       });
       const cluster = createLaggingCluster({ seed: point, durable, sabotage });

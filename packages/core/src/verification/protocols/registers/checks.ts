@@ -9,7 +9,7 @@ import {
   type Operation,
   pairOperations,
 } from '../../checkers/index.ts';
-import { checkAtEnd, type Check, type Judgement } from '../../simulation/search/check.ts';
+import { type Check, checkAtEnd, type Judgement } from '../../simulation/search/check.ts';
 import { type Asked, DELETED, SIBLINGS } from './workload.ts';
 
 const VALID: Judgement = { result: 'valid', sentence: '' };

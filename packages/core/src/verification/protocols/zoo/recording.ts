@@ -2,7 +2,7 @@
 
 import type { Json } from '../../simulation/protocol.ts';
 import type { TracedViolation } from '../../simulation/search/trace.ts';
-import { type StoryEvent, type StoryMessage, type StoryStep, diffStates } from '../../simulation/story/step.ts';
+import { diffStates, type StoryEvent, type StoryMessage, type StoryStep } from '../../simulation/story/step.ts';
 
 /** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
 export class Recording {

@@ -96,7 +96,9 @@ export class CrashPoints<Types extends ProtocolTypes> extends Archived {
       elected: after.leads && !before.leads,
       restarted: after.incarnation !== before.incarnation,
     };
-    const triggered = this.#pending.find(({ moment, kind }) => reached[moment] && (moment !== 'sent' || this.#sent.has(kind)));
+    const triggered = this.#pending.find(
+      ({ moment, kind }) => reached[moment] && (moment !== 'sent' || this.#sent.has(kind)),
+    );
     const peer = triggered?.moment === 'sent' ? (this.#sent.get(triggered.kind) ?? 0) : 0;
     this.#sent.clear();
     this.#hasResponded = false;

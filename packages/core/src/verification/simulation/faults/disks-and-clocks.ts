@@ -1,7 +1,7 @@
 import { COUNT, checkArgument } from '../../../base/argument-checks.ts';
 import { segmentNumber } from '../../../log/format.ts';
 import type { DiskOperation } from '../../../world/world.ts';
-import { pickRandom, type Draw, type FaultSource, now, type Scene, source } from './source.ts';
+import { type Draw, type FaultSource, now, pickRandom, type Scene, source } from './source.ts';
 
 /**
  * Only files of at least this size rot, and only in their first quarter. A member can tell rot from a torn write only

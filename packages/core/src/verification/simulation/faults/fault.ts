@@ -54,7 +54,10 @@ interface FaultDefinition<Own> {
   readonly sentence: (fault: Own) => string;
 }
 
-function defineFault<const F extends Fields>(fields: F, definition: FaultDefinition<Values<F>>): FaultDefinition<Values<F>> & { readonly fields: F } {
+function defineFault<const F extends Fields>(
+  fields: F,
+  definition: FaultDefinition<Values<F>>,
+): FaultDefinition<Values<F>> & { readonly fields: F } {
   return { ...definition, fields };
 }
 

@@ -67,7 +67,8 @@ describe('the fault budget', () => {
         const damaged = getDamagedMembers(injected).size;
         used = Math.max(used, damaged);
         expect(damaged).toBeLessThanOrEqual(Math.floor((members - 1) / 2));
-        for (const { fault } of injected) if (fault.type === 'clock') expect(Math.abs(fault.driftPpm)).toBeLessThan(501);
+        for (const { fault } of injected)
+          if (fault.type === 'clock') expect(Math.abs(fault.driftPpm)).toBeLessThan(501);
       }),
       { numRuns: 50 },
     );
@@ -78,7 +79,12 @@ describe('the fault budget', () => {
     const countMaxDamaged = (budget: FaultBudget): number => {
       let max = 0;
       for (let seed = 1; seed <= 10; seed++) {
-        const { simulation, broken: injected } = createNemesis({ members: 3, seed, sources: [disk.lost(), disk.error()], budget });
+        const { simulation, broken: injected } = createNemesis({
+          members: 3,
+          seed,
+          sources: [disk.lost(), disk.error()],
+          budget,
+        });
         simulation.run(3_000 * MS);
         max = Math.max(max, getDamagedMembers(injected).size);
       }

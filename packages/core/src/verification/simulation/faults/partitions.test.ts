@@ -15,7 +15,9 @@ function createScene(members: number, leader: number): Scene {
 
 function plan(shape: Shape | 'flapping', members: number, seed: number, leader = 0): readonly PlannedStep[] {
   let n = 0;
-  return partition(shape).plan(createScene(members, leader), (bound) => scaled(draw(seed, 1, 0, n++), Math.floor(bound)));
+  return partition(shape).plan(createScene(members, leader), (bound) =>
+    scaled(draw(seed, 1, 0, n++), Math.floor(bound)),
+  );
 }
 
 /** Returns the links that the partition cuts, as "from>to". */

@@ -2,7 +2,16 @@ import { ANYTHING, checkArgument, FLAG, FUNCTION, fields, STRING } from '../../.
 import { PolderError } from '../../../base/error.ts';
 import type { Control } from '../protocol.ts';
 import { type Ending, FAULTS } from './fault.ts';
-import { type Act, pickRandom, type Draw, type FaultSource, now, type PlannedStep, type Scene, source } from './source.ts';
+import {
+  type Act,
+  type Draw,
+  type FaultSource,
+  now,
+  type PlannedStep,
+  pickRandom,
+  type Scene,
+  source,
+} from './source.ts';
 
 /** A delay shorter than any disk write. */
 const NEAR_ZERO_US = 20;

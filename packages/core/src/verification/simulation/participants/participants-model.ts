@@ -195,7 +195,9 @@ class ParticipantsModel<M extends Message, State> implements Model<WorldState, A
     switch (action.type) {
       case 'deliver': {
         const { from, to, message } = JSON.parse(action.envelope) as Envelope;
-        const left = action.keeps ? { ...world, duplicates: world.duplicates - 1 } : withoutMessage(world, action.envelope);
+        const left = action.keeps
+          ? { ...world, duplicates: world.duplicates - 1 }
+          : withoutMessage(world, action.envelope);
         return step(left, to, (participant) => participant.onMessage(from, message as M));
       }
       case 'timer': {

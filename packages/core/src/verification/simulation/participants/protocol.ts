@@ -82,7 +82,8 @@ function newRun<M extends Message, State>(
   context: RunContext,
 ): ProtocolRun<ParticipantTypes> {
   const durability = options.remembers === undefined ? null : new DurabilityChecker(options, context);
-  const checkedOptions = durability === null ? options : { ...options, create: (self: Self<M>) => durability.create(self) };
+  const checkedOptions =
+    durability === null ? options : { ...options, create: (self: Self<M>) => durability.create(self) };
   const processes = new Map<number, ParticipantProcess<M, State>>();
   return {
     createProcess: (environment) => {

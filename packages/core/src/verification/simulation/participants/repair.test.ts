@@ -22,22 +22,19 @@ describe('when the faults end', () => {
     ['a slow network', { latency: { type: 'uniform', minUs: 900 * MS, maxUs: 900 * MS } }],
     ['a narrow link', { bytesPerSecond: 10 }],
     ['a spike', { spikePerMillion: 1_000_000, spikeUs: 900 * MS }],
-  ] as const)(
-    'messages delayed by %s arrive with normal latency, and so do later ones',
-    (_, conditions) => {
-      const world = new RecorderWorld(2);
-      world.simulation.run(10 * MS);
-      world.simulation.setWeather({ ...NORMAL_NETWORK, ...conditions });
-      world.ask(1, 'tell', 'old');
-      world.simulation.run(10 * MS);
-      expect(world.heard(2)).toEqual([]);
-      world.simulation.repair();
-      world.simulation.run(MS);
-      world.ask(1, 'tell', 'new');
-      world.simulation.run(MS);
-      expect(world.heard(2)).toEqual(['heard 1: "old"', 'heard 1: "new"']);
-    },
-  );
+  ] as const)('messages delayed by %s arrive with normal latency, and so do later ones', (_, conditions) => {
+    const world = new RecorderWorld(2);
+    world.simulation.run(10 * MS);
+    world.simulation.setWeather({ ...NORMAL_NETWORK, ...conditions });
+    world.ask(1, 'tell', 'old');
+    world.simulation.run(10 * MS);
+    expect(world.heard(2)).toEqual([]);
+    world.simulation.repair();
+    world.simulation.run(MS);
+    world.ask(1, 'tell', 'new');
+    world.simulation.run(MS);
+    expect(world.heard(2)).toEqual(['heard 1: "old"', 'heard 1: "new"']);
+  });
 
   it('clocks show the same time and run at the same rate', () => {
     const { simulation } = new RecorderWorld(2);

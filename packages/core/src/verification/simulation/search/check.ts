@@ -121,7 +121,9 @@ export function consistent(): Check {
     if (MODELS.some(({ name }) => name === model)) return linearizable().begin(model);
     if (model === 'list-append') return strictlySerializable().begin(model);
     const [bank, total] = model.split(' ');
-    return bank === 'bank' ? conserved(Number(total)).begin(model) : checkAtEnd(NO_OP_CHECKER_NAME, () => VALID).begin(model);
+    return bank === 'bank'
+      ? conserved(Number(total)).begin(model)
+      : checkAtEnd(NO_OP_CHECKER_NAME, () => VALID).begin(model);
   };
   return { begin };
 }

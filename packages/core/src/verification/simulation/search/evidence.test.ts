@@ -6,7 +6,15 @@ import type { ParticipantTypes } from '../participants/index.ts';
 import { Recorder, recorders } from '../participants/recorder.test-support.ts';
 import { direct } from '../workloads/index.ts';
 import { type Check, check, consistent, linearizable } from './check.ts';
-import { countOrders, doubts, listCheckedProperties, mergeOrders, noveltyOf, EventOrderSketch, type SeenOrder } from './evidence.ts';
+import {
+  countOrders,
+  doubts,
+  EventOrderSketch,
+  listCheckedProperties,
+  mergeOrders,
+  noveltyOf,
+  type SeenOrder,
+} from './evidence.ts';
 import { type Scenario, scenario } from './scenario.ts';
 import { addReports, emptyReport, traceable } from './search.ts';
 import { milliseconds } from './spec.ts';

@@ -30,7 +30,10 @@ export interface Evidence {
 }
 
 /** Returns the names of all invariants, liveness properties and checks of this scenario with this protocol. */
-export function listCheckedProperties<Types extends ProtocolTypes>(spec: Spec<Types>, protocol: Protocol<Types>): readonly string[] {
+export function listCheckedProperties<Types extends ProtocolTypes>(
+  spec: Spec<Types>,
+  protocol: Protocol<Types>,
+): readonly string[] {
   const { rules, workload, always, eventually, checks } = spec;
   // A protocol may report violations of rules that it has not declared.
   const unnamed = rules ?? (protocol.always === undefined ? [`invariants of ${protocol.name}`] : []);

@@ -2,7 +2,7 @@
 import { firstDivergence } from '../divergence.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import { Timeline } from '../timeline.ts';
-import { type Evidence, listCheckedProperties, EventOrderSketch } from './evidence.ts';
+import { EventOrderSketch, type Evidence, listCheckedProperties } from './evidence.ts';
 import { NO_MUTATIONS, tryMutations } from './history-checks.ts';
 import { HASH_EVERY, Run } from './run.ts';
 import type { RunReport } from './run-state.ts';
@@ -119,7 +119,11 @@ function describeHistoryChange({ history }: RunReport, second: RunReport): strin
 }
 
 /** Runs the seed twice more, to find the first differing event and any calls of nondeterministic functions. */
-function explainDivergence<Types extends ProtocolTypes>(spec: Spec<Types>, seed: number, change: string | null): string {
+function explainDivergence<Types extends ProtocolTypes>(
+  spec: Spec<Types>,
+  seed: number,
+  change: string | null,
+): string {
   const [a, b] = [0, 1].map(() => new Timeline(() => new Run(spec, seed))) as [Timeline<Types>, Timeline<Types>];
   let difference = change ?? DIVERGED;
   const calls = findNondeterministicCalls(() => {

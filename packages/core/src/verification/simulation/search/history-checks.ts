@@ -9,7 +9,7 @@ import type { States } from '../participants/index.ts';
 import type { ProtocolTypes } from '../protocol.ts';
 import type { Check, Judge } from './check.ts';
 import type { Spec } from './spec.ts';
-import { requireVerdict, requireStringOrNull } from './user-functions.ts';
+import { requireStringOrNull, requireVerdict } from './user-functions.ts';
 
 /** Passes the history of a run to the scenario's checks, and each event only once. */
 export class HistoryChecks {

@@ -86,7 +86,10 @@ export function checkTraceFits(
 const MAX_SAMPLES = 10_000;
 
 /** Returns why a fault has no effect now, or null. Faults that the script itself makes redundant are not reported. */
-export function explainNoEffect<Types extends ProtocolTypes>(simulation: Simulation<Types>, fault: Fault): string | null {
+export function explainNoEffect<Types extends ProtocolTypes>(
+  simulation: Simulation<Types>,
+  fault: Fault,
+): string | null {
   if (fault.type !== 'rot' && fault.type !== 'truncate') return null;
   const { member, file } = fault;
   const bytes = simulation.member(member).world.files.durableSizes().get(file) ?? 0;
@@ -111,7 +114,10 @@ export function describeMissingFrames(
       if (fates[i] === 'cut') return [`The link from member ${from} to ${to} was cut when ${frame} was sent.`];
       return fates[i] === 'missing' ? [`Member ${from} did not send ${frame} to member ${to}.`] : [];
     });
-  return [...[...unknown].map((kind) => `The protocol has no message "${kind}". It has ${quoteList(kinds)}.`), ...missing];
+  return [
+    ...[...unknown].map((kind) => `The protocol has no message "${kind}". It has ${quoteList(kinds)}.`),
+    ...missing,
+  ];
 }
 
 /** Describes the operations of the trace that this workload never generates. */

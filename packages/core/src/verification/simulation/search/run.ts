@@ -13,7 +13,7 @@ import type { HistoryEvent } from '../../checkers/index.ts';
 import { SPEC } from '../argument-kinds.ts';
 import { requireBoolean, Violation } from '../errors.ts';
 import { applyFault, budgetFor, type Fault, Nemesis } from '../faults/index.ts';
-import { recoverAll, createScene } from '../faults/nemesis.ts';
+import { createScene, recoverAll } from '../faults/nemesis.ts';
 import { type Draw, isFault } from '../faults/source.ts';
 import { omitUndefined } from '../optional-fields.ts';
 import type { ProtocolTypes } from '../protocol.ts';
@@ -24,19 +24,25 @@ import { HistoryChecks } from './history-checks.ts';
 import { checkTraceFits, Script } from './replay.ts';
 import {
   describeMissingResponse,
-  type TimedOut,
+  findSilentMembers,
+  findUnanswered,
   LiveView,
-  type RunState,
   newRunState,
   nextStage,
   type RunReport,
+  type RunState,
   type StageProgress,
-  findSilentMembers,
-  findUnanswered,
+  type TimedOut,
 } from './run-state.ts';
 import { milliseconds, type Spec, seconds } from './spec.ts';
-import { type ScriptStep, type Trace, type TracedViolation, buildTrace } from './trace.ts';
-import { checkedSource, checkedWorkload, requireStringOrNull, resolveProtocol, requireInvariantResult } from './user-functions.ts';
+import { buildTrace, type ScriptStep, type Trace, type TracedViolation } from './trace.ts';
+import {
+  checkedSource,
+  checkedWorkload,
+  requireInvariantResult,
+  requireStringOrNull,
+  resolveProtocol,
+} from './user-functions.ts';
 
 /** Number of events between two hashes in a report, by which runs are compared. */
 export const HASH_EVERY = 1_000;
@@ -391,7 +397,10 @@ export class Run<Types extends ProtocolTypes> {
         return this.#failLiveness('a client got no answer', this.#unanswered(RECOVERY_PACES));
       case 'settling': {
         const owed = defined(this.#spec.eventually[this.#notes.course.owed], 'something owed has a number');
-        return this.#failLiveness(`"${owed.name}" did not come true`, owed.holds === null ? this.#whyUnsettled() : null);
+        return this.#failLiveness(
+          `"${owed.name}" did not come true`,
+          owed.holds === null ? this.#whyUnsettled() : null,
+        );
       }
       case 'over':
         return;

@@ -43,7 +43,7 @@ import {
   type Sometimes,
   type Spec,
 } from './spec.ts';
-import { type Trace, generateVariations } from './trace.ts';
+import { generateVariations, type Trace } from './trace.ts';
 
 const OPTIONS = fields<ScenarioOptions<ProtocolTypes>>(
   {

@@ -5,7 +5,7 @@
 import { PolderError } from '../../../base/error.ts';
 import { budgetFor, FAULTS } from '../faults/index.ts';
 import type { RunReport } from './run-state.ts';
-import { type ScriptStep, type Trace, type TracedFrame, generateVariations } from './trace.ts';
+import { generateVariations, type ScriptStep, type Trace, type TracedFrame } from './trace.ts';
 
 /**
  * Number of timing variations to try when removing a group of operations, and when removing all but the last quarter.

@@ -11,7 +11,10 @@ type TestScenario = Scenario<ParticipantTypes>;
 const broadcasts = direct('tells', 'none', ({ fresh }) => ({ f: 'tell', key: '', value: fresh() }));
 const settings = { paceUs: milliseconds(10), faultPhaseUs: milliseconds(200) };
 
-function shortScenario(options: Parameters<typeof recorders>[1] = {}, workload: TestScenario['spec']['workload'] = broadcasts): TestScenario {
+function shortScenario(
+  options: Parameters<typeof recorders>[1] = {},
+  workload: TestScenario['spec']['workload'] = broadcasts,
+): TestScenario {
   const bare = scenario({ ...settings, replicas: recorders(3, options) });
   return workload === null ? bare : bare.workload(workload);
 }
@@ -20,11 +23,16 @@ function shortScenario(options: Parameters<typeof recorders>[1] = {}, workload: 
  * One row per user-supplied function: its name in errors, a scenario in which it returns a given value, and its valid
  * return values.
  */
-const cases: readonly (readonly [name: string, give: (returned: never) => TestScenario, answers: readonly unknown[]])[] = [
+const cases: readonly (readonly [
+  name: string,
+  give: (returned: never) => TestScenario,
+  answers: readonly unknown[],
+])[] = [
   ['The check "Mine"', (mine) => shortScenario().check(check('Mine', () => mine)), [{ result: 'valid', sentence: '' }]],
   [
     '`add` of the check "Mine"',
-    (mine) => shortScenario().check({ begin: () => ({ name: 'Mine', add: () => mine, judge: () => VALID }) } satisfies Check),
+    (mine) =>
+      shortScenario().check({ begin: () => ({ name: 'Mine', add: () => mine, judge: () => VALID }) } satisfies Check),
     [null],
   ],
   ['`holds` of "Mine"', (mine) => shortScenario().always({ name: 'Mine', holds: () => mine }), [true]],
@@ -43,7 +51,11 @@ const cases: readonly (readonly [name: string, give: (returned: never) => TestSc
       ),
     [{ f: 'time', key: '', value: null }],
   ],
-  ['`next` of the workload "mine"', (mine) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => mine }), [done(1)]],
+  [
+    '`next` of the workload "mine"',
+    (mine) => shortScenario({}, { ...broadcasts, name: 'mine', next: () => mine }),
+    [done(1)],
+  ],
   ['`plan` of the fault "mine"', (mine) => shortScenario().faults({ name: 'mine', weight: 1, plan: () => mine }), [[]]],
 ];
 

@@ -52,7 +52,12 @@ export function checkedWorkload<Request>(workload: Workload<Request>): Workload<
     model,
     ...(unrecorded === undefined ? {} : { unrecorded }),
     begin: ({ draw, fresh, known, last }) => {
-      const choice = { draw, fresh, known: (key: string) => copyWithValue(known(key)), last: () => copyWithValue(last()) };
+      const choice = {
+        draw,
+        fresh,
+        known: (key: string) => copyWithValue(known(key)),
+        last: () => copyWithValue(last()),
+      };
       const returned = workload.begin(choice);
       const { f, key, value } = asRecord(returned);
       if (typeof f !== 'string' || typeof key !== 'string') {

@@ -3,7 +3,7 @@ import type { Fault } from '../faults/index.ts';
 import { recorders } from '../participants/recorder.test-support.ts';
 import { direct } from '../workloads/index.ts';
 import { scenario } from './scenario.ts';
-import { type Trace, generateVariations } from './trace.ts';
+import { generateVariations, type Trace } from './trace.ts';
 
 const RULE = 'Nobody is paused late';
 

@@ -136,7 +136,9 @@ export function minimizeHistory(
  */
 export function findInvocations(history: readonly HistoryEvent[], indexes: readonly number[]): ReadonlySet<number> {
   const wanted = new Set(indexes);
-  const found = groupByOperation(history).filter((positions) => positions.some((at) => wanted.has(history[at]?.index ?? -1)));
+  const found = groupByOperation(history).filter((positions) =>
+    positions.some((at) => wanted.has(history[at]?.index ?? -1)),
+  );
   return new Set(found.map(([invoked]) => invoked));
 }
 

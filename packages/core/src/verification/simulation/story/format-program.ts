@@ -6,8 +6,8 @@ import {
   capitalize,
   describeChanges,
   formatList,
-  formatProtocolSteps,
   formatOperation,
+  formatProtocolSteps,
   type StoryMoment,
 } from './format.ts';
 import { hasProgramActions } from './program-slice.ts';
@@ -75,7 +75,9 @@ function groupIntoMoments(steps: readonly StoryStep[]): Moment[] {
   }
   return groups.map((group) => {
     const [first] = group;
-    const text = isProgramStep(first) ? formatActions(group) : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
+    const text = isProgramStep(first)
+      ? formatActions(group)
+      : (formatOtherStep(first) ?? formatProtocolSteps(group)[0]?.text ?? '');
     const pattern = isProgramStep(first) ? formatActions(group, () => '') : null;
     const lines = group.flatMap(({ event }) => ('lines' in event ? event.lines : []));
     return { atUs: first.atUs, text, pattern, lines, isFault: ['fault', 'healed'].includes(first.event.type) };
@@ -124,7 +126,9 @@ function formatActions(steps: readonly StoryStep[], formatDelay: (us: number) =>
     if (event.type === 'leads') return event.leads ? 'becomes the leader' : 'stops leading';
     if (event.type === 'changed') {
       const first = event.changes.find(({ field, before }) => field === '' && before === null);
-      return first === undefined ? describeChanges(event.changes, formatJson) : `has the state ${formatJson(first.after)}`;
+      return first === undefined
+        ? describeChanges(event.changes, formatJson)
+        : `has the state ${formatJson(first.after)}`;
     }
     if (event.type !== 'did') return [];
     // A request that is answered immediately is named only once, and so is a source line that does several things.

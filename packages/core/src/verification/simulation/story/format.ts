@@ -256,7 +256,10 @@ function formatPartition(links: readonly (readonly [number, number])[]): string 
   const isMutual = ([from, to]: readonly [number, number]): boolean => isCut(to, from);
   const mutual = groupLinks(links.filter((link) => isMutual(link)));
   const phrases = mutual
-    .filter(([senders, receivers], i) => !mutual.slice(0, i).some(([a, b]) => `${a}` === `${receivers}` && `${b}` === `${senders}`))
+    .filter(
+      ([senders, receivers], i) =>
+        !mutual.slice(0, i).some(([a, b]) => `${a}` === `${receivers}` && `${b}` === `${senders}`),
+    )
     .map(
       ([senders, receivers]) =>
         `${formatMembers(senders)} ${senders.length === 1 ? 'is' : 'are'} cut off from ${formatMembers(receivers)}`,
@@ -264,7 +267,9 @@ function formatPartition(links: readonly (readonly [number, number])[]): string 
   const oneWay = groupLinks(links.filter((link) => !isMutual(link)));
   return [
     ...phrases,
-    ...oneWay.map(([senders, receivers]) => `messages from ${formatMembers(senders)} no longer reach ${formatMembers(receivers)}`),
+    ...oneWay.map(
+      ([senders, receivers]) => `messages from ${formatMembers(senders)} no longer reach ${formatMembers(receivers)}`,
+    ),
   ].join('; ');
 }
 

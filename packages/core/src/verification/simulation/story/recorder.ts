@@ -16,9 +16,9 @@ import type { TracedViolation } from '../search/trace.ts';
 import type { Observer } from '../simulation.ts';
 import type { Intent } from '../workloads/index.ts';
 import type { QueuedEvent, WorldEvent } from '../world/event-queue.ts';
-import { minimizeHistory, findInvocations } from './causal-slice.ts';
+import { findInvocations, minimizeHistory } from './causal-slice.ts';
 import { ProgramActionLog } from './program-actions.ts';
-import { type StoryEvent, type StoryMessage, type StoryStep, diffStates } from './step.ts';
+import { diffStates, type StoryEvent, type StoryMessage, type StoryStep } from './step.ts';
 
 /** The parts of a run that the recorder reads. A hand-written schedule has no `Run`, and provides them itself. */
 interface ObservedRun<Types extends ProtocolTypes>
@@ -208,7 +208,8 @@ export class StoryRecorder<Types extends ProtocolTypes> implements Observer {
         return [this.#recordStart(member, track, copy(first))];
       case 'onOperation': {
         // An earlier callback of this turn may have emptied the inbox.
-        const asked = takeArrival(track, ({ type }) => type === 'request')?.cause ?? this.#requests.get(Number(first)) ?? -1;
+        const asked =
+          takeArrival(track, ({ type }) => type === 'request')?.cause ?? this.#requests.get(Number(first)) ?? -1;
         this.#requests.set(Number(first), asked);
         return [asked];
       }

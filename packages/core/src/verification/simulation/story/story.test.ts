@@ -109,7 +109,10 @@ describe('a story', () => {
       [2, 'answered'],
       [1, 'stored'],
     ]);
-    expect(operationSteps[1]?.event).toMatchObject({ to: 1, message: { kind: 'ask', content: { f: 'write', value: 7 } } });
+    expect(operationSteps[1]?.event).toMatchObject({
+      to: 1,
+      message: { kind: 'ask', content: { f: 'write', value: 7 } },
+    });
     expect(operationSteps[5]?.event).toEqual({
       type: 'changed',
       changes: [{ field: 'value', before: null, after: 7 }],

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../base/bytes.ts';
-import { append, seeded, diskWithFile } from './disk.test-support.ts';
+import { append, diskWithFile, seeded } from './disk.test-support.ts';
 import { SimulatedDisk } from './disk.ts';
 
 const contents = (disk: SimulatedDisk, file: string): string | null => {

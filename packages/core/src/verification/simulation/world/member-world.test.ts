@@ -135,7 +135,7 @@ describe("a member's disk", () => {
     expect(harness.world.files.contents('log')).toBeNull();
   });
 
-  it("is restored from saved bytes with its slowness, the wake-up and the clock drift", () => {
+  it('is restored from saved bytes with its slowness, the wake-up and the clock drift', () => {
     const harness = new Harness();
     harness.world.setDrift(-50_000);
     harness.world.setDiskSlowness(7);

@@ -7,7 +7,7 @@ import { afterEach, expect, test } from 'vitest';
 import { type Member, startMember } from '../../../embed/member/member.ts';
 import { LmdbStorage, type LmdbStorageOptions } from '../../../storage/lmdb-storage.ts';
 import { guard } from '../../../testing/client.ts';
-import { ALL_KEYS, connectClient, openWatch, readRevisionsThrough, sequence, readState } from './calls.test-support.ts';
+import { ALL_KEYS, connectClient, openWatch, readRevisionsThrough, readState, sequence } from './calls.test-support.ts';
 
 const SHORT_LOG = {
   snapshotEntries: 5,

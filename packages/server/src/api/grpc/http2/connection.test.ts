@@ -6,6 +6,7 @@ import { ServerConnection } from './connection.ts';
 import { ErrorCode, Flag, FrameType, uint32 } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import {
+  createReader,
   data,
   frame,
   headers,
@@ -13,7 +14,6 @@ import {
   RawClient,
   REQUEST,
   type ReceivedFrame,
-  createReader,
   settings,
   windowUpdate,
 } from './raw-client.test-support.ts';

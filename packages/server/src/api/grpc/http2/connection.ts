@@ -11,19 +11,19 @@ import { PendingMap } from '../../../base/pending-map.ts';
 import {
   checkFrame,
   ErrorCode,
+  encodeFrame,
   Flag,
   FRAME_HEADER_BYTES,
   type FrameHead,
   FrameSplitter,
   FrameType,
-  encodeFrame,
   Http2Error,
   MAX_FRAME_BYTES,
   MAX_WINDOW_BYTES,
   uint32,
   writeFrameHead,
 } from './frames.ts';
-import { MAX_HEADER_LIST_BYTES, HeaderDecoder } from './hpack.ts';
+import { HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts';
 import { ServerStream, STREAM_WINDOW_BYTES } from './stream.ts';
 import { forEachTimeSliced, TIME_SLICE_MS } from './time-slice.ts';
 
@@ -254,7 +254,8 @@ export class ServerConnection extends EventEmitter<{ close: [] }> {
     if (headers === null) throw new Http2Error(ErrorCode.protocol, 'unexpected CONTINUATION frame');
     headers.parts.push(part);
     headers.bytes += part.length + FRAME_HEADER_BYTES;
-    if (headers.bytes > MAX_HEADER_BLOCK_BYTES) throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
+    if (headers.bytes > MAX_HEADER_BLOCK_BYTES)
+      throw new Http2Error(ErrorCode.enhanceYourCalm, 'a request has too many headers');
     if ((flags & Flag.endHeaders) === 0) return;
     this.#headers = null;
     this.#onHeaders(headers.stream, headers.parts.length === 1 ? part : Buffer.concat(headers.parts), headers.isLast);

@@ -38,7 +38,10 @@ test.each([
   ['large', LARGE_FIELD],
   ['empty', NOTHING],
 ])('a header block of %s frames that exceeds 1 MiB ends the connection', async (_, field) => {
-  expect(await sendHeaderBlock(field, MAX_BLOCK_BYTES)).toEqual({ type: FrameType.goAway, code: ErrorCode.enhanceYourCalm });
+  expect(await sendHeaderBlock(field, MAX_BLOCK_BYTES)).toEqual({
+    type: FrameType.goAway,
+    code: ErrorCode.enhanceYourCalm,
+  });
 });
 
 test('a smaller block with too many headers ends only its stream', async () => {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ErrorCode } from './frames.ts';
-import { encodeHeaders, MAX_HEADER_LIST_BYTES, HeaderDecoder } from './hpack.ts';
+import { encodeHeaders, HeaderDecoder, MAX_HEADER_LIST_BYTES } from './hpack.ts';
 import { decodeHuffman } from './huffman.ts';
 
 /** Decodes a header block, and throws if it is rejected. */

@@ -99,7 +99,9 @@ export class HeaderDecoder {
     const { name, type } = this.#fieldAt(index);
     const value = this.#readString();
     // The name was validated when it entered the table.
-    return type === 'malformed' || name === 'te' || hasLineBreakOrNul(value) ? createField(name, value) : { name, value, type };
+    return type === 'malformed' || name === 'te' || hasLineBreakOrNul(value)
+      ? createField(name, value)
+      : { name, value, type };
   }
 
   #fieldAt(index: number): Field {

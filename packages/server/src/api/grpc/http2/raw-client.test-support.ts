@@ -1,6 +1,6 @@
 /** A test client that sends raw HTTP/2 frames, including invalid ones. */
 import { connect, type Socket } from 'node:net';
-import { Flag, type FrameHead, FrameSplitter, FrameType, encodeFrame, uint32 } from './frames.ts';
+import { encodeFrame, Flag, type FrameHead, FrameSplitter, FrameType, uint32 } from './frames.ts';
 import { encodeHeaders } from './hpack.ts';
 import type { StreamReader } from './stream.ts';
 

@@ -145,7 +145,8 @@ export class ServerStream {
       this.#reader.onData(part);
     }
     this.#isDelivering = false;
-    if (!this.isComplete || this.#buffered.length > 0 || this.#hasDeliveredEnd || this.#isPaused || this.isClosed) return;
+    if (!this.isComplete || this.#buffered.length > 0 || this.#hasDeliveredEnd || this.#isPaused || this.isClosed)
+      return;
     this.#hasDeliveredEnd = true;
     this.#reader.onEnd();
   }

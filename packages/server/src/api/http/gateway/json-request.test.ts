@@ -4,7 +4,8 @@ import { GrpcCode } from '@polder/client/grpc/status';
 import { expect, test } from 'vitest';
 import { createJsonMessages } from './messages.ts';
 
-const parsePut = (json: string): PutRequest => PutRequest.decode(createJsonMessages('/etcdserverpb.KV/Put').request(json));
+const parsePut = (json: string): PutRequest =>
+  PutRequest.decode(createJsonMessages('/etcdserverpb.KV/Put').request(json));
 const INVALID = expect.objectContaining({ code: GrpcCode.invalidArgument });
 
 test.each([

@@ -38,7 +38,8 @@ export function createJsonMessages(path: string): JsonMessages {
       }
     },
     response: (message) => stringify(toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
-    pieces: () => new JsonObjectWriter((message) => toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
+    pieces: () =>
+      new JsonObjectWriter((message) => toJson(output, fromBinary(output, message), { useProtoFieldName: true })),
   };
 }
 

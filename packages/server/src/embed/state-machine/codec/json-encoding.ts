@@ -86,7 +86,8 @@ export class JsonEncoding implements StateEncoding {
     }
     if (!hasParts) return null;
     const texts: string[] = [];
-    for (let left = ENCODE_PARTS_PER_STEP; left > 0 && this.#partIndex < this.#parts.length; left--) texts.push(this.#encode());
+    for (let left = ENCODE_PARTS_PER_STEP; left > 0 && this.#partIndex < this.#parts.length; left--)
+      texts.push(this.#encode());
     return utf8(texts.join(''));
   }
 

@@ -191,7 +191,8 @@ export class DiskMachine<Command, Result, View> implements DiskBackedStateMachin
     this.overlayBytes = 0;
     this.#runOperation(token, async () => {
       await rm(this.#storePath(DAMAGED_STORE), { recursive: true, force: true });
-      if (existsSync(this.#storePath(this.#store))) await rename(this.#storePath(this.#store), this.#storePath(DAMAGED_STORE));
+      if (existsSync(this.#storePath(this.#store)))
+        await rename(this.#storePath(this.#store), this.#storePath(DAMAGED_STORE));
       await syncDirectory(this.#options.directory);
       return () => undefined;
     });

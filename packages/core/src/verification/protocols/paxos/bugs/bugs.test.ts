@@ -3,15 +3,15 @@ import { noSabotage } from '../../store/sabotage.ts';
 import { detect } from '../../zoo/bug.ts';
 import { PAXOS_BUGS } from './bugs.ts';
 import {
-  readBeforeLeaderRecovery,
-  readFromPartitionedLeader,
   campaignWithOldVoters,
   duellingProposers,
+  entriesOfOldLeader,
+  gapBeforeLastEntry,
   lastVoterLeaves,
   lateAccepts,
   leases,
-  entriesOfOldLeader,
-  gapBeforeLastEntry,
+  readBeforeLeaderRecovery,
+  readFromPartitionedLeader,
   wipedAcceptor,
 } from './schedules.ts';
 

@@ -8,15 +8,15 @@ import { defineBugs } from '../../zoo/bug.ts';
 import type { PaxosSabotage } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
 import {
-  readBeforeLeaderRecovery,
-  readFromPartitionedLeader,
   campaignWithOldVoters,
   duellingProposers,
+  entriesOfOldLeader,
+  gapBeforeLastEntry,
   lastVoterLeaves,
   lateAccepts,
   leases,
-  entriesOfOldLeader,
-  gapBeforeLastEntry,
+  readBeforeLeaderRecovery,
+  readFromPartitionedLeader,
   wipedAcceptor,
 } from './schedules.ts';
 
@@ -104,7 +104,10 @@ export const PAXOS_BUGS = defineBugs<Partial<PaxosSabotage>, PaxosSabotage, Stor
       change: {
         rules: { ...halfIsEnough(PAXOS_RULES, 'read'), checksQuorum: () => false },
       },
-      needs: { why: 'a client must read from a deposed leader before it steps down', schedule: readFromPartitionedLeader },
+      needs: {
+        why: 'a client must read from a deposed leader before it steps down',
+        schedule: readFromPartitionedLeader,
+      },
     },
     'm8-reads-before-the-opening': {
       breaks: 'a new leader answers reads before it knows every chosen entry',

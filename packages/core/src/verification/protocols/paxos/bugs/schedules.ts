@@ -106,7 +106,9 @@ export const entriesOfOldLeader: PaxosSchedule = (sabotage, seed, recording) => 
   const recoveredIndex = cluster.member(3).status()?.lastIndex ?? 0;
   cluster.filter = (from, to, message) => {
     if (message.type === 'prepare') return 'drop';
-    return message.type === 'accept' && (from !== 3 || to < 4 || message.chosenIndex > recoveredIndex) ? 'drop' : 'deliver';
+    return message.type === 'accept' && (from !== 3 || to < 4 || message.chosenIndex > recoveredIndex)
+      ? 'drop'
+      : 'deliver';
   };
   mustWrite(cluster, 3, 3_000_000, 'though three of five members are connected');
   cluster.crash(3);

@@ -5,7 +5,7 @@ import type { KvRequest, KvResult } from '../../../../kv/index.ts';
 import { WrappedStateMachine } from '../../store/observed.ts';
 import { raftMembershipStorm } from '../searches.ts';
 import { defineRaftBugs } from './in-raft.ts';
-import { replaceVotersDuringPartition, lastVoterDies } from './schedules.ts';
+import { lastVoterDies, replaceVotersDuringPartition } from './schedules.ts';
 
 const NONE = new Uint8Array(0);
 
