@@ -24,7 +24,7 @@ function setUp(options: BreakerOptions) {
 
 async function setUpOpen(options: BreakerOptions = { consecutiveFailures: 1 }) {
   const world = setUp(options);
-  await world.bad();
+  await world.fail();
   expect(world.guard.state.state).toBe('open');
   return world;
 }
@@ -170,7 +170,7 @@ describe('a closed breaker', () => {
     const { clock, guard } = await setUpOpen();
     const twin = setUp({ consecutiveFailures: 1 });
     await twin.clock.advance(1e12);
-    await twin.bad();
+    await twin.fail();
     await clock.advance(9_999);
     await twin.clock.advance(9_999);
     expect(twin.guard.state.retryAfterMs).toBe(1);
@@ -356,16 +356,16 @@ describe('a half-open breaker', () => {
 
   test('closes after enough successes, and reopens once too many probes have failed', async () => {
     const enough = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
-    await enough.ok();
-    await enough.bad();
+    await enough.succeed();
+    await enough.fail();
     expect(enough.guard.state.state).toBe('half-open');
-    await enough.ok();
+    await enough.succeed();
     expect(enough.guard.state.state).toBe('closed');
 
     const few = await setUpHalfOpen({ consecutiveFailures: 1, probes: 3, successes: 2 });
-    await few.bad();
+    await few.fail();
     expect(few.guard.state.state).toBe('half-open');
-    await few.bad();
+    await few.fail();
     expect(few.guard.state.state).toBe('open');
   });
 
@@ -439,12 +439,7 @@ describe('a half-open breaker', () => {
 describe('a breaker’s modes and manual controls', () => {
   test('metrics-only: reports state changes, but rejects no call', async () => {
     const changes: BreakerChange[] = [];
-    const {
-      clock,
-      guard,
-      fail,
-      succeed,
-    } = setUp({
+    const { clock, guard, fail, succeed } = setUp({
       consecutiveFailures: 2,
       mode: 'metrics-only',
       onStateChange: (change) => changes.push(change),
@@ -497,17 +492,17 @@ describe('a breaker’s modes and manual controls', () => {
     other.guard.hydrate(JSON.parse(JSON.stringify(guard.snapshot())));
     expect(other.guard.state).toMatchObject({ state: 'open', retryAfterMs: 6_000 });
     await other.clock.advance(6_000);
-    await other.ok();
+    await other.succeed();
     expect(other.guard.state.state).toBe('closed');
   });
 
   test('a snapshot of a closed breaker carries its consecutive failures', async () => {
     const one = setUp({ consecutiveFailures: 3 });
-    await one.bad();
-    await one.bad();
+    await one.fail();
+    await one.fail();
     const other = setUp({ consecutiveFailures: 3 });
     other.guard.hydrate(one.guard.snapshot());
-    await other.bad();
+    await other.fail();
     expect(other.guard.state.state).toBe('open');
   });
 

@@ -85,11 +85,11 @@ export class RegistersEngine {
       dataDirectory === undefined ? new MemoryDisk() : await FileDisk.open(join(dataDirectory, DIRECTORY), owner);
     const engine = await RegistersEngine.#create(disk, memberHost, options);
     const opened = new Promise<Error | null>((resolve) => {
-      engine.#opened = resolve;
+      engine.#onOpened = resolve;
     });
     engine.#world.run(() => engine.#host.start());
     const error = await opened;
-    engine.#opened = null;
+    engine.#onOpened = null;
     if (error === null) {
       disk.waitWhenFull();
       return engine;
