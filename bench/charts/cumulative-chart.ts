@@ -1,23 +1,24 @@
-/** Which part of many trials was over by when: a line for each sample, a panel for each comparison, as SVG. */
+/** Draws cumulative distributions of durations as SVG: a line for each sample, a panel for each comparison. */
+import { escapeMarkup } from '@polder/core/clocks';
 import { durationLabel, type LogScale, positionPx, ticksMs } from './log-scale.ts';
 
 export interface Line {
   readonly name: string;
-  /** In order of size. */
+  /** Durations in ascending order. */
   readonly ms: readonly number[];
-  /** All trials, also those that were given up and are not in `ms`. */
+  /** Number of trials, including those that timed out and are not in `ms`. */
   readonly trials: number;
 }
 
-/** Somebody else's figure, to compare with. */
+/** A published figure to compare with. */
 export interface Anchor {
   readonly ms: number;
-  /** Part of the trials, 0 to 1. */
+  /** Fraction of the trials, from 0 to 1. */
   readonly part: number;
   readonly text: string;
-  /** By number: it takes this line's colour. */
+  /** Index of the line whose colour it takes. */
   readonly line: number;
-  /** Where its text is. */
+  /** Position of the label. */
   readonly side: 'left' | 'above' | 'below' | 'right, lower';
 }
 
@@ -32,7 +33,7 @@ export interface Panel {
 export interface CumulativeChart {
   readonly title: string;
   readonly subtitle: string;
-  /** For who cannot see it. */
+  /** Alternative text for screen readers. */
   readonly description: string;
   readonly panels: readonly Panel[];
   readonly source: string;
@@ -42,10 +43,13 @@ const WIDTH_PX = 860;
 const PLOT = { leftPx: 64, rightPx: 640, heightPx: 236 };
 const HEAD_PX = 74;
 const PANEL_PX = 346;
-/** From warm to cool, distinct also in grey and to the colour-blind: the lines are an order, not mere names. */
+/**
+ * A warm-to-cool scale, because the lines are ordered. The colours also differ in greyscale and for colour-blind
+ * readers.
+ */
 const COLOURS = ['#b5302a', '#dd7a2b', '#b8960f', '#3f8f5b', '#2673b3', '#5b3f99'];
 
-/** Class and distance of an anchor's text from the middle of its mark. */
+/** CSS class and offset of an anchor's label from the centre of its marker. */
 const LABEL_OFFSETS: { readonly [side in Anchor['side']]: readonly [string, number, number] } = {
   left: ['n e', -12, 4],
   above: ['n m', 0, -11],
@@ -62,14 +66,14 @@ export function drawCumulativeChart({ title, subtitle, description, panels, sour
   const heightPx = HEAD_PX + panels.length * PANEL_PX + 26;
   const drawn = panels.map((panel, i) => drawPanel(panel, HEAD_PX + i * PANEL_PX));
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH_PX} ${heightPx}" width="${WIDTH_PX}" height="${heightPx}" role="img" aria-labelledby="title description">
-<title id="title">${escaped(title)}</title>
-<desc id="description">${escaped(description)}</desc>
+<title id="title">${escapeMarkup(title)}</title>
+<desc id="description">${escapeMarkup(description)}</desc>
 <style>${STYLE}</style>
 <rect width="${WIDTH_PX}" height="${heightPx}" rx="10" fill="#fff"/>
-<text class="h" x="24" y="36">${escaped(title)}</text>
-<text class="s" x="24" y="57">${escaped(subtitle)}</text>
+<text class="h" x="24" y="36">${escapeMarkup(title)}</text>
+<text class="s" x="24" y="57">${escapeMarkup(subtitle)}</text>
 ${drawn.join('\n')}
-<text class="s" x="24" y="${heightPx - 16}">${escaped(source)}</text>
+<text class="s" x="24" y="${heightPx - 16}">${escapeMarkup(source)}</text>
 </svg>
 `;
 }
@@ -79,7 +83,7 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
   const plotTopPx = topPx + 54;
   const bottomPx = plotTopPx + PLOT.heightPx;
   const yPx = (part: number): number => rounded(bottomPx - part * PLOT.heightPx);
-  const parts = [`<text class="t" x="24" y="${topPx + 20}">${escaped(title)}</text>`];
+  const parts = [`<text class="t" x="24" y="${topPx + 20}">${escapeMarkup(title)}</text>`];
   for (const part of [0, 0.25, 0.5, 0.75, 1]) {
     const y = yPx(part);
     parts.push(`<path class="${part === 0 ? 'a' : 'g'}" d="M${PLOT.leftPx} ${y}H${PLOT.rightPx}"/>`);
@@ -107,7 +111,7 @@ function drawAnchor(
   const [x, y] = [rounded(positionPx(scale, ms)), yPx(part)];
   const shape = `<path d="M${x} ${y - 6}l6 6l-6 6l-6-6z" fill="#fff" stroke="${colour}" stroke-width="2"/>`;
   const [css, dx, dy] = LABEL_OFFSETS[side];
-  return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escaped(text)}</text>`;
+  return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escapeMarkup(text)}</text>`;
 }
 
 function drawName({ name, ms, trials }: Line, toMs: number, yPx: number, colour: string): string {
@@ -117,10 +121,10 @@ function drawName({ name, ms, trials }: Line, toMs: number, yPx: number, colour:
     median === undefined
       ? `${trials - ms.length} of ${trials} over ${durationLabel(toMs)}`
       : `median ${medianLabel(median)}`;
-  return `<path d="M${x} ${yPx}h18" stroke="${colour}" stroke-width="3" stroke-linecap="round"/><text x="${x + 27}" y="${yPx + 4}" style="fill:${colour};font-weight:600">${escaped(name)}</text><text class="s" x="${x + 27}" y="${yPx + 20}">${about}</text>`;
+  return `<path d="M${x} ${yPx}h18" stroke="${colour}" stroke-width="3" stroke-linecap="round"/><text x="${x + 27}" y="${yPx + 4}" style="fill:${colour};font-weight:600">${escapeMarkup(name)}</text><text class="s" x="${x + 27}" y="${yPx + 20}">${about}</text>`;
 }
 
-/** Only where the picture changes by a pixel or so: a thousand trials need no thousand corners. A dot is the worst. */
+/** Omits points that are less than a pixel apart. A dot marks the slowest trial. */
 function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (part: number) => number, colour: string): string {
   const [first, last] = [ms[0], ms.at(-1)];
   if (first === undefined || last === undefined) return '';
@@ -146,10 +150,6 @@ function medianLabel(ms: number): string {
 function colourOf(line: number, lines: number): string {
   const step = lines > 1 ? (COLOURS.length - 1) / (lines - 1) : 0;
   return COLOURS[Math.round(line * step)] ?? '#161c24';
-}
-
-function escaped(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('"', '&quot;');
 }
 
 function rounded(px: number): number {

@@ -1,4 +1,5 @@
 /** V8's CPU profiles, merged by stack: a flame graph as SVG, and the functions that took most. */
+import { escapeMarkup } from '@polder/core/clocks';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -122,7 +123,7 @@ function flameGraph(root: Frame, title: string, minWidth: number): string {
   const height = (maxDepth + 3) * ROW_HEIGHT;
   return [
     `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" width="${WIDTH}" height="${height}" font-family="monospace" font-size="10">`,
-    `<text x="4" y="12" fill="#808080">${escaped(title)}</text>`,
+    `<text x="4" y="12" fill="#808080">${escapeMarkup(title)}</text>`,
     ...boxes,
     '</svg>\n',
   ].join('\n');
@@ -133,11 +134,7 @@ function box(frame: Frame, root: Frame, x: number, depth: number, width: number)
   const share = ((frame.totalUs / root.totalUs) * 100).toFixed(1);
   const letters = Math.floor(width / 6.2) - 1;
   const label =
-    letters < 3 ? '' : `<text x="${(x + 2).toFixed(1)}" y="${y + 11}">${escaped(frame.name.slice(0, letters))}</text>`;
+    letters < 3 ? '' : `<text x="${(x + 2).toFixed(1)}" y="${y + 11}">${escapeMarkup(frame.name.slice(0, letters))}</text>`;
   const color = COLORS[(frame.name.length + depth) % COLORS.length];
-  return `<g><title>${escaped(frame.name)}: ${share} %</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(0.2, width - 0.3).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${color}"/>${label}</g>`;
-}
-
-function escaped(text: string): string {
-  return text.replace(/&/g, '&amp;').replace(/</g, '&lt;').replace(/>/g, '&gt;');
+  return `<g><title>${escapeMarkup(frame.name)}: ${share} %</title><rect x="${x.toFixed(1)}" y="${y}" width="${Math.max(0.2, width - 0.3).toFixed(1)}" height="${ROW_HEIGHT - 1}" fill="${color}"/>${label}</g>`;
 }

@@ -1,4 +1,5 @@
 /** Small line charts as SVG, readable on light and dark pages alike. */
+import { escapeMarkup } from '@polder/core/clocks';
 
 export interface Line {
   readonly name: string;
@@ -75,8 +76,7 @@ function panel(chart: Chart): string {
 }
 
 function text(x: number, y: number, content: string, attributes: string): string {
-  const escaped = content.replace(/&/g, '&amp;').replace(/</g, '&lt;');
-  return `<text x="${round(x)}" y="${round(y)}" fill="${GREY}" ${attributes}>${escaped}</text>`;
+  return `<text x="${round(x)}" y="${round(y)}" fill="${GREY}" ${attributes}>${escapeMarkup(content)}</text>`;
 }
 
 function round(value: number): string {
