@@ -1,4 +1,4 @@
-/** How fast the checkers of transactions, causality and sessions judge long histories. */
+/** Measures the transaction, causality and session checkers on long histories. */
 import { draw, scaled } from '@polder/core';
 import {
   checkCausal,
@@ -12,7 +12,7 @@ const TRANSACTIONS = 100_000;
 const OPERATIONS = 100_000;
 const CLIENTS = 20;
 const CONCURRENT_KEYS = 10;
-/** A key gets so many writes and is then left alone, so that lists stay short. */
+/** Writes after which a key is retired, so that lists stay short. */
 const WRITES_OF_A_KEY = 32;
 const ROUNDS = 3;
 
@@ -61,7 +61,7 @@ function measure(name: string, operations: readonly RecordedOperation[], check: 
   return { name, operations: operations.length, result, ms, perSecond: (operations.length / ms) * 1_000 };
 }
 
-/** Transactions of one to four steps, each executed at its end; `stale`: some read-only ones saw an older state. */
+/** Generates transactions of one to four steps, each applied at its end. With `stale`, some read an older state. */
 function transactions(count: number, type: 'list-append' | 'register', stale: boolean): RecordedOperation[] {
   let draws = 0;
   const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);

@@ -1,4 +1,4 @@
-/** How fast asynchronous members are simulated, beside the same protocol as a state machine. */
+/** Compares the simulation speed of asynchronous members with that of the same protocol as a state machine. */
 import {
   check,
   crash,
@@ -96,7 +96,7 @@ export async function benchAsyncMembers(): Promise<AsyncMembersReport> {
   );
   const async = campaign(nodes({ name: 'tickets', members: 3, program: dispenser }));
   const totals = { machine: { events: 0, us: 0 }, async: { events: 0, us: 0 } };
-  // They take turns, so that what else the computer does slows both. The first round warms up.
+  // Rounds alternate, so that other load on the machine slows both equally. The first round warms up.
   for (let round = 0; round <= ROUNDS; round++) {
     for (const [name, of] of [['machine', machine] as const, ['async', async] as const]) {
       const before = process.cpuUsage();

@@ -1,4 +1,7 @@
-/** HTTP servers on loopback, in a process of their own: the first one is slow and the second breaks each connection. Ends with its standard input. */
+/**
+ * Backend HTTP servers on loopback, in their own process. The first is slow, and the second resets each connection. The
+ * process exits when its standard input closes.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

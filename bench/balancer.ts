@@ -9,7 +9,7 @@ import { track, untrack } from './kv/running.ts';
 
 const BACKENDS = 100;
 const CALLERS = 10;
-/** Between the calls of a caller. Without it, the calls would mostly wait for a core. */
+/** Think time between a caller's requests. Without it, requests would mostly wait for a core. */
 const PAUSE_MS = 10;
 const ROUNDS = 6;
 const ROUND_MS = 2_000;
@@ -19,7 +19,7 @@ type Call = () => Promise<unknown>;
 export interface BalancerRow {
   readonly subject: string;
   readonly calls: number;
-  /** Of the calls that succeeded. */
+  /** Latency percentiles of the successful calls. */
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly p999Ms: number;
@@ -36,7 +36,7 @@ export async function benchBalancer(progress: (line: string) => void, quick: boo
       ['undici BalancedPool', pool(backends.addresses)],
     ]);
     const results = new Map([...subjects.keys()].map((subject) => [subject, { tookMs: [] as number[], failed: 0 }]));
-    // The first round warms up. The subjects take turns, each round in another order, so that a busy moment hits all of them.
+    // The first round warms up. Each round rotates the order of the subjects, so that load spikes affect all of them.
     for (let round = 0; round <= (quick ? 1 : ROUNDS); round++) {
       const first = round % subjects.size;
       const order = [...subjects].slice(first).concat([...subjects].slice(0, first));

@@ -1,4 +1,4 @@
-/** How fast histories are checked for linearizability, beside a plain Wing and Gong search. */
+/** Compares the speed of the linearizability checker with a plain Wing and Gong search (the peer). */
 import {
   checkLinearizable,
   type HistoryEvent,
@@ -29,7 +29,7 @@ const TEXT_LOGS = 10;
 const TEXT_KEYS = 10;
 const SET_ADDS = 20_000;
 
-/** Put, append to and get a text, without hints for the checker. */
+/** A model of put, append and get on strings, without hints for the checker. */
 const TEXT: Model<string> = {
   name: 'text',
   functions: {
@@ -46,7 +46,7 @@ const TEXT: Model<string> = {
 
 interface Timed {
   readonly seconds: number;
-  /** Of the processor: what another load on the machine does not change much. */
+  /** CPU time, which other load on the machine hardly affects. */
   readonly cpuSeconds: number;
   readonly operations: number;
   readonly verdicts: Readonly<Record<string, number>>;
@@ -55,20 +55,20 @@ interface Timed {
 export interface CheckersReport {
   /** 10,000 histories of one register, 100 operations each, 5 % of them timed out; every fourth with a stale read. */
   readonly many: Timed;
-  /** The same by the peer; it gives up a history after 200,000 steps, and never disagreed otherwise. */
+  /** The same histories, checked by the peer. It stops after 200,000 steps, and must agree otherwise. */
   readonly manyByPeer: Timed;
-  /** As many by eight clients. */
+  /** As many histories, with eight clients each. */
   readonly crowded: Timed;
   /** A million reads and writes of values that are written once. */
   readonly unique: Timed;
-  /** 100,000 operations on one register, event by event while they come, and all at once. */
+  /** 100,000 operations on one register, checked incrementally and as one batch. */
   readonly streamed: Timed & { readonly mostKept: number };
   readonly atOnce: Timed;
-  /** Ten logs of 50 clients that put, append to and get ten texts. */
+  /** Ten logs of 50 clients that put, append to and get ten strings. */
   readonly texts: Timed;
-  /** The same by the peer, key by key; it gives up a key after 200,000 steps. */
+  /** The same logs, checked key by key by the peer, with at most 200,000 steps per key. */
   readonly textsByPeer: Timed;
-  /** A set to which ten clients add, each value once, and one to which they add half as many. */
+  /** Ten clients add unique values to a set. `halfSet` has half as many adds. */
   readonly set: Timed;
   readonly halfSet: Timed;
   readonly peakMemoryMb: number;
@@ -130,7 +130,7 @@ function textStep(state: unknown, f: string, value: unknown): string | undefined
   return f === 'put' ? `${value}` : `${state}${value}`;
 }
 
-/** What the peer says of all keys together. */
+/** Combines the peer's verdicts for all keys. */
 function textsAnswer(history: readonly HistoryEvent[]): string {
   const keys = [...new Set(history.map(({ key }) => key))];
   const answers = keys.map((key) => {

@@ -1,16 +1,22 @@
-/** Measures this checkout beside another one. Each has a process, and they take turns, so that what else the computer does slows both. */
+/**
+ * Compares this checkout with another one. Each has a process, and their rounds alternate, so that other load on the
+ * machine slows both equally.
+ */
 import { type ChildProcess, fork } from 'node:child_process';
 import { resolve } from 'node:path';
 
 export interface Turns {
-  /** The module of the processes. It gets a checkout and `args`, sends a message when it is ready, and then answers each `Seeds`. */
+  /**
+   * The module that the processes run. It gets a checkout and `args`, signals readiness, and then responds to each
+   * `Seeds` message.
+   */
   readonly subject: string;
   readonly args?: readonly string[];
   /** The other built checkout; null: this one runs alone. */
   readonly against: string | null;
-  /** Seeds in each turn. */
+  /** Seeds per round. */
   readonly seeds: number;
-  /** Turns that are not counted, before those that are. */
+  /** Number of warm-up rounds before the measured ones. */
   readonly warmUps: number;
   readonly counted: number;
 }
@@ -20,7 +26,7 @@ export interface Seeds {
   readonly seeds: number;
 }
 
-/** Returns the answers in the counted turns: those of this checkout, and then those of the other one. */
+/** Returns the results of the measured rounds: first this checkout's, then the other's. */
 export async function takeTurns<Answer>(turns: Turns): Promise<Answer[][]> {
   const { subject, args = [], against, seeds, warmUps, counted } = turns;
   const checkouts = [resolve(import.meta.dirname, '..'), ...(against === null ? [] : [resolve(against)])];

@@ -1,6 +1,7 @@
 /**
- * Vector clocks beside two of npm's, in one process and one run. Every contestant gets the same clocks in its own form;
- * answers are checked once before and used while measuring. Both libraries answer 0 for equal and for concurrent.
+ * Compares Polder's vector clocks with two npm libraries in one process. Each gets the same clocks in its own format.
+ * Results are checked beforehand, and consumed while measuring. Both libraries return 0 for equal and for concurrent
+ * clocks.
  */
 import { decodeVectorClock, encodeVectorClock, VectorClock } from '@polder/core/clocks';
 import * as thing from '@thi.ng/vclock';
@@ -27,7 +28,7 @@ export interface ClockRow {
   readonly operation: Operation;
   readonly members: number;
   readonly kind: Kind;
-  /** Nanoseconds per operation, of the fastest round: what else the machine does only ever adds. */
+  /** Nanoseconds per operation in the fastest round, because other load only ever adds time. */
   readonly polderNs: number;
   readonly vectorclockNs: number;
   readonly thingNs: number;
@@ -46,7 +47,7 @@ function countsOf(members: number, pair: number, kind: Kind): [Counts, Counts] {
   return [a, b];
 }
 
-/** Does every pair once; the number keeps the work from being optimized away. */
+/** Processes every pair once. The returned number keeps the work from being optimized away. */
 type Pass = () => number;
 
 function polderPass(pairs: readonly [Counts, Counts][], kind: Kind, operation: Operation): Pass {

@@ -1,11 +1,11 @@
-/** How long a simulated cluster of five is without a leader after its leader crashed, many times over. */
+/** Measures, in many trials, how long a simulated cluster of five has no leader after its leader crashes. */
 import { assert, type RaftRules, type RaftTiming, utf8 } from '@polder/core';
 import { NORMAL_NETWORK, RandomStreams, SimulatedCluster } from '@polder/core/simulation';
 
 export type NetworkConditions = Parameters<SimulatedCluster['setWeather']>[0];
 type Filter = Exclude<SimulatedCluster['filter'], null>;
 
-/** One way, evenly spread. */
+/** One-way latency, uniformly distributed. */
 export interface LatencyRange {
   readonly minLatencyUs: number;
   readonly maxLatencyUs: number;
@@ -20,21 +20,21 @@ export interface TrialOptions {
   readonly trials: number;
   readonly timing: Partial<RaftTiming> & Pick<RaftTiming, 'heartbeatUs'>;
   readonly rules: RaftRules;
-  /** Of the election: from the crash on, or with `slowHeartbeats` before it too; else heartbeats meet calm weather. */
+  /** Network conditions from the crash on. With `slowHeartbeats`, they also apply before it. */
   readonly weather: NetworkConditions;
   readonly slowHeartbeats: boolean;
-  /** Two of the four that remain lack the last entries, each another number of them, and so cannot be elected. */
+  /** Whether two of the four survivors lack different numbers of the last entries, and so cannot be elected. */
   readonly unequalLogs: boolean;
-  /** A trial is given up when no leader is elected within this. */
+  /** Time limit for the election in one trial. */
   readonly limitUs: number;
 }
 
 export interface Downtimes {
-  /** From the crash until another member leads, in order of size. */
+  /** Times from the crash until another member leads, in ascending order. */
   readonly ms: readonly number[];
-  /** Trials that were given up. */
+  /** Number of trials that timed out. */
   readonly unfinished: number;
-  /** Trials that were done again, because a timeout ran out before the crash. */
+  /** Number of trials that were rerun, because an election timeout expired before the crash. */
   readonly repeated: number;
 }
 
@@ -43,7 +43,7 @@ const MEMBERS = 5;
 const TRIALS_PER_CLUSTER = 50;
 const SETTLE_LIMIT_US = 10_000_000;
 const SETTLE_ATTEMPTS = 20;
-/** Heartbeats between the last change of weather or logs and the one after which the leader crashes. */
+/** Heartbeats between the last change of the network or the logs and the leader's crash. */
 const BEATS_BEFORE = 2;
 const FAST_DISK = { minLatencyUs: 20, maxLatencyUs: 50 };
 const DRAW = { order: 1, crash: 2, latency: 3, start: 4 } as const;
@@ -77,7 +77,7 @@ export function measureDowntimes(options: TrialOptions): Downtimes {
   return { ms: ms.sort((a, b) => a - b), unfinished, repeated };
 }
 
-/** The mean time for a message to all four others and the slowest of their answers. */
+/** Returns the mean time from a broadcast to the slowest of the four responses. */
 export function broadcastMs({ minLatencyUs, maxLatencyUs }: LatencyRange, rounds = 10_000): number {
   const random = new RandomStreams(1);
   const latencyUs = (peer: number): number => {

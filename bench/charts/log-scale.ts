@@ -2,7 +2,7 @@
 export interface LogScale {
   readonly fromMs: number;
   readonly toMs: number;
-  /** Where `fromMs` and `toMs` are. */
+  /** Pixel positions of `fromMs` and `toMs`. */
   readonly fromPx: number;
   readonly toPx: number;
 }
@@ -12,7 +12,7 @@ export function positionPx({ fromMs, toMs, fromPx, toPx }: LogScale, ms: number)
   return fromPx + Math.min(Math.max(part, 0), 1) * (toPx - fromPx);
 }
 
-/** 1, 2 and 5 times each power of ten that lies on the axis; some more on a short one. */
+/** Returns ticks at 1, 2 and 5 times each power of ten, and more on a short axis. */
 export function ticksMs({ fromMs, toMs }: LogScale): number[] {
   const digits = toMs / fromMs > 20 ? [1, 2, 5] : [1, 1.5, 2, 3, 5, 7];
   const ticks: number[] = [];

@@ -1,4 +1,4 @@
-/** Gets and puts by clients that take turns. */
+/** Measures gets and puts of several clients in alternating rounds. */
 import { heat, inTurns, type Measured, summarize, type Turn } from '../kv/kv.ts';
 import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './orders.ts';
 import { SubjectProcess } from './subject.ts';
@@ -25,7 +25,7 @@ export async function benchCalls(
   const turns = (operation: Operation, callers: number): Turn[] =>
     subjects.map((subject) => (durationMs) => subject.order('load', { operation, callers, durationMs }));
   progress('client: warming up');
-  // Puts first: the gets shall find something.
+  // Puts come first, so that the gets find their keys.
   for (const operation of OPERATIONS.toReversed()) {
     for (const turn of turns(operation, WARM_UP_CALLERS)) await heat(turn, WARM_UP_CALLS);
   }

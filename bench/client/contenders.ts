@@ -10,7 +10,7 @@ export interface Contender {
   readonly client: SubjectProcess<QueueOrders>;
 }
 
-/** Polder is the first of the list. */
+/** Starts the queues. Polder is the first in the result. */
 export async function startContenders(hasRedis: boolean): Promise<Contender[]> {
   const cluster = await Cluster.start({ name: 'polder', members: 3 });
   const endpoints = cluster.members.map(({ address }) => address).join();

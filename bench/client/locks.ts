@@ -1,4 +1,4 @@
-/** How long a lock is free between two holders in different processes, when the next one already waits. */
+/** Measures the hand-over latency of a lock between two processes, when the next holder already waits. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,7 +12,7 @@ import { SubjectProcess } from './subject.ts';
 const ROUNDS = 20;
 const QUICK_ROUNDS = 5;
 const LIMIT_MS = 10_000;
-/** Until a waiting process also watches the key before its own. */
+/** Time for a waiter to start watching its predecessor's key. */
 const SETTLE_MS = 50;
 
 export interface LocksRow {
@@ -81,7 +81,7 @@ async function untilQueued(store: RemoteStore, name: string): Promise<void> {
   await sleep(SETTLE_MS);
 }
 
-/** It prints the key when it has the lock, and releases it when it is interrupted. */
+/** `etcdctl lock` prints the key once it holds the lock, and releases it on SIGINT. */
 function etcdctl(endpoint: string, name: string): Contender {
   const [command, args] = tiedToParent('etcdctl', ['--endpoints', endpoint, 'lock', name]);
   const child: ChildProcess = spawn(command, args, { stdio: ['ignore', 'pipe', 'inherit'] });

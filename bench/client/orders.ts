@@ -1,4 +1,4 @@
-/** What the benchmark tells a client's process to do. Each order has one answer. */
+/** The commands that the benchmark sends to a client's process. Each has one response. */
 import type { Slice } from '../kv/load.ts';
 
 export const SUBJECTS = ['polder', 'polder, batch', 'etcd3', 'grpc-js'] as const;
@@ -10,21 +10,21 @@ export const VALUE_BYTES = 256;
 export const KEYS = 1_000;
 
 export interface Orders {
-  /** `callers` callers at once, each with one call after the other. */
+  /** Runs `callers` concurrent closed-loop callers. */
   readonly load: {
     readonly given: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
     readonly answer: Slice;
   };
-  /** Watches the keys `PREFIX0`, `PREFIX1` … Answers when each has had an event. */
+  /** Watches the keys `PREFIX0`, `PREFIX1` … Responds when each has had an event. */
   readonly watch: { readonly given: { readonly prefix: string; readonly keys: number }; readonly answer: true };
-  /** Answers when this process has the lock. */
+  /** Responds when this process holds the lock. */
   readonly lock: { readonly given: string; readonly answer: true };
   readonly release: { readonly given: null; readonly answer: true };
 }
 
 export type QueueSubject = 'polder' | 'bullmq';
 
-/** A number of jobs for one queue, of which `atOnce` run at a time. */
+/** A number of jobs for one queue. `atOnce` is the concurrency. */
 export interface Jobs {
   readonly queue: string;
   readonly jobs: number;
@@ -51,7 +51,7 @@ export interface Backlog {
 }
 
 export interface Usage {
-  /** Jobs of `startFlow`. */
+  /** Number of jobs from `startFlow` that have completed. */
   readonly jobsDone: number;
   readonly backlog: number;
   readonly residentBytes: number;
@@ -64,7 +64,7 @@ export interface QueueOrders {
   readonly add: { readonly given: Jobs; readonly answer: Took };
   /** Adds jobs in the fastest way that the library has. */
   readonly fill: { readonly given: Jobs; readonly answer: Took };
-  /** Starts a worker. Answers when the store has recorded the end of the given number of jobs. */
+  /** Starts a worker. Responds when the store has recorded the completion of the given number of jobs. */
   readonly work: { readonly given: Jobs; readonly answer: Took };
   /** Adds the backlog, and connects its workers without starting them. */
   readonly prepare: { readonly given: Backlog; readonly answer: true };
@@ -76,11 +76,11 @@ export interface QueueOrders {
   readonly disconnect: { readonly given: null; readonly answer: true };
   /** Size of the data with its history. null: the server keeps no history. */
   readonly storedBytes: { readonly given: null; readonly answer: number | null };
-  /** Polder only. Starts this many queues with a worker each, and answers when each has done a job. */
+  /** Polder only. Starts this many queues with a worker each, and responds when each has completed a job. */
   readonly startQueues: { readonly given: number; readonly answer: Took };
   /** Polder only. Starts workers, and a producer that adds this many jobs a second. */
   readonly startFlow: { readonly given: number; readonly answer: true };
-  /** Answers after this many milliseconds. */
+  /** Responds after this many milliseconds. */
   readonly idle: { readonly given: number; readonly answer: Took };
   readonly usage: { readonly given: null; readonly answer: Usage };
 }
@@ -88,13 +88,13 @@ export interface QueueOrders {
 export type Given<Order> = Order extends { readonly given: infer Value } ? Value : never;
 export type Answer<Order> = Order extends { readonly answer: infer Value } ? Value : never;
 
-/** Answers the benchmark's orders in a client's process, which ends with the benchmark. */
+/** Executes the benchmark's commands in a client's process, which exits with the benchmark. */
 export function answerOrders<Known>(
   work: { [Type in keyof Known]: (given: Given<Known[Type]>) => Promise<Answer<Known[Type]>> },
 ): void {
   process.on('disconnect', () => process.exit());
   process.on('message', ([type, given]: [keyof Known, never]) => {
-    // A failed order ends this process, and with it the benchmark.
+    // A failed command ends this process, and with it the benchmark.
     void work[type](given).then((answer) => process.send?.(answer));
   });
   process.send?.('ready');

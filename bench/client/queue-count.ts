@@ -10,14 +10,14 @@ const IDLE_MS = 10_000;
 
 export interface QueueCountRow {
   readonly queues: number;
-  /** Until each worker has done one job. */
+  /** Time until each worker has completed one job. */
   readonly startSeconds: number;
   readonly clientCpuMs: number;
   readonly memberCpuMs: number;
-  /** Growth of the workers' process. */
+  /** Memory growth of the workers' process. */
   readonly residentBytes: number;
   readonly retainedBytes: number;
-  /** Shares of one core while no queue has a job. */
+  /** CPU use while all queues are empty, as a fraction of one core. */
   readonly idleClientShare: number;
   readonly idleMemberShare: number;
 }

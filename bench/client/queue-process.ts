@@ -1,4 +1,4 @@
-/** A program that adds jobs and does them, with one of the libraries, each as its documentation shows it. */
+/** Adds and processes jobs with one of the queue libraries, used as its documentation shows. */
 import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -22,7 +22,7 @@ interface WorkerPool {
 interface Library {
   add(queue: string): Promise<unknown>;
   addMany(queue: string, count: number): Promise<unknown>;
-  /** Resolves when the store has the end of the jobs, with what stops the worker. */
+  /** Resolves when the store has recorded all completions, with a function that stops the worker. */
   work(jobs: Jobs): Promise<() => Promise<unknown>>;
   addBacklog(backlog: Backlog): Promise<unknown>;
   connectWorkers(backlog: Backlog): Promise<WorkerPool>;
@@ -95,7 +95,7 @@ async function polder(endpoints: string): Promise<Library> {
       const perform = async (): Promise<void> => {
         if (++done === jobs) stop.abort();
       };
-      // Only the end of `work` shows that the last ends are written, so the time includes that of stopping.
+      // Completions are only known to be stored when `work` resolves, so the time includes the shutdown.
       await store.queue(queue).work(perform, { concurrency: atOnce, signal: stop.signal });
       return async () => undefined;
     },

@@ -21,7 +21,7 @@ interface Sample extends Usage {
   readonly storedBytes: number;
   /** Average over the members. */
   readonly diskBytes: number;
-  /** Of the largest member. */
+  /** Resident memory of the largest member. */
   readonly memberResidentBytes: number;
 }
 

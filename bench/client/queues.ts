@@ -1,4 +1,4 @@
-/** Jobs through Polder's queue on three members and through BullMQ on one Redis. Both take turns. */
+/** Compares Polder's queue on three members with BullMQ on one Redis, in alternating rounds. */
 import { median } from '../kv/kv.ts';
 import type { BenchOptions } from '../options.ts';
 import { type Contender, startContenders, stopContenders } from './contenders.ts';
@@ -8,7 +8,7 @@ import { benchWorkers, selectShapes, type WorkersRow } from './workers.ts';
 
 const FULL = { rounds: 3, share: 1, backlog: 1_000_000 } as const;
 const QUICK = { rounds: 1, share: 0.2, backlog: 50_000 } as const;
-/** Jobs of one turn, which then takes a few seconds. */
+/** Jobs per round by concurrency, chosen so that a round takes a few seconds. */
 const JOBS = new Map([
   [1, 2_000],
   [16, 10_000],
@@ -20,13 +20,13 @@ const FILLED_AT_ONCE = 1_000;
 export interface QueueFigures {
   readonly addedPerSecond: number;
   readonly donePerSecond: number;
-  /** Processor time of client and servers, to add one job and to do it. */
+  /** CPU time of client and servers to add and process one job. */
   readonly cpuUs: number;
 }
 
 interface QueueRow {
   readonly atOnce: number;
-  /** Jobs that wait in the same queue beside those of the turn. */
+  /** Size of the backlog in the same queue, besides the measured jobs. */
   readonly waiting: number;
   /** In the order of `subjects`. */
   readonly measured: readonly QueueFigures[];

@@ -1,4 +1,4 @@
-/** One Redis on loopback that syncs each write before it answers. */
+/** One Redis on loopback that syncs each write before it responds. */
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { tiedToParent } from '@polder/test-support/child-processes';

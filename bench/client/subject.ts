@@ -28,14 +28,14 @@ export class SubjectProcess<Known = Orders> {
     return started;
   }
 
-  /** `endpoints` has commas between them. */
+  /** `endpoints` is a comma-separated list. */
   static async startQueue(subject: QueueSubject, endpoints: string): Promise<SubjectProcess<QueueOrders>> {
     const started = new SubjectProcess<QueueOrders>('queue-process.ts', subject, endpoints);
     await started.#answer();
     return started;
   }
 
-  /** One order at a time. */
+  /** Sends a command. Only one may be in flight. */
   order<Type extends keyof Known>(type: Type, given: Given<Known[Type]>): Promise<Answer<Known[Type]>> {
     this.#child.send([type, given]);
     return this.#answer() as Promise<Answer<Known[Type]>>;

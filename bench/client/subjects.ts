@@ -10,7 +10,7 @@ export interface Client {
   put(key: string, value: Buffer): Promise<unknown>;
   /** Calls `onEvent` at each change. */
   watch?(key: string, onEvent: () => void): Promise<unknown>;
-  /** Resolves to what releases the lock. */
+  /** Resolves with a function that releases the lock. */
   lock?(name: string): Promise<() => Promise<unknown>>;
 }
 

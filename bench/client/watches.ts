@@ -1,4 +1,4 @@
-/** How long it takes to watch many keys, each by itself, and what that costs the client's process. */
+/** Measures the time and client memory needed to open one watch for each of many keys. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, put } from '@polder/client';
 import type { Subject } from './orders.ts';
@@ -8,7 +8,7 @@ const KEYS = 10_000;
 const QUICK_KEYS = 1_000;
 /** etcd's limit for one transaction. */
 const MAX_OPERATIONS = 128;
-/** For both, so that the whole benchmark takes less than 3 minutes. */
+/** Time limit per client, which keeps the whole benchmark below 3 minutes. */
 const LIMIT_MS = 30_000;
 const FORGET_MS = 5_000;
 const POLL_MS = 20;
@@ -16,10 +16,10 @@ const POLL_MS = 20;
 export interface WatchesRow {
   readonly subject: Subject;
   readonly keys: number;
-  /** Until the server knows all watches. null: not in time. */
+  /** Time until the server has registered all watches, or null after a timeout. */
   readonly watchedMs: number | null;
   readonly residentMb: number;
-  /** From the first put until each watch has had its event. null: not in time. */
+  /** Time from the first put until each watch has had its event, or null after a timeout. */
   readonly heardMs: number | null;
 }
 
@@ -48,7 +48,7 @@ async function watches(subject: Subject, endpoint: string, keys: number): Promis
   const heardMs = watchedMs === null ? null : await timeOf(heard, endMs, () => putAll(endpoint, prefix, keys));
   heard.catch(() => undefined);
   await client.stop();
-  // The server has forgotten them before the next client begins.
+  // Waits until the server has dropped these watches, before the next client starts.
   await untilWatched(endpoint, 0, performance.now() + FORGET_MS);
   return { subject, keys, watchedMs, residentMb, heardMs };
 }

@@ -73,7 +73,7 @@ export interface TxnRequest {
 export interface CompactRequest {
   readonly type: 'compact';
   readonly revision: number;
-  /** Has no effect: compacted versions are always removed before the answer. */
+  /** Accepted for compatibility with etcd, and has no effect. */
   readonly physical?: boolean;
 }
 
