@@ -5,7 +5,7 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { resolve } from 'node:path';
 
-export interface Turns {
+export interface ComparisonOptions {
   /**
    * The module that the processes run. It gets a checkout and `args`, signals readiness, and then responds to each
    * `Seeds` message.
@@ -27,17 +27,17 @@ export interface Seeds {
 }
 
 /** Returns the results of the measured rounds: first this checkout's, then the other's. */
-export async function takeTurns<Answer>(turns: Turns): Promise<Answer[][]> {
+export async function runAlternating<Answer>(turns: ComparisonOptions): Promise<Answer[][]> {
   const { subject, args = [], against, seeds, warmUps, counted } = turns;
   const checkouts = [resolve(import.meta.dirname, '..'), ...(against === null ? [] : [resolve(against)])];
   const children = checkouts.map((checkout) => fork(subject, [checkout, ...args]));
   const answers = children.map((): Answer[] => []);
   try {
-    await Promise.all(children.map(answerOf));
+    await Promise.all(children.map(nextMessage));
     for (let turn = 0; turn < warmUps + counted; turn++) {
       for (const [at, child] of turn % 2 === 0 ? children.entries() : [...children.entries()].reverse()) {
         child.send({ from: 1 + turn * seeds, seeds } satisfies Seeds);
-        const answer = await answerOf(child);
+        const answer = await nextMessage(child);
         if (turn >= warmUps) answers[at]?.push(answer as Answer);
       }
     }
@@ -47,7 +47,7 @@ export async function takeTurns<Answer>(turns: Turns): Promise<Answer[][]> {
   return answers;
 }
 
-function answerOf(child: ChildProcess): Promise<unknown> {
+function nextMessage(child: ChildProcess): Promise<unknown> {
   return new Promise((answered, failed) => {
     child.removeAllListeners('exit').once('message', answered);
     child.once('exit', () => failed(new Error(`the simulation has ended early: ${child.spawnargs.join(' ')}`)));

@@ -4,7 +4,7 @@ import { generateKeyPairSync } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
-import { heat, inTurns, type Measured, summarize, surroundings } from './kv/kv.ts';
+import { warmUpByCount, measureAlternating, type Measured, summarize, describeMachine } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { markdownTable, short, whole } from './markdown.ts';
 import { polderRequestsOf } from './registers/requests.ts';
@@ -51,11 +51,11 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
   }
   const turnsWith = (callers: number) =>
     loads.map((load, i) => (ms: number) => load.run(PROTOCOLS[i]?.write ?? 'put', callers, ms));
-  for (const turn of turnsWith(WARM_UP.callers)) await heat(turn, WARM_UP.requests);
+  for (const turn of turnsWith(WARM_UP.callers)) await warmUpByCount(turn, WARM_UP.requests);
   const rows: Row[] = [];
   for (const callers of plan.callers) {
     progress(`measuring writes, callers: ${callers}`);
-    const slices = await inTurns(turnsWith(callers), plan);
+    const slices = await measureAlternating(turnsWith(callers), plan);
     for (const [i, { title: protocol, members }] of PROTOCOLS.entries()) {
       rows.push({ protocol, members, callers, ...summarize(slices[i] ?? []) });
     }
@@ -64,7 +64,7 @@ export async function benchConsensus(progress: (line: string) => void, quick: bo
     load.close();
     await load.cluster.stop();
   }
-  return { load: surroundings().load, rows };
+  return { load: describeMachine().load, rows };
 }
 
 /** Returns the flags that give a member its keys, if the protocol needs any. */

@@ -11,7 +11,7 @@ export interface LatencyRange {
   readonly maxLatencyUs: number;
 }
 
-export function weatherOf({ minLatencyUs: minUs, maxLatencyUs: maxUs }: LatencyRange): NetworkConditions {
+export function toNetworkConditions({ minLatencyUs: minUs, maxLatencyUs: maxUs }: LatencyRange): NetworkConditions {
   return { ...NORMAL_NETWORK, latency: { type: 'uniform', minUs, maxUs } };
 }
 

@@ -1,4 +1,4 @@
-/** A member that does not want to lead: argv holds its options. */
+/** A member that transfers leadership away whenever it is elected. Its options are in argv. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type EmbeddedKind, startEmbedded } from './embedded-member.ts';
 
@@ -7,7 +7,7 @@ const [kind = 'store', options = '{}', leader = '', checkout = ''] = process.arg
 const member = await startEmbedded(kind as EmbeddedKind, JSON.parse(options), checkout);
 member.events.on('role', () => void transfer());
 
-/** Tries again, because the other member may not be reachable yet. */
+/** Retries, because the other member may not be reachable yet. */
 async function transfer(): Promise<void> {
   while (member.status().role === 'leader') {
     await member.transferLeadership(leader).catch(() => undefined);

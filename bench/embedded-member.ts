@@ -1,4 +1,4 @@
-/** What is embedded in the benchmark's processes: the store, or the least state machine there is. */
+/** The state machine that the benchmark's processes embed: the store, a minimal one, or SQLite. */
 import { randomUUID } from 'node:crypto';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -9,9 +9,9 @@ export type EmbeddedKind = 'store' | 'machine' | 'sqlite';
 
 export interface Embedded extends Pick<Member, 'events' | 'transferLeadership' | 'close'> {
   status(): Pick<ReturnType<Member['status']>, 'role'>;
-  /** Resolves once it is durable at a majority, and applied here. */
+  /** Resolves once the write is durable on a majority and applied locally. */
   write(value: Uint8Array): Promise<unknown>;
-  /** Only SQLite has them. */
+  /** Only for SQLite. */
   readonly reads?: Pick<ReplicatedSqlite, 'read'>;
   /** Only for SQLite: inserts a row with a random key into a table with a second index. */
   readonly writeRandom?: (value: Uint8Array) => Promise<unknown>;

@@ -11,7 +11,7 @@ const FOLLOWER = fileURLToPath(new URL('embedded-follower.ts', import.meta.url))
 
 export interface Trio {
   readonly leader: Embedded;
-  /** User and system time of both since they were started. */
+  /** User and system CPU time of both followers since their start. */
   readonly followersCpuMs: () => number;
   stop(): Promise<void>;
 }

@@ -1,13 +1,13 @@
 /**
- * Proposals without a socket: proposer and leader in this process, two followers in processes of their own, every
- * acknowledgement after fdatasync on a majority. Beside it etcd's best rate of puts over its own API, with our loader.
+ * Measures in-process proposals: proposer and leader share this process, and two followers have their own. Each
+ * acknowledgement follows fdatasync on a majority. The baseline is etcd's best put rate over gRPC.
  */
 
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import type { EmbeddedKind } from './embedded-member.ts';
 import { startTrio, type Trio } from './embedded-trio.ts';
 import { Cluster } from './kv/cluster.ts';
-import { median, surroundings } from './kv/kv.ts';
+import { median, describeMachine } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { requestsOf } from './kv/requests.ts';
 import { markdownTable, short, whole } from './markdown.ts';
@@ -26,9 +26,9 @@ export interface EmbeddedRow {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Of this process: proposer and leader. */
+  /** CPU time of this process: proposer and leader. */
   readonly leaderCpuUs: number;
-  /** Of the two followers together. */
+  /** CPU time of both followers together. */
   readonly followersCpuUs: number;
 }
 
@@ -37,10 +37,10 @@ export interface EmbeddedReport {
   readonly rounds: number;
   readonly sliceMs: number;
   readonly memoryFileSystem: boolean;
-  /** The machine's, at the end. */
+  /** Load average at the end. */
   readonly load: number;
   readonly etcdVersion: string | null;
-  /** The best of its rows; null without etcd. */
+  /** etcd's highest rate, or null without etcd. */
   readonly etcdPutsPerSecond: number | null;
   readonly rows: readonly EmbeddedRow[];
 }
@@ -60,7 +60,7 @@ export async function benchEmbedded(progress: (line: string) => void, quick: boo
   for (const kind of ['machine', 'store'] as const) rows.push(...(await rowsOf(kind, plan, etcd, progress)));
   const etcdPutsPerSecond = etcd?.best() ?? null;
   await etcd?.stop();
-  const { memoryFileSystem, load } = surroundings();
+  const { memoryFileSystem, load } = describeMachine();
   const { rounds, sliceMs } = plan;
   const circumstances = { valueBytes: VALUE.length, rounds, sliceMs, memoryFileSystem, load };
   return { ...circumstances, etcdVersion: version, etcdPutsPerSecond, rows };
@@ -93,7 +93,7 @@ async function rowsOf(
   }
 }
 
-/** A proposal that fails ends the benchmark: a rate that counts errors is no rate. */
+/** A failed proposal ends the benchmark, so that errors never count as throughput. */
 export async function slice({ leader, followersCpuMs }: Trio, concurrency: number, durationMs: number): Promise<Slice> {
   const latenciesMs: number[] = [];
   const followersBefore = followersCpuMs();
@@ -132,7 +132,7 @@ function rowOf(kind: EmbeddedKind, concurrency: number, slices: readonly Slice[]
   };
 }
 
-/** Measured after each row, so that what disturbs the machine for a while disturbs both. */
+/** Measures etcd after each row, so that temporary load on the machine affects both stores. */
 class EtcdPuts {
   readonly #load: Load<'put'>;
   readonly #rates = new Map<number, number[]>(ETCD_CALLERS.map((callers) => [callers, []]));

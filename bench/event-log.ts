@@ -1,4 +1,4 @@
-/** An event log of a million events: reading its file, what it takes in memory, and each query at random events. */
+/** Measures an event log of a million events: load time, memory, and each query on random events. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { draw, scaled } from '@polder/core';
@@ -22,11 +22,11 @@ export interface EventLogReport {
   readonly events: number;
   readonly processes: number;
   readonly fileMb: number;
-  /** To record an event and write its lines, in memory. */
+  /** Time to record an event and format its lines in memory. */
   readonly recordUs: number;
-  /** Text to checked log. */
+  /** Time to parse and validate the file. */
   readonly loadSeconds: number;
-  /** What the log holds: its columns, and its texts, which hold the file. */
+  /** Memory of the log's columns, and of its strings, which retain the file. */
   readonly columnsMb: number;
   readonly heapMb: number;
   readonly happensBeforeNs: number;
@@ -86,7 +86,7 @@ function query(log: EventLog, ask: (a: number, b: number) => number): number {
   const events = Array.from({ length: QUERIES + 1 }, (_, i) => scaled(draw(SEED, 5, 0, i), log.size));
   let sum = 0;
   let startMs = 0;
-  // The first pass is for the compiler.
+  // The first pass warms up the JIT compiler.
   for (let pass = 0; pass < 2; pass++) {
     startMs = performance.now();
     for (let i = 0; i < QUERIES; i++) sum += ask(events[i] as number, events[i + 1] as number);

@@ -31,7 +31,7 @@ export interface ExploreReport {
   readonly violation: string | null;
   readonly seconds: number;
   readonly statesPerSecond: number;
-  /** Of the set of visited states. */
+  /** Memory per entry in the set of visited states. */
   readonly bytesPerState: number;
 }
 

@@ -17,7 +17,7 @@ import {
   type LatencyRange,
   measureDowntimes,
   type TrialOptions,
-  weatherOf,
+  toNetworkConditions,
 } from './election-trials.ts';
 
 interface Range {
@@ -46,16 +46,16 @@ const TRIALS = 1_000;
 const LIMIT_US = 10_000_000;
 /** A server answers late because its disk was slow, and not all disks are slow at once. */
 const PAPER_LATENCY: LatencyRange = { minLatencyUs: 100, maxLatencyUs: 10_200 };
-const PAPER_WEATHER = weatherOf(PAPER_LATENCY);
+const PAPER_WEATHER = toNetworkConditions(PAPER_LATENCY);
 const FIGURES = new URL('../docs/figures/', import.meta.url);
 
 export interface Summary {
   readonly name: string;
   readonly published: string;
   readonly trials: number;
-  /** Null: more than half of the trials were given up. */
+  /** Null if more than half of the trials timed out. */
   readonly medianMs: number | null;
-  /** Of those that ended. */
+  /** Mean of the trials that finished. */
   readonly meanMs: number;
   readonly p99Ms: number | null;
   readonly worstMs: number | null;
@@ -130,7 +130,7 @@ function measureRange({ fromMs, toMs, published }: Range, options: Partial<Trial
 }
 
 function measureDefaults(): Measured[] {
-  // Polder's own: 1 to 2 s, a heartbeat every 100 ms, pre-vote.
+  // Polder's defaults: a timeout of 1 to 2 s, a heartbeat every 100 ms, and pre-vote.
   const timing = { heartbeatUs: 100_000 };
   const base = { seed: 17, trials: TRIALS, timing, rules: RAFT_RULES, slowHeartbeats: true, limitUs: 60_000_000 };
   const lossy = { ...NORMAL_NETWORK, lossPerMillion: 50_000 };

@@ -1,4 +1,4 @@
-/** Histories to check, made by clients of objects that are right by construction; the same ones on every machine. */
+/** Generates deterministic histories that are correct by construction, as input for the checkers. */
 import { draw, scaled } from '@polder/core';
 import type { HistoryEvent } from '@polder/core/checkers';
 
@@ -12,11 +12,11 @@ export function picker(seed: number): Pick {
 export interface RegisterHistoryOptions {
   readonly operations: number;
   readonly clients: number;
-  /** Values to choose from; 0: each write has one of its own. */
+  /** Number of distinct values. With 0, each write has a unique value. */
   readonly values: number;
-  /** Of a hundred operations are swaps; the rest are reads and writes, half and half. */
+  /** Percentage of compare-and-swap operations. The rest are reads and writes in equal parts. */
   readonly swapPercent: number;
-  /** Of a hundred operations time out, and may take effect at any later time, or never. */
+  /** Percentage of operations that time out. They may take effect at any later time, or never. */
   readonly crashPercent: number;
 }
 
@@ -28,7 +28,7 @@ interface Call {
   result: unknown;
 }
 
-/** One register, read, written and swapped by clients of which some give up waiting and go on as another process. */
+/** Generates reads, writes and swaps on one register. After a timeout, a client continues under a new process id. */
 export function registerHistory(pick: Pick, options: RegisterHistoryOptions): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const calls: Call[] = [];

@@ -43,9 +43,9 @@ export interface KubernetesReport {
   readonly progressNotifications: number;
   readonly residentBytesBefore: readonly number[];
   readonly residentBytesAfter: readonly number[];
-  /** Wrong answers; none is right. */
+  /** Incorrect responses. There must be none. */
   readonly faults: readonly string[];
-  /** Calls that failed or had no answer in time. */
+  /** Requests that failed or timed out. */
   readonly failures: readonly string[];
 }
 
@@ -55,13 +55,13 @@ const leaseKey = (n: number): Uint8Array => text.encode(`/registry/leases/kube-n
 
 class ApiServer {
   readonly faults: string[] = [];
-  /** Calls without an answer in time. A machine without free CPU causes them, too. */
+  /** Requests that timed out. An overloaded machine causes them too. */
   readonly failures: string[] = [];
   readonly durations = new Map<string, number[]>();
   readonly #client: EtcdClient;
   /** Revisions of the objects, as the cache of an API server knows them. */
   readonly #known = new Map<string, bigint>();
-  /** Objects whose last write had no answer, so that it may have been applied. */
+  /** Objects whose last write has an unknown outcome. */
   readonly #unsure = new Set<string>();
 
   constructor(endpoints: readonly string[]) {
@@ -144,7 +144,7 @@ class ApiServer {
     seen.add(name);
   }
 
-  /** Repeats the list until every page was answered. */
+  /** Retries the list until every page succeeds. */
   async writes(): Promise<number> {
     for (;;) {
       const writes = await this.list();
@@ -249,7 +249,7 @@ export async function benchKubernetes(
   const stop = new AbortController();
   const from = (await server.revision()) + 1n;
   const watches = Array.from({ length: WATCHES }, () => new Watch('pods', server.faults));
-  // Most resources rarely change. Their watches live on progress notifications.
+  // Most resources rarely change, so their watches get only progress notifications.
   const idle = Array.from({ length: IDLE_WATCHES }, () => new Watch('configmaps', server.faults));
   const clients = await Promise.all(
     cluster.members.map(({ host, clientPort }) => GrpcClient.connect(host, clientPort, 10_000)),

@@ -8,7 +8,7 @@ export function whole(value: number): string {
   return Math.round(value).toLocaleString('en');
 }
 
-/** With a digit after the point if there is only one before it. */
+/** Formats with one decimal if there is only one digit before the point. */
 export function short(value: number): string {
   return value < 10 ? value.toFixed(1) : whole(value);
 }

@@ -1,32 +1,32 @@
-/** What the command line may ask of a benchmark. */
+/** The command-line options of the benchmarks. */
 import { parseArgs } from 'node:util';
 
 export interface BenchOptions {
   readonly json: boolean;
-  /** The parts with a table in a document: that table. */
+  /** Print the Markdown table of the part, if it has one. */
   readonly markdown: boolean;
-  /** A smaller run, whose figures are only for a look. */
+  /** A shorter run with rough figures. */
   readonly quick: boolean;
-  /** `idle`, `queue-soak`: how long. */
+  /** Duration of `idle` and `queue-soak`. */
   readonly minutes: number | null;
-  /** `idle`: processes beside it that do nothing but take turns on a core. */
+  /** Number of busy-loop processes beside `idle`. */
   readonly busy: number;
-  /** `client`, `profile`, `simulator`, `size`: which; none named is all. */
+  /** The rows of `client`, `profile`, `simulator` or `size`; all if empty. */
   readonly rows: readonly string[];
   /** `client --row queue`: only these shapes of workers, such as `16x1`, and only jobs of these durations. */
   readonly shapes: readonly string[];
   readonly jobMs: readonly string[];
-  /** `size`: numbers of keys or watches; `queue-count`: of queues; none named is all. */
+  /** Numbers of keys or watches for `size`, or of queues for `queue-count`; the defaults if empty. */
   readonly sizes: readonly number[];
-  /** `growth`: along which; none named is all. */
+  /** The axes of `growth`; all if empty. */
   readonly axes: readonly string[];
-  /** `profile`: the folder for its graphs; null: `bench-profiles/`. */
+  /** The folder for the graphs of `profile`. Default: `bench-profiles/`. */
   readonly out: string | null;
   /** `async`, `simulator`: another built checkout, with which this one is compared. */
   readonly against: string | null;
 }
 
-/** Throws where a flag is not one, or has no such value. */
+/** Throws on an unknown flag or an invalid value. */
 export function parseOptions(args: readonly string[]): { parts: string[]; options: BenchOptions } {
   const { values, positionals } = parseArgs({
     args: [...args],
@@ -51,12 +51,12 @@ export function parseOptions(args: readonly string[]): { parts: string[]; option
     json,
     markdown,
     quick,
-    minutes: minutes === undefined ? null : numberOf('--minutes', minutes, 24 * 60),
-    busy: numberOf('--busy', busy, 64),
+    minutes: minutes === undefined ? null : parseNumber('--minutes', minutes, 24 * 60),
+    busy: parseNumber('--busy', busy, 64),
     rows: row,
     shapes: values.shape,
     jobMs: values['job-ms'],
-    sizes: size.map((each) => numberOf('--size', each, 1_000_000)),
+    sizes: size.map((each) => parseNumber('--size', each, 1_000_000)),
     axes: axis,
     out,
     against,
@@ -64,14 +64,14 @@ export function parseOptions(args: readonly string[]): { parts: string[]; option
   return { parts: positionals, options };
 }
 
-function numberOf(flag: string, given: string, max: number): number {
+function parseNumber(flag: string, given: string, max: number): number {
   const value = Number(given);
   if (given.trim() === '' || !(value >= 0 && value <= max)) throw new Error(`${flag} is a number up to ${max}`);
   return value;
 }
 
-/** Those of `known` that are named, or all when none is. Throws when one is not known. */
-export function chosen<Name extends string>(known: readonly Name[], named: readonly string[], flag: string): Name[] {
+/** Returns the named entries of `known`, or all if none is named. Throws on an unknown name. */
+export function selectNames<Name extends string>(known: readonly Name[], named: readonly string[], flag: string): Name[] {
   const wrong = named.find((name) => !known.some((each) => each === name));
   if (wrong !== undefined) throw new Error(`${flag} is one of ${known.join(', ')}, not ${wrong}`);
   return known.filter((each) => named.length === 0 || named.includes(each));

@@ -7,29 +7,29 @@ import { type Latency, missProbability, type WarsReplica, WarsTrials, withinVers
 const TRIALS = 500_000;
 const QUICK_TRIALS = 100_000;
 const REPLICAS = 3;
-/** Asked: tails within so much, probabilities within a point. */
-const TAIL_PART = 0.2;
+/** Relative tolerance for tail latencies. Probabilities must be within one percentage point. */
+const TAIL_TOLERANCE = 0.2;
 const POINTS = 1;
-/** What was published as 0 was seen at once: nearer than the table's digits. */
-const AT_ONCE_MS = 0.05;
+/** A time below the table's precision, which it prints as 0. */
+const PUBLISHED_ZERO_MS = 0.05;
 
 type Row = readonly [r: number, w: number, readMs: number, writeMs: number, visibleMs: number];
 
 interface Store {
   readonly name: string;
   readonly w: Latency;
-  /** The other three ways. */
+  /** Latency of the other three message delays in the WARS model. */
   readonly ars: Latency;
   /** 99.9th percentiles. */
   readonly rows: readonly Row[];
-  /** R = W = 1: the chance to see a write so long after its acknowledgement, in percent. */
+  /** With R = W = 1, the probability in percent of reading a write this long after its acknowledgement. */
   readonly seen: readonly (readonly [afterMs: number, percent: number])[];
 }
 
-/** Times in ms, as in the paper; lambda a millisecond. */
-const pareto = (leastMs: number, alpha: number): Latency => ({
+/** Times are in milliseconds, as in the paper, and rates per millisecond. */
+const pareto = (minMs: number, alpha: number): Latency => ({
   type: 'pareto',
-  minUs: leastMs * 1_000,
+  minUs: minMs * 1_000,
   alphaThousandths: alpha * 1_000,
 });
 const exponential = (lambda: number): Latency => ({ type: 'exponential', minUs: 0, meanUs: 1_000 / lambda });
@@ -159,7 +159,7 @@ function measure({ name, w, ars, rows, seen }: Store, trials: number): PbsStore 
 }
 
 function tail(published: number, ours: number): Figure {
-  const within = published === 0 ? ours < AT_ONCE_MS : Math.abs(ours / published - 1) <= TAIL_PART;
+  const within = published === 0 ? ours < PUBLISHED_ZERO_MS : Math.abs(ours / published - 1) <= TAIL_TOLERANCE;
   return { published, ours, within };
 }
 
@@ -181,7 +181,7 @@ export function formatPbs({ trials, stores, figures, within }: PbsReport): strin
   lines.push(
     `  closed form, R=W=1: misses the last write ${(100 * missProbability(sizes)).toFixed(1)} %; within versions ${versions}`,
   );
-  lines.push(`  ${within} of ${figures} within ${100 * TAIL_PART} % (tails) and ${POINTS} point (probabilities)`);
+  lines.push(`  ${within} of ${figures} within ${100 * TAIL_TOLERANCE} % (tails) and ${POINTS} point (probabilities)`);
   return lines.join('\n');
 }
 

@@ -46,7 +46,7 @@ import { benchStorage, formatStorage } from './storage.ts';
 interface Part {
   /** Runs when no part is named. */
   readonly usual: boolean;
-  /** Gives what `--json` prints, and says the same for a person. */
+  /** Returns the data for `--json`, and prints the human-readable report with `say`. */
   readonly run: (say: (text: string) => void, quick: boolean, options: BenchOptions) => unknown;
 }
 
@@ -59,15 +59,15 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
   ['sqlite', { usual: false, run: withTable(benchSqlite, formatSqlite, tableOfSqlite) }],
   [
     'consensus',
-    { usual: false, run: async (say, quick) => told(await benchConsensus(progress, quick), tableOfConsensus, say) },
+    { usual: false, run: async (say, quick) => printReport(await benchConsensus(progress, quick), tableOfConsensus, say) },
   ],
   [
     'async',
     {
       usual: false,
       run: async (say, quick, { against }) => ({
-        ...told(await benchAsyncMembers(), formatAsyncMembers, say),
-        express: told(await benchExpress(quick, against), formatExpress, say),
+        ...printReport(await benchAsyncMembers(), formatAsyncMembers, say),
+        express: printReport(await benchExpress(quick, against), formatExpress, say),
       }),
     },
   ],
@@ -80,7 +80,7 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     {
       usual: false,
       run: async (say, quick, options) => {
-        const reports = told(
+        const reports = printReport(
           await benchIdle(progress, quick, options),
           options.markdown ? tableOfIdle : formatIdle,
           say,
@@ -96,7 +96,7 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     {
       usual: false,
       run: async (say, quick, options) =>
-        told(await benchGrowth(progress, quick, options), options.markdown ? tableOfGrowth : formatGrowth, say),
+        printReport(await benchGrowth(progress, quick, options), options.markdown ? tableOfGrowth : formatGrowth, say),
     },
   ],
   [
@@ -104,14 +104,14 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     {
       usual: false,
       run: async (say, quick, { minutes }) =>
-        told(await benchKubernetes(progress, quick, minutes ?? undefined), formatKubernetes, say),
+        printReport(await benchKubernetes(progress, quick, minutes ?? undefined), formatKubernetes, say),
     },
   ],
   [
     'profile',
     {
       usual: false,
-      run: async (say, quick, options) => told(await benchProfiles(progress, quick, options), formatProfiles, say),
+      run: async (say, quick, options) => printReport(await benchProfiles(progress, quick, options), formatProfiles, say),
     },
   ],
   [
@@ -119,34 +119,34 @@ const PARTS: ReadonlyMap<string, Part> = new Map([
     {
       usual: false,
       run: async (say, _, options) =>
-        told(await benchSize(progress, options), options.markdown ? tableOfSize : formatSize, say),
+        printReport(await benchSize(progress, options), options.markdown ? tableOfSize : formatSize, say),
     },
   ],
-  ['storage', { usual: false, run: async (say) => told(await benchStorage(progress), formatStorage, say) }],
+  ['storage', { usual: false, run: async (say) => printReport(await benchStorage(progress), formatStorage, say) }],
   [
     'simulator',
-    { usual: true, run: async (say, _, options) => told(await benchSimulator(options), formatSimulator, say) },
+    { usual: true, run: async (say, _, options) => printReport(await benchSimulator(options), formatSimulator, say) },
   ],
-  ['anomalies', { usual: true, run: (say) => told(benchAnomalies(), formatAnomalies, say) }],
-  ['checkers', { usual: true, run: (say) => told(benchCheckers(), formatCheckers, say) }],
-  ['clocks', { usual: true, run: (say) => told(benchClocks(), formatClocks, say) }],
-  ['event-log', { usual: true, run: (say) => told(benchEventLog(), formatEventLog, say) }],
-  ['explore', { usual: true, run: (say) => told(benchExplore(), formatExplore, say) }],
-  ['resilience', { usual: false, run: async (say) => told(await benchResilience(progress), formatResilience, say) }],
+  ['anomalies', { usual: true, run: (say) => printReport(benchAnomalies(), formatAnomalies, say) }],
+  ['checkers', { usual: true, run: (say) => printReport(benchCheckers(), formatCheckers, say) }],
+  ['clocks', { usual: true, run: (say) => printReport(benchClocks(), formatClocks, say) }],
+  ['event-log', { usual: true, run: (say) => printReport(benchEventLog(), formatEventLog, say) }],
+  ['explore', { usual: true, run: (say) => printReport(benchExplore(), formatExplore, say) }],
+  ['resilience', { usual: false, run: async (say) => printReport(await benchResilience(progress), formatResilience, say) }],
   [
     'balancer',
-    { usual: false, run: async (say, quick) => told(await benchBalancer(progress, quick), formatBalancer, say) },
+    { usual: false, run: async (say, quick) => printReport(await benchBalancer(progress, quick), formatBalancer, say) },
   ],
   ['client', { usual: false, run: withTable(benchClient, formatClient, tableOfClient) }],
   ['queue-soak', { usual: false, run: withTable(benchQueueSoak, tableOfQueueSoak, tableOfQueueSoak) }],
   ['queue-count', { usual: false, run: withTable(benchQueueCount, tableOfQueueCount, tableOfQueueCount) }],
-  ['lab', { usual: false, run: async (say, quick) => told(await benchLab(progress, quick), tableOfLab, say) }],
-  ['pbs', { usual: false, run: (say, quick) => told(benchPbs(progress, quick), formatPbs, say) }],
+  ['lab', { usual: false, run: async (say, quick) => printReport(await benchLab(progress, quick), tableOfLab, say) }],
+  ['pbs', { usual: false, run: (say, quick) => printReport(benchPbs(progress, quick), formatPbs, say) }],
   [
     'plan',
-    { usual: false, run: async (say, quick) => told(await benchAgreement(progress, quick), formatAgreement, say) },
+    { usual: false, run: async (say, quick) => printReport(await benchAgreement(progress, quick), formatAgreement, say) },
   ],
-  ['figure-16', { usual: false, run: (say) => told(benchElections(progress), formatElections, say) }],
+  ['figure-16', { usual: false, run: (say) => printReport(benchElections(progress), formatElections, say) }],
 ]);
 
 /** Runs a part that prints a table for the documents with `--markdown`. */
@@ -156,15 +156,15 @@ function withTable<Report>(
   tableOf: (report: Report) => string,
 ): Part['run'] {
   return async (say, quick, options) =>
-    told(await bench(progress, quick, options), options.markdown ? tableOf : format, say);
+    printReport(await bench(progress, quick, options), options.markdown ? tableOf : format, say);
 }
 
-/** Progress is not data. */
+/** Writes to stderr, because stdout carries the data. */
 function progress(line: string): void {
   console.error(line);
 }
 
-function told<Report>(report: Report, format: (report: Report) => string, say: (text: string) => void): Report {
+function printReport<Report>(report: Report, format: (report: Report) => string, say: (text: string) => void): Report {
   say(format(report));
   return report;
 }

@@ -1,7 +1,7 @@
 /** How fast the simulated world runs with all its checks, also beside another checkout. */
 import { resolve } from 'node:path';
-import { takeTurns } from './checkouts.ts';
-import { type BenchOptions, chosen } from './options.ts';
+import { runAlternating } from './checkouts.ts';
+import { type BenchOptions, selectNames } from './options.ts';
 import type { Row, Turn } from './simulator-subject.ts';
 
 /** `seeds` makes a turn last about a third of a second. */
@@ -33,8 +33,8 @@ export async function benchSimulator({ quick, against, rows }: BenchOptions): Pr
   // V8 needs some seconds to compile the simulator, which searches of minutes do not notice.
   const lengths = quick ? { warmUps: 2, counted: 4 } : { warmUps: 15, counted: 15 };
   const report: Measured[] = [];
-  for (const row of chosen(Object.keys(ROWS) as Row[], rows, '--row')) {
-    const turns = await takeTurns<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...lengths });
+  for (const row of selectNames(Object.keys(ROWS) as Row[], rows, '--row')) {
+    const turns = await runAlternating<Turn>({ subject, args: [row], against, seeds: ROWS[row].seeds, ...lengths });
     const [own = [], other = []] = turns;
     const ratios = other.map((turn, i) => speedOf([own[i] as Turn]).eventsPerSecond / speedOf([turn]).eventsPerSecond);
     report.push({ row, speeds: turns.map(speedOf), ratios: ratios.sort((a, b) => a - b) });

@@ -1,6 +1,6 @@
 /**
- * A replicated SQLite beside one that only this process uses. Callers and leader are one process, and two followers have
- * processes of their own. Every answer comes after the data are on disk, at a majority or at the only place.
+ * Compares a replicated SQLite with a local one. Callers and leader share a process, and two followers have their own.
+ * Each response follows a sync: on a majority, or on the only disk.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -11,7 +11,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { slice } from './embedded.ts';
 import { type Embedded, SCHEMA } from './embedded-member.ts';
 import { startTrio, type Trio } from './embedded-trio.ts';
-import { median, surroundings } from './kv/kv.ts';
+import { median, describeMachine } from './kv/kv.ts';
 import { markdownTable, short, whole } from './markdown.ts';
 import type { BenchOptions } from './options.ts';
 
@@ -95,7 +95,7 @@ export async function benchSqlite(
     perSecond: median(rates),
     timesPlain: median(ratios),
   }));
-  const { memoryFileSystem, load } = surroundings();
+  const { memoryFileSystem, load } = describeMachine();
   return { other: against === null ? '`node:sqlite` alone' : 'the other checkout', rows, memoryFileSystem, load };
 }
 

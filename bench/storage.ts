@@ -1,6 +1,6 @@
 /**
- * A member with much data, in little memory: filled, killed, started again. `POLDER_BENCH_BYTES` says how much (default
- * 64 MiB) and `POLDER_BENCH_VALUE_BYTES` in values of which size, `POLDER_BENCH_HEAP_MIB` what its heap may take (128).
+ * Fills a member that has little memory with much data, kills it and restarts it. `POLDER_BENCH_BYTES` sets the amount
+ * (default 64 MiB), `POLDER_BENCH_VALUE_BYTES` the value size, and `POLDER_BENCH_HEAP_MIB` the heap limit (128).
  */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,16 +9,16 @@ import { Cluster } from './kv/cluster.ts';
 import { Http2Connection } from './kv/http2-connection.ts';
 import { requestsOf } from './kv/requests.ts';
 
-/** LMDB keeps a larger one than two kilobytes in pages of its own, of four kilobytes with a header of 24 bytes. */
+/** LMDB stores values above 2 kB in overflow pages of 4 kB with a 24-byte header. */
 const VALUE_BYTES = Number(process.env['POLDER_BENCH_VALUE_BYTES'] ?? 1_024);
 const CALLERS = 64;
 const SAMPLE_MS = 200;
 const READS = 10_000;
 
 interface Memory {
-  /** Heap, buffers, code: what no file stands behind. */
+  /** Memory that no file backs: heap, buffers and generated code. */
   readonly anonymousBytes: number;
-  /** Pages of the store and of programs, which the system may take back. */
+  /** File-backed pages of the store and of programs, which the kernel may reclaim. */
   readonly fileBytes: number;
 }
 
@@ -28,7 +28,7 @@ export interface StorageReport {
   readonly heapLimitBytes: number;
   readonly fillMs: number;
   readonly putsPerSecond: number;
-  /** The highest seen while it was filled. */
+  /** Peak memory during the fill. */
   readonly whileFilled: Memory;
   /** From the start of the process to the first answer, after kill -9. */
   readonly restartMs: number;

@@ -1,6 +1,6 @@
 /**
- * The peer: the search of Wing and Gong ("Testing and verifying concurrent objects", 1993) with the memory of Lowe's
- * improvement, as Porcupine and Knossos have it, written plainly for one object.
+ * The baseline checker: a plain implementation, for one object, of the search of Wing and Gong ("Testing and verifying
+ * concurrent objects", 1993) with Lowe's memoization, as in Porcupine and Knossos.
  */
 import { type HistoryEvent, pairOperations } from '@polder/core/checkers';
 
@@ -9,14 +9,14 @@ interface Node {
   readonly returns: boolean;
   previous: Node | null;
   next: Node | null;
-  /** Of an invocation: its return. */
+  /** For an invocation, the node of its response. */
   match: Node | null;
 }
 
 /** The next state, or undefined when the operation is impossible. */
 export type Step = (state: unknown, f: string, value: unknown) => unknown;
 
-/** null: gave up after so many steps. */
+/** Returns null if it exceeds the step limit. */
 export function wingGong(
   history: readonly HistoryEvent[],
   maxSteps: number,

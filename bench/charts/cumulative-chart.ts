@@ -82,7 +82,7 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
   const scale: LogScale = { fromMs, toMs, fromPx: PLOT.leftPx, toPx: PLOT.rightPx };
   const plotTopPx = topPx + 54;
   const bottomPx = plotTopPx + PLOT.heightPx;
-  const yPx = (part: number): number => rounded(bottomPx - part * PLOT.heightPx);
+  const yPx = (part: number): number => roundPx(bottomPx - part * PLOT.heightPx);
   const parts = [`<text class="t" x="24" y="${topPx + 20}">${escapeMarkup(title)}</text>`];
   for (const part of [0, 0.25, 0.5, 0.75, 1]) {
     const y = yPx(part);
@@ -90,7 +90,7 @@ function drawPanel({ title, lines, anchors, fromMs, toMs }: Panel, topPx: number
     parts.push(`<text class="e s" x="${PLOT.leftPx - 8}" y="${y + 4}">${part * 100} %</text>`);
   }
   for (const ms of ticksMs(scale)) {
-    const x = rounded(positionPx(scale, ms));
+    const x = roundPx(positionPx(scale, ms));
     parts.push(`<path class="g" d="M${x} ${plotTopPx}V${bottomPx}"/>`);
     parts.push(`<text class="m s" x="${x}" y="${bottomPx + 18}">${durationLabel(ms)}</text>`);
   }
@@ -108,7 +108,7 @@ function drawAnchor(
   yPx: (part: number) => number,
   colour: string,
 ): string {
-  const [x, y] = [rounded(positionPx(scale, ms)), yPx(part)];
+  const [x, y] = [roundPx(positionPx(scale, ms)), yPx(part)];
   const shape = `<path d="M${x} ${y - 6}l6 6l-6 6l-6-6z" fill="#fff" stroke="${colour}" stroke-width="2"/>`;
   const [css, dx, dy] = LABEL_OFFSETS[side];
   return `${shape}<text class="${css}" x="${x + dx}" y="${y + dy}" style="fill:${colour}">${escapeMarkup(text)}</text>`;
@@ -128,17 +128,17 @@ function drawName({ name, ms, trials }: Line, toMs: number, yPx: number, colour:
 function drawLine({ ms, trials }: Line, scale: LogScale, yPx: (part: number) => number, colour: string): string {
   const [first, last] = [ms[0], ms.at(-1)];
   if (first === undefined || last === undefined) return '';
-  let path = `M${rounded(positionPx(scale, first))} ${yPx(0)}`;
+  let path = `M${roundPx(positionPx(scale, first))} ${yPx(0)}`;
   let lastX = Number.NEGATIVE_INFINITY;
   for (const [i, each] of ms.entries()) {
-    const x = rounded(positionPx(scale, each));
+    const x = roundPx(positionPx(scale, each));
     if (x - lastX < 0.8 && i < ms.length - 1) continue;
     path += `L${x} ${yPx((i + 1) / trials)}`;
     lastX = x;
   }
   const isWhole = ms.length === trials;
   const end = isWhole
-    ? `<circle cx="${rounded(positionPx(scale, last))}" cy="${yPx(1)}" r="3.5" fill="${colour}"/>`
+    ? `<circle cx="${roundPx(positionPx(scale, last))}" cy="${yPx(1)}" r="3.5" fill="${colour}"/>`
     : '';
   return `<path class="l" stroke="${colour}" d="${path}${isWhole ? '' : `H${scale.toPx}`}"/>${end}`;
 }
@@ -152,6 +152,6 @@ function colourOf(line: number, lines: number): string {
   return COLOURS[Math.round(line * step)] ?? '#161c24';
 }
 
-function rounded(px: number): number {
+function roundPx(px: number): number {
   return Math.round(px * 10) / 10;
 }

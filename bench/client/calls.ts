@@ -1,5 +1,5 @@
 /** Measures gets and puts of several clients in alternating rounds. */
-import { heat, inTurns, type Measured, summarize, type Turn } from '../kv/kv.ts';
+import { warmUpByCount, measureAlternating, type Measured, summarize, type Measure } from '../kv/kv.ts';
 import { OPERATIONS, type Operation, SUBJECTS, type Subject } from './orders.ts';
 import { SubjectProcess } from './subject.ts';
 
@@ -22,18 +22,18 @@ export async function benchCalls(
 ): Promise<CallsRow[]> {
   const plan = quick ? QUICK : FULL;
   const subjects = await Promise.all(SUBJECTS.map((subject) => SubjectProcess.start(subject, endpoint)));
-  const turns = (operation: Operation, callers: number): Turn[] =>
+  const turns = (operation: Operation, callers: number): Measure[] =>
     subjects.map((subject) => (durationMs) => subject.order('load', { operation, callers, durationMs }));
   progress('client: warming up');
   // Puts come first, so that the gets find their keys.
   for (const operation of OPERATIONS.toReversed()) {
-    for (const turn of turns(operation, WARM_UP_CALLERS)) await heat(turn, WARM_UP_CALLS);
+    for (const turn of turns(operation, WARM_UP_CALLERS)) await warmUpByCount(turn, WARM_UP_CALLS);
   }
   const rows: CallsRow[] = [];
   for (const operation of OPERATIONS) {
     for (const callers of plan.callers) {
       progress(`client: ${operation}, callers: ${callers}`);
-      const slices = await inTurns(turns(operation, callers), plan);
+      const slices = await measureAlternating(turns(operation, callers), plan);
       const measured = SUBJECTS.map((subject, at) => ({ subject, ...summarize(slices[at] ?? []) }));
       rows.push({ operation, callers, measured });
     }

@@ -1,7 +1,7 @@
 /** `npm run bench -- client`: `@polder/client` beside other clients on the same etcd, and its queue beside BullMQ. */
 import { Cluster } from '../kv/cluster.ts';
-import { surroundings } from '../kv/kv.ts';
-import { type BenchOptions, chosen } from '../options.ts';
+import { describeMachine } from '../kv/kv.ts';
+import { type BenchOptions, selectNames } from '../options.ts';
 import { benchCalls, type CallsRow } from './calls.ts';
 import { benchLocks, type LocksRow } from './locks.ts';
 import { benchQueues, type QueuesReport } from './queues.ts';
@@ -26,13 +26,13 @@ export async function benchClient(
   options: Pick<BenchOptions, 'rows' | 'shapes' | 'jobMs'>,
 ): Promise<ClientReport> {
   const startMs = performance.now();
-  const rows: readonly string[] = chosen(ROWS, options.rows, '--row');
+  const rows: readonly string[] = selectNames(ROWS, options.rows, '--row');
   const onEtcd = rows.some((row) => row !== 'queue')
     ? await benchOnEtcd(rows, progress, quick)
     : { etcdVersion: null, calls: [], locks: [], watches: [] };
   const queues = rows.includes('queue') ? await benchQueues(progress, quick, options) : null;
   const seconds = (performance.now() - startMs) / 1_000;
-  return { ...onEtcd, queues, load: surroundings().load, seconds };
+  return { ...onEtcd, queues, load: describeMachine().load, seconds };
 }
 
 async function benchOnEtcd(
@@ -40,7 +40,7 @@ async function benchOnEtcd(
   progress: (line: string) => void,
   quick: boolean,
 ): Promise<Pick<ClientReport, 'etcdVersion' | 'calls' | 'locks' | 'watches'>> {
-  const { etcdVersion } = surroundings();
+  const { etcdVersion } = describeMachine();
   if (etcdVersion === null) {
     throw new Error(
       'This benchmark needs etcd, which is not on PATH. Install it (Debian: etcd-server), or add --row queue.',

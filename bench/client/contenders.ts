@@ -1,20 +1,20 @@
 /** The queues under comparison: Polder's on three members, and BullMQ on one Redis. */
 import { Cluster } from '../kv/cluster.ts';
-import type { QueueOrders, QueueSubject } from './orders.ts';
+import type { QueueCommands, QueueSubject } from './orders.ts';
 import { Redis } from './redis.ts';
 import { SubjectProcess } from './subject.ts';
 
-export interface Contender {
+export interface QueueUnderTest {
   readonly subject: QueueSubject;
   readonly servers: Cluster | Redis;
-  readonly client: SubjectProcess<QueueOrders>;
+  readonly client: SubjectProcess<QueueCommands>;
 }
 
 /** Starts the queues. Polder is the first in the result. */
-export async function startContenders(hasRedis: boolean): Promise<Contender[]> {
+export async function startComparedQueues(hasRedis: boolean): Promise<QueueUnderTest[]> {
   const cluster = await Cluster.start({ name: 'polder', members: 3 });
   const endpoints = cluster.members.map(({ address }) => address).join();
-  const contenders: Contender[] = [
+  const contenders: QueueUnderTest[] = [
     { subject: 'polder', servers: cluster, client: await SubjectProcess.startQueue('polder', endpoints) },
   ];
   if (hasRedis) {
@@ -28,6 +28,6 @@ export async function startContenders(hasRedis: boolean): Promise<Contender[]> {
   return contenders;
 }
 
-export async function stopContenders(contenders: readonly Contender[]): Promise<void> {
+export async function stopComparedQueues(contenders: readonly QueueUnderTest[]): Promise<void> {
   for (const { client, servers } of contenders) await client.stop().then(() => servers.stop());
 }

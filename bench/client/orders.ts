@@ -9,7 +9,7 @@ export type Operation = (typeof OPERATIONS)[number];
 export const VALUE_BYTES = 256;
 export const KEYS = 1_000;
 
-export interface Orders {
+export interface Commands {
   /** Runs `callers` concurrent closed-loop callers. */
   readonly load: {
     readonly given: { readonly operation: Operation; readonly callers: number; readonly durationMs: number };
@@ -31,7 +31,7 @@ export interface Jobs {
   readonly atOnce: number;
 }
 
-export interface Took {
+export interface Timing {
   readonly seconds: number;
   /** Processor time of the client's process. */
   readonly cpuMs: number;
@@ -59,29 +59,29 @@ export interface Usage {
   readonly retainedBytes: number;
 }
 
-export interface QueueOrders {
+export interface QueueCommands {
   /** Each caller adds one job after the other. */
-  readonly add: { readonly given: Jobs; readonly answer: Took };
+  readonly add: { readonly given: Jobs; readonly answer: Timing };
   /** Adds jobs in the fastest way that the library has. */
-  readonly fill: { readonly given: Jobs; readonly answer: Took };
+  readonly fill: { readonly given: Jobs; readonly answer: Timing };
   /** Starts a worker. Responds when the store has recorded the completion of the given number of jobs. */
-  readonly work: { readonly given: Jobs; readonly answer: Took };
+  readonly work: { readonly given: Jobs; readonly answer: Timing };
   /** Adds the backlog, and connects its workers without starting them. */
   readonly prepare: { readonly given: Backlog; readonly answer: true };
   /** Runs the prepared workers until the store has recorded the end of all jobs. */
   readonly drain: {
     readonly given: null;
-    readonly answer: Took & { readonly done: number; readonly bytesRead: number };
+    readonly answer: Timing & { readonly done: number; readonly bytesRead: number };
   };
   readonly disconnect: { readonly given: null; readonly answer: true };
   /** Size of the data with its history. null: the server keeps no history. */
   readonly storedBytes: { readonly given: null; readonly answer: number | null };
   /** Polder only. Starts this many queues with a worker each, and responds when each has completed a job. */
-  readonly startQueues: { readonly given: number; readonly answer: Took };
+  readonly startQueues: { readonly given: number; readonly answer: Timing };
   /** Polder only. Starts workers, and a producer that adds this many jobs a second. */
   readonly startFlow: { readonly given: number; readonly answer: true };
   /** Responds after this many milliseconds. */
-  readonly idle: { readonly given: number; readonly answer: Took };
+  readonly idle: { readonly given: number; readonly answer: Timing };
   readonly usage: { readonly given: null; readonly answer: Usage };
 }
 
@@ -89,7 +89,7 @@ export type Given<Order> = Order extends { readonly given: infer Value } ? Value
 export type Answer<Order> = Order extends { readonly answer: infer Value } ? Value : never;
 
 /** Executes the benchmark's commands in a client's process, which exits with the benchmark. */
-export function answerOrders<Known>(
+export function serveCommands<Known>(
   work: { [Type in keyof Known]: (given: Given<Known[Type]>) => Promise<Answer<Known[Type]>> },
 ): void {
   process.on('disconnect', () => process.exit());

@@ -3,7 +3,7 @@ import { subscribe } from 'node:diagnostics_channel';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@polder/client';
-import { answerOrders, type Backlog, type Jobs, type QueueOrders, type QueueSubject, type Took } from './orders.ts';
+import { serveCommands, type Backlog, type Jobs, type QueueCommands, type QueueSubject, type Timing } from './orders.ts';
 import { measureUsage, startFlow, startQueues } from './queue-service.ts';
 
 /** 100 bytes as JSON. */
@@ -146,7 +146,7 @@ async function bullmq(endpoint: string): Promise<Library> {
   };
 }
 
-async function timed<Result>(run: () => Promise<Result>): Promise<[Took, Result]> {
+async function timed<Result>(run: () => Promise<Result>): Promise<[Timing, Result]> {
   const cpu = process.cpuUsage();
   const startMs = performance.now();
   const result = await run();
@@ -162,7 +162,7 @@ let sockets: Socket[] | null = null;
 subscribe('net.client.socket', (message) => sockets?.push((message as { socket: Socket }).socket));
 let pool: WorkerPool;
 
-answerOrders<QueueOrders>({
+serveCommands<QueueCommands>({
   add: async ({ queue, jobs, atOnce }) => {
     let left = jobs;
     const caller = async (): Promise<void> => {

@@ -1,7 +1,7 @@
 /** Compares Polder's queue on three members with BullMQ on one Redis, in alternating rounds. */
 import { median } from '../kv/kv.ts';
 import type { BenchOptions } from '../options.ts';
-import { type Contender, startContenders, stopContenders } from './contenders.ts';
+import { type QueueUnderTest, startComparedQueues, stopComparedQueues } from './contenders.ts';
 import type { Jobs, QueueSubject } from './orders.ts';
 import { redisVersion } from './redis.ts';
 import { benchWorkers, selectShapes, type WorkersRow } from './workers.ts';
@@ -14,8 +14,8 @@ const JOBS = new Map([
   [16, 10_000],
   [64, 20_000],
 ]);
-const MOST_AT_ONCE = 64;
-const FILLED_AT_ONCE = 1_000;
+const MAX_CONCURRENCY = 64;
+const FILL_CONCURRENCY = 1_000;
 
 export interface QueueFigures {
   readonly addedPerSecond: number;
@@ -60,26 +60,26 @@ export async function benchQueues(
   const selection = selectShapes(options);
   const version = redisVersion();
   if (version === null) progress('client: redis-server is not on PATH, so BullMQ is left out (Debian: redis-server)');
-  const contenders = await startContenders(version !== null);
+  const contenders = await startComparedQueues(version !== null);
   const workers = await benchWorkers(contenders, selection, progress, quick);
   const isNarrowed = options.shapes.length + options.jobMs.length > 0;
   const oneWorker = isNarrowed ? { rows: [], backlog: [] } : await benchOneWorker(contenders, progress, quick);
-  await stopContenders(contenders);
+  await stopComparedQueues(contenders);
   return { redisVersion: version, subjects: contenders.map(({ subject }) => subject), workers, ...oneWorker };
 }
 
 async function benchOneWorker(
-  contenders: readonly Contender[],
+  contenders: readonly QueueUnderTest[],
   progress: (line: string) => void,
   quick: boolean,
 ): Promise<Pick<QueuesReport, 'rows' | 'backlog'>> {
   const plan = quick ? QUICK : FULL;
   const rowOf = async (queue: string, atOnce: number, waiting: number, rounds: number): Promise<QueueRow> => {
     const jobs = { queue, atOnce, jobs: (JOBS.get(atOnce) ?? 0) * plan.share };
-    return { atOnce, waiting, measured: await inTurns(contenders, jobs, rounds) };
+    return { atOnce, waiting, measured: await measureAlternating(contenders, jobs, rounds) };
   };
   progress('client: queue, warming up');
-  await rowOf('warm', MOST_AT_ONCE, 0, 1);
+  await rowOf('warm', MAX_CONCURRENCY, 0, 1);
   const rows: QueueRow[] = [];
   for (const atOnce of JOBS.keys()) {
     progress(`client: queue, jobs at once: ${atOnce}`);
@@ -88,17 +88,17 @@ async function benchOneWorker(
   const backlog: BacklogRow[] = [];
   for (const contender of contenders) {
     progress(`client: queue, ${contender.subject} adds ${plan.backlog} jobs`);
-    backlog.push(await fill(contender, { queue: 'long', jobs: plan.backlog, atOnce: FILLED_AT_ONCE }));
+    backlog.push(await fill(contender, { queue: 'long', jobs: plan.backlog, atOnce: FILL_CONCURRENCY }));
   }
-  rows.push(await rowOf('long', MOST_AT_ONCE, plan.backlog, plan.rounds));
+  rows.push(await rowOf('long', MAX_CONCURRENCY, plan.backlog, plan.rounds));
   return { rows, backlog };
 }
 
 /** Returns the medians of each contender. */
-async function inTurns(contenders: readonly Contender[], jobs: Jobs, rounds: number): Promise<QueueFigures[]> {
+async function measureAlternating(contenders: readonly QueueUnderTest[], jobs: Jobs, rounds: number): Promise<QueueFigures[]> {
   const turns = contenders.map((): QueueFigures[] => []);
   for (let round = 0; round < rounds; round++) {
-    for (const [at, contender] of contenders.entries()) turns[at]?.push(await turn(contender, jobs));
+    for (const [at, contender] of contenders.entries()) turns[at]?.push(await measureRound(contender, jobs));
   }
   return turns.map((own) => ({
     addedPerSecond: median(own.map(({ addedPerSecond }) => addedPerSecond)),
@@ -107,7 +107,7 @@ async function inTurns(contenders: readonly Contender[], jobs: Jobs, rounds: num
   }));
 }
 
-async function turn({ client, servers }: Contender, jobs: Jobs): Promise<QueueFigures> {
+async function measureRound({ client, servers }: QueueUnderTest, jobs: Jobs): Promise<QueueFigures> {
   const beforeMs = servers.cpuMs();
   const added = await client.order('add', jobs);
   const done = await client.order('work', jobs);
@@ -119,7 +119,7 @@ async function turn({ client, servers }: Contender, jobs: Jobs): Promise<QueueFi
   };
 }
 
-async function fill({ subject, client, servers }: Contender, jobs: Jobs): Promise<BacklogRow> {
+async function fill({ subject, client, servers }: QueueUnderTest, jobs: Jobs): Promise<BacklogRow> {
   const { seconds } = await client.order('fill', jobs);
   const resident = servers.residentBytes();
   const diskMb = servers.diskBytes() / resident.length / 1e6;

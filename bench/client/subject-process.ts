@@ -1,6 +1,6 @@
 /** One client in a process of its own, so that its CPU and memory can be measured. It ends with the benchmark. */
 import type { Slice } from '../kv/load.ts';
-import { answerOrders, KEYS, type Orders, type Subject, VALUE_BYTES } from './orders.ts';
+import { serveCommands, KEYS, type Commands, type Subject, VALUE_BYTES } from './orders.ts';
 import { open } from './subjects.ts';
 
 const [subject, endpoint = ''] = process.argv.slice(2);
@@ -8,7 +8,7 @@ const client = await open(subject as Subject, endpoint);
 const value = Buffer.alloc(VALUE_BYTES, 'v');
 let release: (() => Promise<unknown>) | undefined;
 
-answerOrders<Orders>({
+serveCommands<Commands>({
   load: async ({ operation, callers, durationMs }): Promise<Slice> => {
     const latenciesMs: number[] = [];
     let next = 0;

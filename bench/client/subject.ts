@@ -4,10 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { residentBytesOf } from '../kv/cluster.ts';
 import { track, untrack } from '../kv/running.ts';
-import type { Answer, Given, Orders, QueueOrders, QueueSubject, Subject } from './orders.ts';
+import type { Answer, Given, Commands, QueueCommands, QueueSubject, Subject } from './orders.ts';
 
 /** A client in a process of its own. */
-export class SubjectProcess<Known = Orders> {
+export class SubjectProcess<Known = Commands> {
   readonly #child: ChildProcess;
   readonly #failed: Promise<never>;
 
@@ -29,8 +29,8 @@ export class SubjectProcess<Known = Orders> {
   }
 
   /** `endpoints` is a comma-separated list. */
-  static async startQueue(subject: QueueSubject, endpoints: string): Promise<SubjectProcess<QueueOrders>> {
-    const started = new SubjectProcess<QueueOrders>('queue-process.ts', subject, endpoints);
+  static async startQueue(subject: QueueSubject, endpoints: string): Promise<SubjectProcess<QueueCommands>> {
+    const started = new SubjectProcess<QueueCommands>('queue-process.ts', subject, endpoints);
     await started.#answer();
     return started;
   }

@@ -1,7 +1,7 @@
 /** How the queue scales with workers and groups: each shape drains a backlog of 1 kB jobs, in turns with BullMQ. */
 import { median } from '../kv/kv.ts';
-import { type BenchOptions, chosen } from '../options.ts';
-import type { Contender } from './contenders.ts';
+import { type BenchOptions, selectNames } from '../options.ts';
+import type { QueueUnderTest } from './contenders.ts';
 import type { Backlog } from './orders.ts';
 
 /** `target`: the minimum throughput, as a ratio to BullMQ, which runs every shape without groups. */
@@ -48,13 +48,13 @@ export interface Selection {
 /** Throws if `--shape` or `--job-ms` has an unknown value. */
 export function selectShapes({ shapes, jobMs }: Pick<BenchOptions, 'shapes' | 'jobMs'>): Selection {
   return {
-    shapes: chosen(Object.keys(SHAPES) as ShapeName[], shapes, '--shape'),
-    jobMs: chosen(JOB_MS, jobMs, '--job-ms').map(Number),
+    shapes: selectNames(Object.keys(SHAPES) as ShapeName[], shapes, '--shape'),
+    jobMs: selectNames(JOB_MS, jobMs, '--job-ms').map(Number),
   };
 }
 
 export async function benchWorkers(
-  contenders: readonly Contender[],
+  contenders: readonly QueueUnderTest[],
   selection: Selection,
   progress: (line: string) => void,
   quick: boolean,
@@ -86,7 +86,7 @@ export async function benchWorkers(
   return rows;
 }
 
-async function drain({ client, servers }: Contender, backlog: Backlog): Promise<DrainFigures> {
+async function drain({ client, servers }: QueueUnderTest, backlog: Backlog): Promise<DrainFigures> {
   const bytesBefore = await client.order('storedBytes', null);
   await client.order('prepare', backlog);
   const cpuBeforeMs = servers.cpuMs();

@@ -1,6 +1,6 @@
 /** How fast three members of an Express service are simulated, also beside another checkout. */
 import { resolve } from 'node:path';
-import { takeTurns } from '../checkouts.ts';
+import { runAlternating } from '../checkouts.ts';
 import type { Round } from './subject.ts';
 
 const SEEDS = 2;
@@ -14,7 +14,7 @@ export interface ExpressReport {
 
 export async function benchExpress(quick: boolean, against: string | null): Promise<ExpressReport> {
   const subject = resolve(import.meta.dirname, 'subject.ts');
-  const rounds = await takeTurns<Round>({ subject, against, seeds: SEEDS, warmUps: 1, counted: quick ? 3 : 10 });
+  const rounds = await runAlternating<Round>({ subject, against, seeds: SEEDS, warmUps: 1, counted: quick ? 3 : 10 });
   const [own = [], other = []] = rounds;
   const ratios = other.map((round, i) => speedOf(own[i] as Round) / speedOf(round));
   return { totals: rounds.map(totalOf), ratios: ratios.sort((a, b) => a - b) };

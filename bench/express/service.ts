@@ -1,4 +1,4 @@
-/** Keeps notes in a file. Member 1 has the file, and the others ask it. */
+/** A notes service. Member 1 stores the notes in a file, and the others forward requests to it. */
 import { open } from 'node:fs/promises';
 import express from 'express';
 

@@ -1,11 +1,11 @@
-/** This checkout beside another built one, in turns: what a change of the code has gained or lost. */
+/** Compares this checkout with another built one, in alternating rounds. */
 import { loadavg } from 'node:os';
 import { markdownTable, short, whole } from '../markdown.ts';
-import { type BenchOptions, chosen } from '../options.ts';
+import { type BenchOptions, selectNames } from '../options.ts';
 import { prepareWatchedPuts, watchedPuts } from '../size/size.ts';
 import { type Cost, Subject } from '../size/subject.ts';
 import { Cluster } from './cluster.ts';
-import { heat, inTurns, type Measured, median, summarize } from './kv.ts';
+import { warmUpByCount, measureAlternating, type Measured, median, summarize } from './kv.ts';
 import { Load, type Slice } from './load.ts';
 import { type Operation, requestsOf } from './requests.ts';
 
@@ -17,11 +17,11 @@ const LARGE_ROUNDS = 3;
 /** Two clusters of the same code differ by up to a fifth, as V8 compiles each in its own way. So there are several `starts`. */
 const FULL = { starts: 3, rounds: 6, sliceMs: 700 } as const;
 const QUICK = { starts: 1, rounds: 3, sliceMs: 700 } as const;
-/** In turns too, so that neither checkout rests for long before it is measured. V8 shrinks the heap of an idle process. */
+/** The warm-up alternates too, because V8 shrinks the heap of a process that is idle for long. */
 const WARM_UP = { rounds: 7, sliceMs: 1_000 } as const;
 /**
- * A lone caller meets another member in each turn, and the leader answers much faster. Its rate also follows every short
- * disturbance of the machine. So it gets many short turns, the same number at each connection.
+ * A single caller reaches another member in each round, and the leader responds much faster than followers. Its rate is
+ * also sensitive to short load spikes. So it gets many short rounds, equally many per connection.
  */
 const LONE = { rounds: 64, sliceMs: 100 } as const;
 const WATCHES = 1_000;
@@ -48,7 +48,7 @@ export async function benchAgainst(
   const plan = quick ? QUICK : FULL;
   const checkouts = [undefined, against] as const;
   const [loads, times]: [AgainstReport['loads'][number][], AgainstReport['times'][number][]] = [[], []];
-  for (const row of chosen(ROWS, rows, '--row')) {
+  for (const row of selectNames(ROWS, rows, '--row')) {
     progress(`measuring ${row}`);
     if (row === 'waits') times.push(...(await waits(checkouts, plan)));
     else loads.push(...(await overStarts(checkouts, row, plan)));
@@ -57,7 +57,7 @@ export async function benchAgainst(
 }
 
 type Checkouts = Pair<string | undefined>;
-/** By the title of their row. */
+/** Measurements by row title. */
 type Slices = ReadonlyMap<string, Pair<Slice[]>>;
 
 async function overStarts(
@@ -97,7 +97,7 @@ function largeValues(checkouts: Checkouts, valueBytes: number, plan: Plan): Prom
     for (const load of loads) {
       // Large values are too few to make V8 optimize the code soon.
       const small = await Load.start({ cluster: load.cluster, requestsOf, keys: 1_000, valueBytes: 256 });
-      await heat((ms) => small.run('put', LARGE_CALLERS, ms));
+      await warmUpByCount((ms) => small.run('put', LARGE_CALLERS, ms));
       small.close();
     }
     await measure(loads, 'put', LARGE_CALLERS, WARM_UP);
@@ -133,7 +133,7 @@ async function measure(
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Pair<Slice[]>> {
   const turns = loads.map((load) => (ms: number) => load.run(operation, callers, ms));
-  const [here = [], there = []] = await inTurns(turns, plan);
+  const [here = [], there = []] = await measureAlternating(turns, plan);
   return [here, there];
 }
 

@@ -13,9 +13,9 @@ import { track, untrack } from './running.ts';
 
 const PUT_TIMEOUT_MS = 1_000;
 const POLL_MS = 20;
-/** In which stat counts. */
+/** The unit of `stat`'s block count. */
 const BLOCK_BYTES = 512;
-/** Linux's USER_HZ, in which /proc counts. */
+/** The unit of CPU times in /proc: Linux's USER_HZ. */
 const TICK_MS = 10;
 
 /** The server of a package that is installed with the benchmarks. */
@@ -84,12 +84,12 @@ export class Cluster extends ProcessCluster {
     return pidsOf(this).map(residentBytesOf);
   }
 
-  /** What the data of all members takes on the disk now: files have holes. */
+  /** Allocated disk space of all members, which is less than the size of their sparse files. */
   diskBytes(): number {
     return diskBytesOf(this.directory);
   }
 
-  /** Shuts down gracefully, so that the members write what they write at their end. */
+  /** Shuts down gracefully, so that the members flush their data. */
   async stop(): Promise<void> {
     await this.close('SIGTERM');
     untrack(this.#tracked);
@@ -141,7 +141,7 @@ export function storesHere(): ComparedStore[] {
 /** User and system time of a process since it was started. */
 export function cpuMsOf(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // From the state on: the command before it may hold anything.
+  // Skips the command name, which may contain any character.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   return (Number(fields[11]) + Number(fields[12])) * TICK_MS;
 }

@@ -5,7 +5,7 @@
 import { loadavg } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
 import { markdownTable, whole } from '../markdown.ts';
-import { type BenchOptions, chosen } from '../options.ts';
+import { type BenchOptions, selectNames } from '../options.ts';
 import { Cluster } from './cluster.ts';
 import { hasKubeApiServer, KubeApiServer } from './kube-apiserver.ts';
 import { Load } from './load.ts';
@@ -48,7 +48,7 @@ export async function benchCpuRatio(
   const etcd = etcdVersion();
   if (etcd === null) throw new Error('etcd is not on PATH. Install it (Debian: etcd-server).');
   const measured: CpuRatioReport['rows'][number][] = [];
-  for (const row of chosen(ROWS, rows, '--row')) {
+  for (const row of selectNames(ROWS, rows, '--row')) {
     if (row === 'kubernetes' && !hasKubeApiServer()) {
       progress('skipping kubernetes: kube-apiserver is not on PATH (conda-forge: kubernetes-server)');
       continue;

@@ -18,7 +18,7 @@ const SIGNALS = { killed: 'SIGKILL', vanished: 'SIGSTOP' } as const;
 const ROUNDS = 7;
 const QUICK_ROUNDS = 2;
 const SETTLE_MS = 500;
-/** A request that meets no leader may wait for long after there is one: a client that wants to write asks again. */
+/** A request that finds no leader may hang long after the election, so the client sends a new one at this interval. */
 const ATTEMPT_MS = 200;
 const ANSWER_MS = 5_000;
 const RETRY_MS = 5;
@@ -35,7 +35,7 @@ export interface Failover {
   readonly outagesMs: readonly number[];
 }
 
-/** The clusters take turns, so that the machine's moods reach all. */
+/** The clusters alternate, so that load on the machine affects all of them. */
 export async function benchFailover(progress: (line: string) => void, quick: boolean): Promise<Failover[]> {
   const clusters = await startClusters();
   const rows = (Object.keys(SIGNALS) as Loss[]).flatMap((loss) =>
@@ -76,7 +76,7 @@ async function loseLeader(cluster: Cluster, loss: Loss): Promise<number> {
   const ended = once(child, 'exit');
   child.kill(SIGNALS[loss]);
   const startMs = performance.now();
-  // Whoever acknowledges first counts: a client of the cluster knows all of its members.
+  // The first acknowledgement counts, because a client knows all members.
   const outagesMs = await Promise.all(survivors.map((member) => untilAcknowledged(member, startMs)));
   child.kill('SIGKILL');
   await ended;

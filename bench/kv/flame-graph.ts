@@ -1,4 +1,4 @@
-/** V8's CPU profiles, merged by stack: a flame graph as SVG, and the functions that took most. */
+/** Merges V8's CPU profiles by stack into an SVG flame graph and a list of the hottest functions. */
 import { escapeMarkup } from '@polder/core/clocks';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,11 +24,11 @@ export interface Frame {
 
 const WIDTH = 1_200;
 const ROW_HEIGHT = 16;
-/** What is narrower is left out; more is where the file would become too large. */
+/** Minimum box widths, tried in order until the file is small enough. */
 const MIN_WIDTHS = [0.4, 0.8, 1.5, 3, 6, 12];
 const COLORS = ['#e8853d', '#e9a23b', '#dc6b3f', '#eab54d', '#d9783a'];
 
-/** Profiles of several processes as one; idle time is left out, and that of the profiler itself. */
+/** Merges the profiles of several processes, without idle time and the profiler's own time. */
 export function readProfiles(directory: string): Frame {
   const root = newFrame('all');
   for (const name of readdirSync(directory)) {
@@ -84,7 +84,7 @@ function sumUp(frame: Frame): number {
   return frame.totalUs;
 }
 
-/** Each function's own time, wherever it was called from, most first. */
+/** Returns each function's self time over all callers, in descending order. */
 export function selfTimes(root: Frame): { name: string; selfUs: number }[] {
   const times = new Map<string, number>();
   const walk = (frame: Frame): void => {
@@ -95,7 +95,7 @@ export function selfTimes(root: Frame): { name: string; selfUs: number }[] {
   return [...times].map(([name, selfUs]) => ({ name, selfUs })).sort((a, b) => b.selfUs - a.selfUs);
 }
 
-/** As fine as fits. */
+/** Draws the most detailed flame graph that fits into `maxBytes`. */
 export function flameGraphWithin(maxBytes: number, root: Frame, title: string): string {
   let svg = '';
   for (const minWidth of MIN_WIDTHS) {

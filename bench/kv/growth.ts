@@ -3,9 +3,9 @@ import { mkdirSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { markdownTable, short, whole } from '../markdown.ts';
-import { chosen } from '../options.ts';
+import { selectNames } from '../options.ts';
 import { Cluster, type StoreName, storesHere } from './cluster.ts';
-import { heat, inTurns, type Measured, summarize } from './kv.ts';
+import { warmUpByCount, measureAlternating, type Measured, summarize } from './kv.ts';
 import { Load } from './load.ts';
 import { type Panel, svgOf } from './log-chart.ts';
 import { type Operation, requestsOf } from './requests.ts';
@@ -15,11 +15,11 @@ const CALLERS = 64;
 const BASE = { members: 3, valueBytes: 256, keys: 1_000 } as const;
 const FULL = { rounds: 3, sliceMs: 1_500, warmUpRequests: 40_000, maxKeys: Number.POSITIVE_INFINITY } as const;
 const QUICK = { rounds: 1, sliceMs: 500, warmUpRequests: 4_000, maxKeys: 100_000 } as const;
-/** No point begins later. */
+/** No data point starts after this time. */
 const BUDGET_MS = 9 * 60_000;
-/** What a point may take on the disk: less than that left free, it is left out. */
+/** A data point is skipped if it would leave less free disk space than this. */
 const MIN_FREE_BYTES = 2e9;
-/** Of a key that was written once: log, snapshot, store and its spare pages, of both stores, with a margin. */
+/** Disk bytes per byte written once: log, snapshot, store and spare pages of both stores, with a margin. */
 const BYTES_PER_KEY_BYTE = 12;
 const COLORS = { polder: '#2f7fd6', etcd: '#d6802f' } as const;
 
@@ -36,7 +36,7 @@ type Shape = Readonly<Record<Axis, number>>;
 interface StorePoint {
   readonly store: StoreName;
   readonly put: Measured;
-  /** Of all members together, at the end. */
+  /** Disk usage of all members at the end. */
   readonly diskBytes: number;
 }
 
@@ -44,7 +44,7 @@ export interface Point {
   readonly axis: Axis;
   readonly value: number;
   readonly measured: readonly StorePoint[];
-  /** Why it was not measured; null: it was. */
+  /** Why the point was skipped, or null. */
   readonly missing: string | null;
 }
 
@@ -55,7 +55,7 @@ export interface GrowthReport {
 }
 
 export interface GrowthOptions {
-  /** None named is all. */
+  /** The axes to measure; all if empty. */
   readonly axes: readonly string[];
 }
 
@@ -65,7 +65,7 @@ export async function benchGrowth(
   { axes }: GrowthOptions,
 ): Promise<GrowthReport> {
   const plan = quick ? QUICK : FULL;
-  const along = chosen(
+  const along = selectNames(
     AXES.map(({ name }) => name),
     axes,
     '--axis',
@@ -80,17 +80,17 @@ export async function benchGrowth(
     progress(
       `${i + 1} of ${wanted.length}, after ${(elapsedMs / 1_000).toFixed(0)} s: measuring puts, ${axis}: ${value}`,
     );
-    // The middle of each axis is one and the same shape.
+    // All axes share their middle point, which is measured once.
     const same = value === BASE[axis] ? points.find((point) => point.value === BASE[point.axis]) : undefined;
-    points.push({ ...(same ?? (await pointOf({ ...BASE, [axis]: value }, plan, elapsedMs))), axis, value });
+    points.push({ ...(same ?? (await measurePoint({ ...BASE, [axis]: value }, plan, elapsedMs))), axis, value });
   }
   mkdirSync(dirname(FILE), { recursive: true });
   writeFileSync(FILE, svgOf(panelsOf(points), 2));
   return { file: FILE, seconds: (performance.now() - startMs) / 1_000, points };
 }
 
-/** What hinders one point hinders not the others. */
-async function pointOf(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pick<Point, 'measured' | 'missing'>> {
+/** A failure skips only this point. */
+async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pick<Point, 'measured' | 'missing'>> {
   if (elapsedMs > BUDGET_MS) return { measured: [], missing: 'no time was left' };
   const { bavail, bsize } = statfsSync(tmpdir());
   const needBytes = MIN_FREE_BYTES + shape.keys * shape.valueBytes * shape.members * BYTES_PER_KEY_BYTE;
@@ -100,7 +100,7 @@ async function pointOf(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pic
   try {
     for (const name of storesHere()) {
       const cluster = await Cluster.start({ name, members: shape.members });
-      if (shape.valueBytes > BASE.valueBytes) await compile(cluster, plan);
+      if (shape.valueBytes > BASE.valueBytes) await warmUp(cluster, plan);
       loads.push(await Load.start({ cluster, requestsOf, keys: shape.keys, valueBytes: shape.valueBytes }));
     }
     return { measured: await measure(loads, plan), missing: null };
@@ -114,18 +114,18 @@ async function pointOf(shape: Shape, plan: Plan, elapsedMs: number): Promise<Pic
   }
 }
 
-/** Larger values are so few a second that a virtual machine would still be compiling while they are measured. */
-async function compile(cluster: Cluster, plan: Plan): Promise<void> {
+/** Warms up the JIT compiler with small values. Large ones are too few per second for that. */
+async function warmUp(cluster: Cluster, plan: Plan): Promise<void> {
   const load = await Load.start({ cluster, requestsOf, keys: BASE.keys, valueBytes: BASE.valueBytes });
-  await heat((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
+  await warmUpByCount((durationMs) => load.run('put', CALLERS, durationMs), plan.warmUpRequests);
   load.close();
 }
 
 async function measure(loads: readonly Load<Operation>[], plan: Plan): Promise<StorePoint[]> {
   for (const load of loads) await load.fill('put');
   const turns = loads.map((load) => (durationMs: number) => load.run('put', CALLERS, durationMs));
-  for (const turn of turns) await heat(turn, plan.warmUpRequests);
-  const slices = await inTurns(turns, plan);
+  for (const turn of turns) await warmUpByCount(turn, plan.warmUpRequests);
+  const slices = await measureAlternating(turns, plan);
   return loads.map(({ cluster }, i) => ({
     store: cluster.name,
     put: summarize(slices[i] ?? []),

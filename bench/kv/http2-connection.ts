@@ -1,6 +1,6 @@
 /**
- * The least HTTP/2 that a gRPC client needs, so that the loader costs little beside what it loads: requests of one turn
- * leave in one write, headers are in HPACK's dynamic table after their first use, as those of grpc-go are.
+ * A minimal HTTP/2 client for gRPC, so that the load generator uses little CPU. Requests from one event-loop iteration
+ * share a write, and headers use HPACK's dynamic table, as grpc-go's do.
  */
 import { connect, type Socket } from 'node:net';
 import type { Connection, Done } from './connection.ts';
@@ -10,7 +10,7 @@ const FRAME_HEADER_BYTES = 9;
 const GRPC_HEADER_BYTES = 5;
 const MAX_FRAME_BYTES = 16_384;
 const WINDOW_BYTES = 2 ** 30;
-/** Of each stream and of the connection, until the server says otherwise. */
+/** Initial flow-control window of each stream and of the connection. */
 const FIRST_WINDOW_BYTES = 65_535;
 const INITIAL_WINDOW_SETTING = 4;
 const SETTING_BYTES = 6;
@@ -29,11 +29,11 @@ const END_HEADERS = 4;
 interface Call {
   readonly done: Done;
   bytes: number;
-  /** What the server still takes on this stream. */
+  /** The stream's remaining send window. */
   window: number;
 }
 
-/** The rest of a message, for which a window had no room. */
+/** The part of a message that waits for flow control. */
 interface Unsent {
   readonly stream: number;
   readonly call: Call;
@@ -46,12 +46,12 @@ export class Http2Connection implements Connection {
   readonly #calls = new Map<number, Call>();
   readonly #onClosed: (error: Error) => void;
   #nextStream = 1;
-  /** HPACK's dynamic table: each field's place in the order of insertion. */
+  /** HPACK's dynamic table: the insertion index of each field. */
   readonly #inserted = new Map<string, number>();
   readonly #blocks = new Map<string, Buffer>();
   #window = FIRST_WINDOW_BYTES;
   #streamWindow = FIRST_WINDOW_BYTES;
-  /** In order of their streams. */
+  /** Ordered by stream id. */
   #unsent: Unsent[] = [];
   #received = 0;
   #rest: Buffer = Buffer.alloc(0);
@@ -78,7 +78,7 @@ export class Http2Connection implements Connection {
     this.#flush();
   }
 
-  /** `onClosed` is told once; calls in flight have failed by then. */
+  /** `onClosed` is called once, after the requests in flight have failed. */
   static connect(host: string, port: number, onClosed: (error: Error) => void): Promise<Http2Connection> {
     return new Promise((resolve, reject) => {
       const socket = connect({ host, port });
@@ -125,7 +125,7 @@ export class Http2Connection implements Connection {
     this.#outLength += GRPC_HEADER_BYTES;
   }
 
-  /** Sends of each message what both windows allow. */
+  /** Sends as much of each message as the stream's and the connection's window allow. */
   #sendMore(): void {
     const unsent = this.#unsent;
     this.#unsent = [];
@@ -158,7 +158,7 @@ export class Http2Connection implements Connection {
       this.#field(0, 'te', 'trailers'),
     ];
     const block = Buffer.concat(parts);
-    // A block that inserts is used once, and moves the places of what was inserted before.
+    // A header block that inserts into the table is not cached, because it shifts the indexes of earlier entries.
     if (this.#inserted.size === before) this.#blocks.set(path, block);
     else this.#blocks.clear();
     return block;
@@ -204,7 +204,7 @@ export class Http2Connection implements Connection {
     this.#out = larger;
   }
 
-  /** While answers are read, what they give rise to gathers; else a turn's calls do. */
+  /** Coalesces the requests made while responses are read, or else those of one event-loop iteration. */
   #flushLater(): void {
     if (this.#receiving || this.#flushing) return;
     this.#flushing = true;
@@ -216,7 +216,7 @@ export class Http2Connection implements Connection {
 
   #flush(): void {
     if (this.#outLength === 0 || this.#closed) return;
-    // The socket may hold on to the memory: what follows is written into another.
+    // The socket may retain this buffer, so later frames go into a new one.
     const full = this.#out.subarray(0, this.#outLength);
     this.#out = Buffer.allocUnsafe(Math.max(4 * 1024, this.#outLength));
     this.#outLength = 0;
@@ -299,7 +299,7 @@ export class Http2Connection implements Connection {
     this.#sendMore();
   }
 
-  /** A unary call that fails has an answer of headers alone, so a message says that it went well. */
+  /** A failed unary call has a trailers-only response, so any message means success. */
   #finish(stream: number): void {
     const call = this.#calls.get(stream);
     if (call === undefined) return;

@@ -1,4 +1,4 @@
-/** What a cluster costs when nobody asks anything of it, and whether it keeps its leader. */
+/** Measures the CPU and memory of an idle cluster, and whether it keeps its leader. */
 
 import { spawn } from 'node:child_process';
 import { loadavg } from 'node:os';
@@ -12,44 +12,44 @@ const MEMBERS = 3;
 const MINUTES = 10;
 const QUICK_MINUTES = 1 / 3;
 const SETTLE_MS = 3_000;
-const LOOK_MS = 30_000;
+const SAMPLE_INTERVAL_MS = 30_000;
 
 export interface IdleOptions {
-  /** null: ten, or twenty seconds for a quick look. */
+  /** Null means ten minutes, or twenty seconds with `--quick`. */
   readonly minutes: number | null;
-  /** Processes that take turns on the cores meanwhile. */
+  /** Number of busy-loop processes that compete for CPU. */
   readonly busy: number;
 }
 
 export interface Idle {
   readonly store: StoreName;
   readonly idleMs: number;
-  /** Of the machine, at the end. */
+  /** Load average at the end. */
   readonly load: number;
-  /** Of one core, for each member. */
+  /** CPU use of each member, as a fraction of one core. */
   readonly coreShares: readonly number[];
-  /** The highest seen, for each member. */
+  /** Peak resident memory of each member. */
   readonly residentBytes: readonly number[];
-  /** Changes of term or of leader, as the member that saw most of them did. */
+  /** Term or leader changes: the maximum over all members. */
   readonly elections: number;
 }
 
-/** Both stores wait through the same minutes. */
+/** Measures both idle clusters concurrently. */
 export async function benchIdle(
   progress: (line: string) => void,
   quick: boolean,
   { minutes, busy }: IdleOptions,
 ): Promise<Idle[]> {
   const idleMs = (minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000;
-  const watches: Watch[] = [];
-  for (const name of storesHere()) watches.push(new Watch(await Cluster.start({ name, members: MEMBERS })));
-  const stopSpinning = spin(busy, idleMs + 10 * SETTLE_MS);
+  const watches: IdleSampler[] = [];
+  for (const name of storesHere()) watches.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
+  const stopSpinning = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
   await sleep(SETTLE_MS);
   for (const watch of watches) await watch.begin();
   const endMs = performance.now() + idleMs;
   for (let leftMs = idleMs; leftMs > 0; leftMs = endMs - performance.now()) {
     progress(`idle for ${(leftMs / 1_000).toFixed(0)} s more, load ${loadavg()[0]?.toFixed(1)}`);
-    await sleep(Math.min(LOOK_MS, leftMs));
+    await sleep(Math.min(SAMPLE_INTERVAL_MS, leftMs));
     for (const watch of watches) await watch.look();
   }
   const reports = watches.map((watch) => watch.report());
@@ -58,9 +58,9 @@ export async function benchIdle(
   return reports;
 }
 
-/** They end by themselves, whatever becomes of this process. */
-function spin(count: number, mostMs: number): () => void {
-  const spinning = `for (const end = Date.now() + ${mostMs}; Date.now() < end; );`;
+/** Spawns busy-loop processes that exit after `maxMs` at the latest. */
+function spawnBusyLoops(count: number, maxMs: number): () => void {
+  const spinning = `for (const end = Date.now() + ${maxMs}; Date.now() < end; );`;
   const [command, args] = tiedToParent(process.execPath, ['-e', spinning]);
   const children = Array.from({ length: count }, () => spawn(command, args, { stdio: 'ignore' }));
   const kill = (): void => {
@@ -72,7 +72,7 @@ function spin(count: number, mostMs: number): () => void {
   return kill;
 }
 
-class Watch {
+class IdleSampler {
   readonly cluster: Cluster;
   #beganMs = 0;
   #cpuMs: readonly number[] = [];
@@ -86,7 +86,7 @@ class Watch {
   }
 
   async begin(): Promise<void> {
-    this.#counts = await electionsSeen(this.cluster);
+    this.#counts = await readElectionCounts(this.cluster);
     this.#beganMs = performance.now();
     this.#cpuMs = this.cluster.cpuMsByMember();
   }
@@ -94,7 +94,7 @@ class Watch {
   async look(): Promise<void> {
     const bytes = this.cluster.residentBytes();
     this.#residentBytes = this.#residentBytes.map((highest, i) => Math.max(highest, bytes[i] ?? 0));
-    const counts = await electionsSeen(this.cluster);
+    const counts = await readElectionCounts(this.cluster);
     this.#elections = Math.max(...counts.map((count, i) => count - (this.#counts[i] ?? 0)));
   }
 
@@ -107,8 +107,8 @@ class Watch {
   }
 }
 
-/** By each member: terms, where it tells them, so that elections count that nobody won; else changes of leader. */
-function electionsSeen(cluster: Cluster): Promise<number[]> {
+/** Returns each member's term if it exports one, which also counts failed elections; otherwise its leader changes. */
+function readElectionCounts(cluster: Cluster): Promise<number[]> {
   return Promise.all(
     cluster.members.map(async ({ name, host, clientPort }) => {
       const text = await (await fetch(`http://${host}:${clientPort}/metrics`)).text();
@@ -122,7 +122,7 @@ function electionsSeen(cluster: Cluster): Promise<number[]> {
   );
 }
 
-/** Asked: Polder elects nobody while nobody fails. */
+/** Whether Polder missed its target of no elections without failures. */
 export function heldElections(reports: readonly Idle[]): boolean {
   return reports.some(({ store, elections }) => store === 'polder' && elections > 0);
 }

@@ -13,20 +13,20 @@ const KEYS = 10_000;
 const OPERATIONS = ['put', 'read', 'serializable'] as const;
 const FULL = { callers: [1, 16, 64, 256], rounds: 3, sliceMs: 1_500 } as const;
 const QUICK = { callers: [1, 64], rounds: 3, sliceMs: 700 } as const;
-/** A virtual machine compiles what it runs often: a cold one costs several times as much. */
+/** Warms up the JIT compiler. Cold code is several times slower. */
 const WARM_UP = { requests: 40_000, sliceMs: 1_000, maxSlices: 8 } as const;
 const WARM_UP_CALLERS = 64;
-/** Its fsync costs nothing, so puts measured on it say little. */
+/** The magic number of tmpfs, where fsync is free and put figures mean little. */
 const TMPFS = 0x01021994;
 
 export interface Measured {
   readonly opsPerSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
-  /** Of all members together, for one request. */
+  /** CPU time of all members per request. */
   readonly serverCpuUs: number;
   readonly loaderCpuUs: number;
-  /** Of all CPU that was spent, the loader's part. */
+  /** The load generator's fraction of all CPU time. */
   readonly loaderShare: number;
 }
 
@@ -43,7 +43,7 @@ export interface KvReport {
   readonly keys: number;
   readonly rounds: number;
   readonly sliceMs: number;
-  /** The machine's, at the end. */
+  /** Load average at the end. */
   readonly load: number;
   readonly memoryFileSystem: boolean;
   readonly etcdVersion: string | null;
@@ -63,7 +63,7 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, callers: ${callers}`);
       const turns = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
-      const slices = await inTurns(turns, plan);
+      const slices = await measureAlternating(turns, plan);
       const [polder, etcd] = slices.map(summarize);
       if (polder === undefined) throw new Error('Polder was measured');
       rows.push({ operation, callers, polder, etcd: etcd ?? null });
@@ -74,36 +74,39 @@ export async function benchKv(progress: (line: string) => void, quick: boolean):
     await load.cluster.stop();
   }
   const common = { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds: plan.rounds, sliceMs: plan.sliceMs };
-  return { ...common, ...surroundings(), rows };
+  return { ...common, ...describeMachine(), rows };
 }
 
-/** At the end of a run. */
-export function surroundings(): Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'> {
+/** Describes the machine. Call it at the end of a run. */
+export function describeMachine(): Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'> {
   const memoryFileSystem = statfsSync(tmpdir()).type === TMPFS;
   return { load: loadavg()[0] ?? 0, memoryFileSystem, etcdVersion: etcdVersion() };
 }
 
-/** Keys that reads can find, and code that is compiled. */
+/** Writes the keys for the reads, and warms up the JIT compiler. */
 async function warmUp(loads: readonly Load<Operation>[]): Promise<void> {
   for (const load of loads) await load.fill('put');
   for (const operation of OPERATIONS) {
-    for (const load of loads) await heat((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs));
+    for (const load of loads) await warmUpByCount((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs));
   }
 }
 
-/** By requests and not by time: the slower of two would stay the colder one. */
-export async function heat(turn: Turn, requests: number = WARM_UP.requests): Promise<void> {
+/** Warms up by request count, not by time, which would leave the slower store colder. */
+export async function warmUpByCount(turn: Measure, requests: number = WARM_UP.requests): Promise<void> {
   for (let done = 0, slices = 0; done < requests && slices < WARM_UP.maxSlices; slices++) {
     done += (await turn(WARM_UP.sliceMs)).latenciesMs.length;
   }
 }
 
-/** Measures for about so long. */
-export type Turn = (durationMs: number) => Promise<Slice>;
+/** Measures for about this duration. */
+export type Measure = (durationMs: number) => Promise<Slice>;
 
-/** Measures in turns, in both orders, so that other load on the machine affects all equally. Returns the slices by subject. */
-export async function inTurns(
-  turns: readonly Turn[],
+/**
+ * Measures in alternating rounds, in both orders, so that other load affects all subjects equally. Returns the slices
+ * by subject.
+ */
+export async function measureAlternating(
+  turns: readonly Measure[],
   plan: { readonly rounds: number; readonly sliceMs: number },
 ): Promise<Slice[][]> {
   const slices = turns.map((): Slice[] => []);
@@ -151,11 +154,11 @@ export function formatKv(report: KvReport): string {
     if (row.etcd === null) continue;
     lines.push(formatLine(row, 'etcd', row.etcd), formatRatio(row.polder, row.etcd));
   }
-  return [...lines, ...circumstances(report)].join('\n');
+  return [...lines, ...formatNotes(report)].join('\n');
 }
 
-/** What a reader of the figures has to know. */
-export function circumstances(report: Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'>): string[] {
+/** Returns the notes that go with the figures. */
+export function formatNotes(report: Pick<KvReport, 'load' | 'memoryFileSystem' | 'etcdVersion'>): string[] {
   const peer =
     report.etcdVersion === null
       ? 'NO PEER: etcd is not on PATH, so nothing here is compared with anything. Install etcd and run again.'
@@ -177,7 +180,7 @@ export function tableOfTimes(stores: readonly (readonly [string, readonly number
     return [store === 'polder' ? 'Polder' : store, ...figures, String(timesMs.length)];
   });
   const table = markdownTable(['', 'median', 'least', 'most', 'rounds'], lines);
-  return `${table}\n\nLoad of the machine at the end: ${surroundings().load.toFixed(1)}`;
+  return `${table}\n\nLoad of the machine at the end: ${describeMachine().load.toFixed(1)}`;
 }
 
 /** As docs/BENCHMARKS.md shows it: rates and CPU of both, and ratios. */

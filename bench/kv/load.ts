@@ -1,4 +1,4 @@
-/** One load for every store: so many callers over so many connections, each with one request in flight. */
+/** A closed-loop load generator for every store: callers share connections, and each has one request in flight. */
 
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import type { Cluster } from './cluster.ts';
@@ -9,13 +9,13 @@ import type { Requests } from './template.ts';
 const CONNECTIONS = 16;
 const LATENCIES_MAX = 4_000_000;
 const FILLING_CALLERS = 256;
-/** Of all values in flight while keys are written for the first time, so that no store needs seconds for one. */
+/** Maximum bytes in flight during the initial fill, so that no request takes seconds. */
 const FILLING_BYTES = 4 * 1024 * 1024;
 
 export interface Slice {
   readonly seconds: number;
   readonly latenciesMs: Float64Array;
-  /** Of all members together. */
+  /** CPU time of all members. */
   readonly serverCpuMs: number;
   readonly loaderCpuMs: number;
 }
@@ -24,7 +24,7 @@ export type RequestsOf<Operation extends string> = (operation: Operation, value:
 
 export interface LoadOptions<Operation extends string> {
   readonly cluster: Cluster;
-  /** How an operation is asked for. */
+  /** Builds the requests of an operation. */
   readonly requestsOf: RequestsOf<Operation>;
   readonly keys: number;
   readonly valueBytes: number;
@@ -80,7 +80,7 @@ export class Load<Operation extends string> {
     });
   }
 
-  /** A call that fails ends the benchmark: a rate that counts errors is no rate. */
+  /** A failed request ends the benchmark, so that errors never count as throughput. */
   async run(operation: Operation, callers: number, durationMs: number): Promise<Slice> {
     const { path, minResponseBytes, at } = this.#requestsOf(operation, this.#value);
     const latenciesMs = new Float64Array(LATENCIES_MAX);
@@ -113,7 +113,7 @@ export class Load<Operation extends string> {
     for (const connection of this.#connections) connection.close();
   }
 
-  /** Each slice begins at another connection, so that a lone caller meets every member in turn. */
+  /** Each slice starts at another connection, so that a single caller reaches every member over time. */
   #everyCaller(
     callers: number,
     start: (connection: Connection, finish: (error: Error | null) => void) => void,

@@ -65,7 +65,7 @@ function draw({ title, xLabel, lines }: Panel): string {
   return parts.join('\n');
 }
 
-/** To one, two or five times a power of ten. */
+/** Rounds up to 1, 2 or 5 times a power of ten. */
 function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   return power * ([1, 2, 5, 10].find((times) => times * power >= value) ?? 10);

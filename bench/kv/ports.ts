@@ -2,11 +2,11 @@ import { createServer } from 'node:net';
 
 export const HOST = '127.0.0.1';
 
-/** Below the ports that the system gives to outgoing connections: one of those may be taken between asking and using it. */
+/** Below the ephemeral port range, where an outgoing connection could take a port between the check and its use. */
 const FIRST = 15_000;
 const COUNT = 15_000;
 
-/** So many in a row; the first of them. */
+/** Returns the first of `count` consecutive free ports. */
 export async function freePorts(count: number): Promise<number> {
   for (;;) {
     const first = FIRST + Math.floor(Math.random() * (COUNT - count));

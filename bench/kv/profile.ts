@@ -1,4 +1,4 @@
-/** Where Polder's processes spend their CPU: for each row a flame graph of them together, and a table of own times. */
+/** Profiles Polder's processes: for each row, a merged flame graph and a table of self times. */
 
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { slice } from '../embedded.ts';
 import { startTrio } from '../embedded-trio.ts';
-import { chosen } from '../options.ts';
+import { selectNames } from '../options.ts';
 import { polderRequestsOf, type RegisterOperation } from '../registers/requests.ts';
 import { Cluster } from './cluster.ts';
 import { type Frame, flameGraphWithin, readProfiles, selfTimes } from './flame-graph.ts';
@@ -33,7 +33,7 @@ const ANSWER_MS = 20_000;
 const SETTLE_MS = 2_000;
 const SHOWN = 25;
 const FOLDER = 'bench-profiles';
-/** So that a browser opens them quickly. */
+/** Keeps the files small enough for a browser to open quickly. */
 const FILE_BYTES_MAX = 200_000;
 
 type Row = (typeof ROWS)[number];
@@ -58,7 +58,7 @@ export async function benchProfiles(
 ): Promise<ProfileReport[]> {
   const plan = quick ? QUICK : FULL;
   const reports: ProfileReport[] = [];
-  for (const row of chosen(ROWS, rows, '--row')) {
+  for (const row of selectNames(ROWS, rows, '--row')) {
     progress(`profiling ${row}`);
     reports.push(await profile(row, plan, out ?? FOLDER));
   }
@@ -71,7 +71,7 @@ async function profile(row: Row, plan: Plan, folder: string): Promise<ProfileRep
   return write(row, folder, `${title}: CPU without idle time`, readProfiles(directory));
 }
 
-/** Leaves profiles in `directory`; says of what. */
+/** Writes profiles into `directory`, and returns their title. */
 function record(row: Row, plan: Plan, directory: string): Promise<string> {
   switch (row) {
     case 'puts-256':
@@ -85,11 +85,11 @@ function record(row: Row, plan: Plan, directory: string): Promise<string> {
     case 'eventual-writes-64':
       return ofLoad('eventual write', 64, plan, directory);
     case 'embedded':
-      return ofEmbedded(plan, directory);
+      return profileEmbedded(plan, directory);
     case 'idle':
       return ofIdle(plan, directory);
     case 'up':
-      return ofUp(directory);
+      return profileUp(directory);
   }
 }
 
@@ -117,7 +117,7 @@ async function ofIdle({ warmUpMs, idleMs }: Plan, directory: string): Promise<st
   return `${MEMBERS} members, idle for ${idleMs / 1_000} s`;
 }
 
-/** Members that can be told to record: what they do while they start is not in it. */
+/** Starts members that begin profiling on a signal, which excludes their start-up. */
 function startRecorded(directory: string): Promise<Cluster> {
   const recorder = new URL('record-on-signal.ts', import.meta.url);
   recorder.searchParams.set('directory', directory);
@@ -127,7 +127,7 @@ function startRecorded(directory: string): Promise<Cluster> {
 async function recordMembers(cluster: Cluster, directory: string, work: () => Promise<unknown>): Promise<void> {
   cluster.signal('SIGUSR2');
   await untilEach(directory, '.begun');
-  // Beginning stops a member for a while: it catches up, and votes if it has to.
+  // Starting the profiler pauses a member. Waits for it to catch up, and for any election.
   await sleep(SETTLE_MS);
   await work();
   cluster.signal('SIGUSR2');
@@ -142,8 +142,8 @@ async function untilEach(directory: string, ending: string): Promise<void> {
   }
 }
 
-/** Of the one process in which proposer and leader are. */
-async function ofEmbedded({ warmUpMs, measureMs }: Plan, directory: string): Promise<string> {
+/** Profiles the process that holds both proposer and leader. */
+async function profileEmbedded({ warmUpMs, measureMs }: Plan, directory: string): Promise<string> {
   const trio = await startTrio('store');
   try {
     await slice(trio, EMBEDDED_CALLERS, warmUpMs);
@@ -156,8 +156,8 @@ async function ofEmbedded({ warmUpMs, measureMs }: Plan, directory: string): Pro
   return `leader and proposer in one process, ${EMBEDDED_CALLERS} proposals under way`;
 }
 
-/** From the first instruction on, and up to the last: they write it when they end. */
-async function ofUp(directory: string): Promise<string> {
+/** Profiles the processes from start to exit. */
+async function profileUp(directory: string): Promise<string> {
   await polderUp(['--cpu-prof', '--cpu-prof-interval', '500', '--cpu-prof-dir', directory]);
   return `polder up and its ${MEMBERS} members, from the start to the first write and the end`;
 }

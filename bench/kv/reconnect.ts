@@ -1,6 +1,6 @@
 /**
- * From the end of a network fault to the next write that the affected member acknowledges. Each member has a network of its own, whose cable is
- * pulled. So this needs Linux, root, and iproute2.
+ * Measures the time from the end of a partition to the next write that the affected member acknowledges. Each member
+ * has its own network namespace, so this needs Linux, root and iproute2.
  */
 
 import { execFileSync, spawn } from 'node:child_process';
@@ -16,7 +16,10 @@ import { median, tableOfTimes } from './kv.ts';
 import { track, untrack } from './running.ts';
 
 const MEMBERS = [1, 2, 3];
-/** TCP repeats lost data ever later, and members replace silent connections after 5 s: so a short and a long fault differ. */
+/**
+ * TCP retransmits with exponential backoff, and members replace silent connections after 5 s, so short and long
+ * partitions differ.
+ */
 const CUTS_S = [2, 9];
 const ROUNDS = 10;
 const QUICK_ROUNDS = 2;
@@ -129,7 +132,7 @@ async function untilAcknowledged(id: number): Promise<void> {
   while (!(await put(id))) await sleep(RETRY_MS);
 }
 
-/** An attempt may wait for longer than the fault lasts, so the next one does not wait for it. */
+/** An attempt may hang beyond the partition, so attempts overlap. */
 async function outageMs(id: number): Promise<number> {
   const startMs = performance.now();
   let doneMs = 0;
@@ -159,10 +162,10 @@ async function main(store: ComparedStore, rounds: number): Promise<void> {
     for (const cutS of CUTS_S) {
       const outagesMs: number[] = [];
       for (let round = 0; round < rounds; round++) {
-        // Each of them may lead.
+        // Rotates over the members, because any of them may lead.
         const id = MEMBERS[round % MEMBERS.length] as number;
         unplug(id);
-        // A part of a second, because both stores act at intervals.
+        // Varies the duration by a fraction of a second, because both stores act at fixed intervals.
         await sleep(cutS * 1_000 + (round / rounds) * 1_000);
         plug(id);
         outagesMs.push(await outageMs(id));

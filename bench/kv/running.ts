@@ -1,7 +1,7 @@
-/** What a benchmark has started, so that nothing of it outlives it: no process, whatever ends it. */
+/** Tracks what a benchmark has started, so that no process outlives it. */
 
 interface Running {
-  /** Lets it end by itself. */
+  /** Stops it gracefully. */
   stop(): Promise<void>;
   /** Ends it synchronously, for an interrupted run. A `ProcessCluster` does that itself when this process exits. */
   kill?(): void;

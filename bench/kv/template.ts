@@ -1,11 +1,11 @@
-/** Requests as bytes, so that the loader has little to do beside what it loads. */
+/** Pre-encoded requests, which keep the load generator's CPU use low. */
 
-/** Of one kind; only the digits of the key differ. */
+/** Requests of one kind, which differ only in the digits of the key. */
 export interface Requests {
   readonly path: string;
-  /** The answer of one that found what it asked for has at least so many. */
+  /** Minimum size of a response that found its key. */
   readonly minResponseBytes: number;
-  /** The same memory each time: to be sent, or copied, before the next one. */
+  /** Returns the request for a key number. The buffer is reused, so send or copy it before the next call. */
   readonly at: (number: number) => Uint8Array;
 }
 
@@ -16,7 +16,7 @@ export function keyUnder(prefix: string): string {
   return prefix + '0'.repeat(KEY_DIGITS);
 }
 
-/** `message` with the number's digits in the place of those of `key`, which it holds. */
+/** Returns a function that writes a number over the digits of `key` in `message`. */
 export function template(message: Buffer, key: string): Requests['at'] {
   const digits = message.indexOf(key) + key.length - KEY_DIGITS;
   return (number) => {

@@ -1,4 +1,6 @@
-/** How long somebody waits who starts a cluster: from the start of the processes on an empty directory to the first acknowledged write. */
+/**
+ * Measures a cluster's first start: from spawning the processes on empty directories to the first acknowledged write.
+ */
 
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -18,7 +20,7 @@ const ATTEMPT_MS = 1_000;
 const RETRY_MS = 10;
 const START_MS = 30_000;
 const STOP_MS = 10_000;
-/** What the one before leaves to write and to sync is not to count for the next. */
+/** Lets the previous cluster's writes reach the disk before the next start. */
 const SETTLE_MS = 500;
 
 export interface Up {
@@ -29,7 +31,7 @@ export interface Up {
 
 type Endpoint = Parameters<typeof put>[0];
 
-/** The stores take turns. */
+/** The stores alternate. */
 export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<Up[]> {
   const stores = storesHere();
   const firstWritesMs = stores.map((): number[] => []);
@@ -44,7 +46,7 @@ export async function benchUp(progress: (line: string) => void, quick: boolean):
   return stores.map((store, i) => ({ store, firstWritesMs: firstWritesMs[i] ?? [] }));
 }
 
-/** The command that a person types; it starts the members and watches over them. */
+/** Measures `polder up`, which starts and supervises the members. */
 export async function polderUp(nodeFlags: readonly string[] = []): Promise<number> {
   const first = await freePorts(2 * MEMBERS);
   const root = temporaryDirectory();
@@ -52,7 +54,7 @@ export async function polderUp(nodeFlags: readonly string[] = []): Promise<numbe
   const flags = ['--members', String(MEMBERS), '--data', join(root, 'data'), '--base-port', String(first)];
   const [command, args] = tiedToParent(process.execPath, [POLDER, 'up', ...flags]);
   const startMs = performance.now();
-  // It notes where its last cluster is: not this one, for the person whose machine this is.
+  // `polder up` records its last cluster. A temporary directory keeps the user's own record intact.
   const env = { ...process.env, XDG_STATE_HOME: root, NODE_OPTIONS: nodeFlags.join(' ') };
   const child = spawn(command, args, { stdio: 'ignore', env });
   const ended = new Promise<void>((resolve) => {
@@ -91,7 +93,7 @@ async function etcdUp(): Promise<number> {
   }
 }
 
-/** Whoever acknowledges first counts: a client of the cluster knows all of its members. */
+/** The first acknowledgement counts, because a client knows all members. */
 async function firstWrite(endpoints: readonly Endpoint[]): Promise<void> {
   const endMs = performance.now() + START_MS;
   let written = false;

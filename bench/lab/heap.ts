@@ -14,7 +14,7 @@ export async function heapBytes(page: Page): Promise<number> {
   session.on('Target.attachedToTarget', ({ sessionId, targetInfo }) => {
     if (targetInfo.type === 'worker') workers.push(sessionId);
   });
-  // Chromium answers when it has told of all workers that exist.
+  // Chromium responds after it has reported all existing workers.
   await session.send('Target.setAutoAttach', { autoAttach: true, waitForDebuggerOnStart: false, flatten: false });
   await session.send('HeapProfiler.collectGarbage');
   let bytes = sum(await session.send('Runtime.getHeapUsage'));

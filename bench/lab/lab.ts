@@ -10,7 +10,7 @@ export interface LabFigure {
   readonly what: string;
   readonly value: number;
   readonly unit: 'ms' | 'kB' | '%';
-  /** The value is at most this. */
+  /** Upper limit for the value. */
   readonly target: number;
 }
 
@@ -27,7 +27,7 @@ const EVENTS = 100_000;
 /** In an hour a person sees at most 144 s of virtual time. */
 const RUNS_AN_HOUR = 12;
 const RUN_US = 12_000_000;
-/** What a person breaks in each of the runs. */
+/** The faults that a simulated visitor injects in each run. */
 const CHANGES = [
   '1000000:write1.1',
   '2000000:stop1',
@@ -45,7 +45,7 @@ const AFTER_FRAME = `(call) => requestAnimationFrame(() => {
   port1.onmessage = call;
   port2.postMessage(null);
 })`;
-/** Notes when the first picture is there, in milliseconds since the page was asked for. */
+/** Records the time of the first picture, in milliseconds since navigation. */
 const NOTE_PICTURE = `new MutationObserver((_, observer) => {
   if (document.querySelector('.replica') === null) return;
   observer.disconnect();
@@ -67,23 +67,23 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
   const lab = await ServedLab.start();
   try {
     progress('opening the page');
-    const { openMs, bytes } = await openings(lab, quick ? 3 : 20);
+    const { openMs, bytes } = await measureFirstLoad(lab, quick ? 3 : 20);
     progress('drawing 100 replicas');
     const frames = quick ? 60 : 300;
-    const whole = await pictures(lab, { members: 100, flights: 1_000, frames, isCut: false });
-    const cut = await pictures(lab, { members: 100, flights: 1_000, frames, isCut: true });
+    const whole = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: false });
+    const cut = await measureFrames(lab, { members: 100, flights: 1_000, frames, isCut: true });
     progress(`running ${EVENTS.toLocaleString('en')} events`);
-    const { jumpMs, longRunBytes } = await jumps(lab, quick ? 20 : 100);
+    const { jumpMs, longRunBytes } = await measureSeeks(lab, quick ? 20 : 100);
     progress('using the page for hours');
-    const hourBytes = await hours(lab, quick ? 2 : 4);
+    const hourBytes = await measureMemory(lab, quick ? 2 : 4);
     const growth = ((hourBytes.at(-1) ?? 0) / (hourBytes[0] ?? 1) - 1) * 100;
     const picture = 'picture of 100 replicas, 1,000 messages in flight';
     const figures: LabFigure[] = [
-      { what: 'first event drawn after opening the page', value: slow(openMs), unit: 'ms', target: 1_000 },
+      { what: 'first event drawn after opening the page', value: p95(openMs), unit: 'ms', target: 1_000 },
       { what: 'page and Raft engine, compressed', value: bytes / 1_000, unit: 'kB', target: 160 },
-      { what: picture, value: slow(whole), unit: 'ms', target: 8 },
-      { what: 'the same, with the network cut into halves', value: slow(cut), unit: 'ms', target: 8 },
-      { what: `jump to any of ${EVENTS.toLocaleString('en')} events`, value: slow(jumpMs), unit: 'ms', target: 50 },
+      { what: picture, value: p95(whole), unit: 'ms', target: 8 },
+      { what: 'the same, with the network cut into halves', value: p95(cut), unit: 'ms', target: 8 },
+      { what: `jump to any of ${EVENTS.toLocaleString('en')} events`, value: p95(jumpMs), unit: 'ms', target: 50 },
       { what: 'more memory after further hours of use', value: growth, unit: '%', target: 10 },
     ];
     return { figures, longRunBytes, hourBytes };
@@ -92,8 +92,8 @@ export async function benchLab(progress: (line: string) => void, quick: boolean)
   }
 }
 
-/** Opens the page as somebody who has never seen it. */
-async function openings(lab: ServedLab, rounds: number): Promise<{ openMs: number[]; bytes: number }> {
+/** Opens the page with an empty cache. */
+async function measureFirstLoad(lab: ServedLab, rounds: number): Promise<{ openMs: number[]; bytes: number }> {
   const openMs: number[] = [];
   let bytes = 0;
   for (let round = 0; round < rounds; round++) {
@@ -102,7 +102,7 @@ async function openings(lab: ServedLab, rounds: number): Promise<{ openMs: numbe
     if (round === 0) page.on('response', (response) => void bodies.push(response.body()));
     await page.addInitScript(NOTE_PICTURE);
     await lab.open(page);
-    openMs.push(await valueOf(page, 'globalThis.pictureMs'));
+    openMs.push(await waitForValue(page, 'globalThis.pictureMs'));
     for (const body of await Promise.all(bodies)) bytes += gzipSync(body).length;
     await page.close();
   }
@@ -117,7 +117,7 @@ interface PictureOptions {
 }
 
 /** The simulator has fewer members, so picture.tsx draws them in the page, without the engine. */
-async function pictures(lab: ServedLab, options: PictureOptions): Promise<number[]> {
+async function measureFrames(lab: ServedLab, options: PictureOptions): Promise<number[]> {
   const page = await lab.newPage();
   await lab.open(page);
   await page.keyboard.press('Space');
@@ -139,13 +139,13 @@ async function bundled(file: string): Promise<string> {
   }
 }
 
-/** Clicks into the strip of a long run, here and there. */
-async function jumps(lab: ServedLab, count: number): Promise<{ jumpMs: number[]; longRunBytes: number }> {
+/** Clicks at scattered positions in the timeline of a long run. */
+async function measureSeeks(lab: ServedLab, count: number): Promise<{ jumpMs: number[]; longRunBytes: number }> {
   const page = await lab.newPage();
   await page.addInitScript(COUNT_EVENTS);
   await page.addInitScript(NOTE_JUMPS);
   await lab.open(page, `#cluster?raft=5&seed=63&at=${LONG_RUN_US}`);
-  const events = await valueOf(page, 'events');
+  const events = await waitForValue(page, 'events');
   if (events < EVENTS) throw new Error(`The run has only ${events} events. LONG_RUN_US must be larger.`);
   const strip = await page.locator('.strip svg').boundingBox();
   const end = Number(await page.locator('.now-knob').getAttribute('cx'));
@@ -162,12 +162,12 @@ async function jumps(lab: ServedLab, count: number): Promise<{ jumpMs: number[];
 }
 
 /** Returns the memory after each hour in which somebody opens, breaks and plays one run after the other. */
-async function hours(lab: ServedLab, count: number): Promise<number[]> {
+async function measureMemory(lab: ServedLab, count: number): Promise<number[]> {
   const page = await lab.newPage();
   await lab.open(page);
   const bytes: number[] = [];
   for (let run = 1; run <= count * RUNS_AN_HOUR; run++) {
-    // Each run ends elsewhere, so that the clock tells when it is shown.
+    // Each run ends at another time, so that the page's clock shows which run is on screen.
     const atUs = RUN_US + run * 1_000;
     await page.evaluate(`location.hash = '#cluster?raft=5&seed=${run}&do=${CHANGES}&at=${atUs}'`);
     await page
@@ -183,13 +183,13 @@ async function hours(lab: ServedLab, count: number): Promise<number[]> {
 }
 
 /** Waits until an expression has a value in the page. */
-async function valueOf(page: Page, expression: string): Promise<number> {
+async function waitForValue(page: Page, expression: string): Promise<number> {
   await page.waitForFunction(`${expression} !== undefined`);
   return page.evaluate<number>(expression);
 }
 
 /** The 95th percentile. */
-function slow(times: readonly number[]): number {
+function p95(times: readonly number[]): number {
   const sorted = times.toSorted((a, b) => a - b);
   return sorted[Math.ceil(sorted.length * 0.95) - 1] ?? Number.NaN;
 }

@@ -16,19 +16,19 @@ export interface PictureOptions {
 
 const FLIGHT_US = 13_000;
 const HEARTBEAT_US = 40_000;
-const PATIENCE_US = 240_000;
+const ELECTION_TIMEOUT_US = 240_000;
 /** Frames that are not measured, while the browser compiles the code. */
 const WARM_UP = 60;
 const FRAME_S = 1 / 60;
 
-/** Returns the milliseconds that each frame takes: from the run to shapes, elements, a canvas and their layout. */
+/** Returns each frame's time in milliseconds: scene computation, rendering and layout. */
 async function timesOf({ members, flights, frames, isCut }: PictureOptions): Promise<number[]> {
   const stage = document.querySelector('.stage');
   if (stage === null) throw new Error('The page has no place for pictures.');
   const box = document.createElement('div');
   box.className = 'stage';
   stage.replaceChildren(box);
-  const recording = recordingOf(members, flights, isCut);
+  const recording = buildRecording(members, flights, isCut);
   const times: number[] = [];
   let atUs = FLIGHT_US;
   for (let frame = 0; frame < WARM_UP + frames; frame++) {
@@ -48,8 +48,11 @@ async function timesOf({ members, flights, frames, isCut }: PictureOptions): Pro
   return times;
 }
 
-/** A leader that copies an entry to the others, and as many messages in flight at any time. It is long enough for a few hundred frames. */
-function recordingOf(size: number, inFlight: number, isCut: boolean): Recording {
+/**
+ * Builds a recording of a few hundred frames in which a leader replicates an entry, with `inFlight` messages in flight
+ * at all times.
+ */
+function buildRecording(size: number, inFlight: number, isCut: boolean): Recording {
   const recording = new Recording(size);
   const endUs = 20 * FLIGHT_US;
   const ids = Array.from({ length: size }, (_, i) => i + 1);
@@ -68,7 +71,7 @@ function recordingOf(size: number, inFlight: number, isCut: boolean): Recording 
   const timers = ids.flatMap((id) =>
     Array.from({ length: Math.ceil(endUs / HEARTBEAT_US) }, (_, beat) => {
       const atUs = beat * HEARTBEAT_US;
-      return [id, { atUs, untilUs: atUs + PATIENCE_US }] as const;
+      return [id, { atUs, untilUs: atUs + ELECTION_TIMEOUT_US }] as const;
     }),
   );
   const flights = Array.from({ length: (inFlight * endUs) / FLIGHT_US }, (_, id): Flight => {

@@ -1,4 +1,4 @@
-/** The page that `polder lab` serves, in a browser without a window. */
+/** The page that `polder lab` serves, in a headless browser. */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -10,7 +10,7 @@ import { track, untrack } from '../kv/running.ts';
 
 const COMMAND = fileURLToPath(new URL('../../packages/cli/bin/polder.js', import.meta.url));
 const VIEWPORT = { width: 1440, height: 900 };
-/** For a page that hangs: on a busy machine one takes its time. */
+/** Timeout for a page that hangs. It is generous, because the machine may be busy. */
 const WAIT_MS = 300_000;
 
 export class ServedLab {

@@ -8,18 +8,18 @@ export interface Price {
 }
 
 /** How the service answers its next requests. */
-export type Mood = 'well' | 'hiccup' | 'slow' | 'down';
+export type ServiceMode = 'well' | 'hiccup' | 'slow' | 'down';
 
 export interface PriceService {
   readonly url: string;
   requests: number;
   /** `hiccup` answers one request with 503, and the following ones well. */
-  set(mood: Mood): void;
+  set(mood: ServiceMode): void;
   stop(): void;
 }
 
 export async function startPriceService(): Promise<PriceService> {
-  let mood: Mood = 'well';
+  let mood: ServiceMode = 'well';
   const server: Server = createServer((request, response) => {
     service.requests++;
     const now = mood;

@@ -3,7 +3,7 @@
  * prints the outcomes and the number of requests, and exits with 1 if they differ more than docs/MIGRATING.md says.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Label, type Mood, type PriceClient, startPriceService } from './prices.ts';
+import { type Label, type ServiceMode, type PriceClient, startPriceService } from './prices.ts';
 
 interface Day {
   readonly labels: readonly Label[][];
@@ -11,7 +11,7 @@ interface Day {
 }
 
 /** How the service behaves, and the number of calls in that time. */
-const DAY: readonly (readonly [Mood, number])[] = [
+const DAY: readonly (readonly [ServiceMode, number])[] = [
   ['well', 6],
   ['hiccup', 1],
   ['slow', 1],

@@ -1,14 +1,14 @@
 /** Each level's writes and reads of the registers, beside the puts of the Raft KV on the same members, and etcd's. */
 import { Cluster, storesHere } from '../kv/cluster.ts';
 import {
-  circumstances,
-  heat,
-  inTurns,
+  formatNotes,
+  warmUpByCount,
+  measureAlternating,
   type KvReport,
   type Measured,
   summarize,
-  surroundings,
-  type Turn,
+  describeMachine,
+  type Measure,
 } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { requestsOf } from '../kv/requests.ts';
@@ -26,7 +26,7 @@ export interface RegisterRow {
   readonly operation: RegisterOperation | 'KV put' | 'etcd put';
   readonly callers: number;
   readonly measured: Measured;
-  /** Round trips to a majority for each strong read; null: not of a strong read. */
+  /** Quorum round trips per strong read; null for other operations. */
   readonly roundsPerRead: number | null;
 }
 
@@ -45,7 +45,7 @@ interface Loads {
 
 interface Subject {
   readonly operation: RegisterRow['operation'];
-  readonly turn: (callers: number) => Turn;
+  readonly turn: (callers: number) => Measure;
 }
 
 export async function benchRegisters(progress: (line: string) => void, quick: boolean): Promise<RegistersReport> {
@@ -61,7 +61,7 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
     const turns = subjects.map(({ operation, turn }) =>
       operation === 'strong read' ? writeBacks.during(turn(callers)) : turn(callers),
     );
-    const slices = await inTurns(turns, plan);
+    const slices = await measureAlternating(turns, plan);
     for (const [i, { operation }] of subjects.entries()) {
       const here = slices[i] ?? [];
       const reads = here.reduce((sum, { latenciesMs }) => sum + latenciesMs.length, 0);
@@ -71,7 +71,7 @@ export async function benchRegisters(progress: (line: string) => void, quick: bo
   }
   await stop(loads);
   const { rounds, sliceMs } = plan;
-  return { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds, sliceMs, ...surroundings(), rows };
+  return { members: MEMBERS, valueBytes: VALUE_BYTES, keys: KEYS, rounds, sliceMs, ...describeMachine(), rows };
 }
 
 async function start(): Promise<Loads> {
@@ -96,11 +96,11 @@ function subjectsOf({ polder, etcd }: Loads): Subject[] {
   ];
 }
 
-/** Keys that reads can find, and code that is compiled. */
+/** Writes the keys for the reads, and warms up the JIT compiler. */
 async function warmUp({ polder, etcd }: Loads, subjects: readonly Subject[], requests: number): Promise<void> {
   for (const write of [...REGISTER_WRITES, 'put'] as const) await polder.fill(write);
   await etcd?.fill('put');
-  for (const { turn } of subjects) await heat(turn(WARM_UP_CALLERS), requests);
+  for (const { turn } of subjects) await warmUpByCount(turn(WARM_UP_CALLERS), requests);
 }
 
 async function stop({ polder, etcd }: Loads): Promise<void> {
@@ -123,7 +123,7 @@ class Counted {
     return this.#total;
   }
 
-  during(turn: Turn): Turn {
+  during(turn: Measure): Measure {
     return async (durationMs) => {
       const before = await this.#count();
       const slice = await turn(durationMs);
@@ -154,7 +154,7 @@ export function formatRegisters(report: RegistersReport): string {
       rows.find((each) => each.operation === operation && each.callers === row.callers)?.measured.opsPerSecond;
     lines.push(formatRow(row, rate('KV put'), rate('etcd put')));
   }
-  return [...lines, ...circumstances(report)].join('\n');
+  return [...lines, ...formatNotes(report)].join('\n');
 }
 
 /** As docs/BENCHMARKS.md shows it: one row for all numbers of callers. */

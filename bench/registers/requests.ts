@@ -14,11 +14,11 @@ export const REGISTER_OPERATIONS: readonly RegisterOperation[] = LEVELS.flatMap(
   (level) => [`${level} write`, `${level} read`] as const,
 );
 
-/** Each level has its keys: after a weak write of its key no strong read is quiet. */
+/** Each level has its own keys, because a weak write would force read repair on the next strong read. */
 function registerRequestsOf(operation: RegisterOperation, value: Uint8Array): Requests {
   const [level, kind] = operation.split(' ') as [Level, 'write' | 'read'];
   const key = keyUnder(`bench-${level}/`);
-  // As the service numbers them: 0 is no level.
+  // The service's enum starts at 1; 0 is unspecified.
   const terms = varintField(1, LEVELS.indexOf(level) + 1);
   const keyField = bytesField(1, Buffer.from(key));
   switch (kind) {

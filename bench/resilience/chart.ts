@@ -13,7 +13,7 @@ export interface Chart {
   readonly yLabel: string;
   readonly maxX: number;
   readonly maxY: number;
-  /** A stretch of x to mark, and what it is. */
+  /** A labelled range of x to highlight. */
   readonly band: { readonly from: number; readonly to: number; readonly label: string };
   readonly lines: readonly Line[];
 }

@@ -7,7 +7,7 @@ import { VirtualPlatform } from '@polder/resilience/testing';
 import * as cockatiel from 'cockatiel';
 import CircuitBreaker from 'opossum';
 
-/** Makes the guards of one process, and returns a function that makes a guarded call. */
+/** Creates the policies of one process, and returns a function that makes a call through them. */
 type SetUp = (target: Target, clock: VirtualPlatform) => () => Promise<unknown>;
 
 export const SET_UPS = {
@@ -37,7 +37,7 @@ export const OUTAGES = {
   steady: '700 calls per second, whatever happens',
 } as const;
 
-/** From which second to which. Before, between and after them, the service is well. */
+/** Start and end of each outage, in seconds. The service is healthy otherwise. */
 const SLOW = [20, 40] as const;
 const FAILING = [40, 55] as const;
 const HALF_SLOW = [55, 65] as const;
@@ -46,7 +46,7 @@ const SECONDS = 100;
 const WORKERS = 20;
 /** How long a worker needs for a request, on average. */
 const SERVICE_MS = 20;
-/** After this time, nobody wants the answer any more. */
+/** Callers abandon a request after this time. */
 const TIMEOUT_MS = 5_000;
 
 interface Answer {
@@ -66,14 +66,14 @@ class Target {
     this.#clock = clock;
   }
 
-  /** As clients that throw failed answers. */
+  /** Throws on an error response, as many clients do. */
   async get(): Promise<Answer> {
     const answer = await this.#send();
     if (answer.status === 200) return answer;
     throw Object.assign(new Error(`HTTP ${answer.status}`), answer);
   }
 
-  /** As `fetch`, which returns every answer, and fails when its signal is aborted. */
+  /** Like `fetch`, returns every response, and rejects when its signal is aborted. */
   async fetch(signal: AbortSignal | null | undefined): Promise<Response> {
     const aborted = new Promise<never>((_, reject) => {
       signal?.addEventListener('abort', () => reject(signal.reason as Error));
@@ -110,11 +110,11 @@ class Target {
 }
 
 export interface OutageResult {
-  /** Calls that got a good answer in time. */
+  /** Calls that succeeded in time. */
   readonly answered: number;
-  /** Requests whose answer no caller got. */
+  /** Requests whose response no caller received. */
   readonly unheard: number;
-  /** From the recovery of the service until calls are answered as before; null: not within the run. */
+  /** Time from the service's recovery until goodput is back, or null if it never is. */
   readonly recoveredS: number | null;
 }
 
@@ -167,7 +167,7 @@ function start(outage: keyof typeof OUTAGES, clock: VirtualPlatform, call: () =>
   for (let index = 0; index < 200; index++) clock.schedule(clock.random() * 250, () => void caller());
 }
 
-/** Until three seconds in a row have nine tenths of the usual answers. */
+/** Returns the time until three consecutive seconds have 90 % of the normal goodput. */
 function recoveredAfter(perSecond: readonly number[]): number | null {
   const usual = perSecond.slice(5, SLOW[0]).reduce((sum, count) => sum + count, 0) / (SLOW[0] - 5);
   const [, well] = HALF_SLOW;

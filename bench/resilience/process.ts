@@ -1,4 +1,4 @@
-/** Measures one subject in a process of its own, so that none profits or suffers from what ran before it. */
+/** Measures one subject in its own process, so that JIT state from other subjects does not affect it. */
 import { GROUPS, wrapper } from './subjects.ts';
 
 const BATCHES = 25;

@@ -15,7 +15,7 @@ interface Measured {
   readonly subject: string;
   /** Medians over the processes. */
   readonly ns: number;
-  /** Beside an empty asynchronous wrapper in the same process. */
+  /** The cost as a multiple of an empty asynchronous wrapper in the same process. */
   readonly wrappers: number;
 }
 
@@ -31,7 +31,7 @@ export async function benchResilience(progress: (line: string) => void): Promise
   progress('resilience: the outages');
   const outages = await measureOutages();
   const runs = new Map<string, { group: string; subject: string; ns: number[]; wrappers: number[] }>();
-  // Round after round, so that a machine that changes its mind hits every subject alike.
+  // Interleaves the subjects, so that changing load on the machine affects all of them equally.
   for (let round = 1; round <= PROCESSES; round++) {
     progress(`resilience: round ${round} of ${PROCESSES}`);
     for (const [group, subjects] of Object.entries(GROUPS)) {

@@ -1,4 +1,4 @@
-/** How much a page pays: bundles as a user's bundler would make them, minified and gzipped. */
+/** Measures bundle sizes as a user's bundler would produce them, minified and gzipped. */
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

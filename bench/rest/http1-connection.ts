@@ -1,4 +1,4 @@
-/** The least HTTP/1.1 that a JSON client needs, so that the loader costs little. Requests wait for the answer to the one before. */
+/** A minimal HTTP/1.1 client for JSON, so that the load generator uses little CPU. It does not pipeline requests. */
 import { connect, type Socket } from 'node:net';
 import type { Connection, Done } from '../kv/connection.ts';
 
@@ -18,7 +18,7 @@ export class Http1Connection implements Connection {
   #socket: Socket | null = null;
   #usedMs = 0;
   #answer: Buffer = Buffer.alloc(0);
-  /** The first one is sent. */
+  /** Queued requests. The first is in flight. */
   readonly #requests: Request[] = [];
 
   constructor(host: string, port: number) {

@@ -1,4 +1,4 @@
-import { circumstances } from '../kv/kv.ts';
+import { formatNotes } from '../kv/kv.ts';
 import { markdownTable, whole } from '../markdown.ts';
 import type { RestReport, RestRow } from './rest.ts';
 
@@ -8,7 +8,7 @@ export function formatRest(report: RestReport): string {
   const table = [HEAD, ...report.rows.map(cellsOf)];
   const widths = HEAD.map((_, at) => Math.max(...table.map((row) => row[at]?.length ?? 0)));
   const lines = table.map((row) => row.map((cell, at) => cell.padStart(widths[at] ?? 0)).join('  '));
-  return [...lines, ...circumstances(report)].join('\n');
+  return [...lines, ...formatNotes(report)].join('\n');
 }
 
 function cellsOf({ operation, keys, callers, subject, measured }: RestRow): string[] {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
 import { Cluster, type ClusterOptions, storesHere } from '../kv/cluster.ts';
-import { heat, inTurns, type KvReport, type Measured, summarize, surroundings } from '../kv/kv.ts';
+import { warmUpByCount, measureAlternating, type KvReport, type Measured, summarize, describeMachine } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
 import { type JsonOperation, jsonRequestsOf } from './requests.ts';
@@ -59,12 +59,12 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
       loads.push(await loadOn(cluster, keys));
     }
     for (const load of loads) {
-      await heat((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs), plan.warmUpRequests);
+      await warmUpByCount((durationMs) => load.run(operation, WARM_UP_CALLERS, durationMs), plan.warmUpRequests);
     }
     for (const callers of plan.callers) {
       progress(`measuring ${operation}, keys: ${keys}, callers: ${callers}`);
       const turns = loads.map((load) => (durationMs: number) => load.run(operation, callers, durationMs));
-      const slices = await inTurns(turns, plan);
+      const slices = await measureAlternating(turns, plan);
       for (const [i, { name: subject }] of subjects.entries()) {
         rows.push({ operation, keys, callers, subject, measured: summarize(slices[i] ?? []) });
       }
@@ -72,7 +72,7 @@ export async function benchRest(progress: (line: string) => void, quick: boolean
     for (const load of loads) load.close();
   }
   for (const { cluster } of subjects) await cluster.stop();
-  return { ...surroundings(), rounds: plan.rounds, sliceMs: plan.sliceMs, rows };
+  return { ...describeMachine(), rounds: plan.rounds, sliceMs: plan.sliceMs, rows };
 }
 
 async function start(progress: (line: string) => void): Promise<Subject[]> {

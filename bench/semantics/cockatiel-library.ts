@@ -26,7 +26,7 @@ function consecutive(
   return guard(cockatiel.circuitBreaker(cockatiel.handleAll, { halfOpenAfter, breaker }));
 }
 
-function again(retries: number, baseMs: number): cockatiel.RetryPolicy {
+function createRetry(retries: number, baseMs: number): cockatiel.RetryPolicy {
   const backoff = new cockatiel.ExponentialBackoff({ initialDelay: baseMs });
   return cockatiel.retry(cockatiel.handleAll, { maxAttempts: retries, backoff });
 }
@@ -40,7 +40,7 @@ export const library: Library = {
   },
   nervous: (openForMs) => consecutive(1, openForMs),
   retry: (retries, baseMs, onRetry) => {
-    const policy = again(retries, baseMs);
+    const policy = createRetry(retries, baseMs);
     if (onRetry !== undefined) policy.onRetry(onRetry);
     return runs(policy);
   },

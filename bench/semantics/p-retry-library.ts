@@ -1,7 +1,7 @@
 import pRetry from 'p-retry';
 import type { Guard, Library, Work } from './library.ts';
 
-function again(retries: number, baseMs: number, onRetry?: () => void): Guard {
+function createRetry(retries: number, baseMs: number, onRetry?: () => void): Guard {
   return {
     run: (work: Work, signal?: AbortSignal) =>
       pRetry(() => work(signal), {
@@ -18,7 +18,7 @@ export const library: Library = {
   consecutive: () => null,
   sampling: () => null,
   nervous: () => null,
-  retry: again,
+  retry: createRetry,
   judging: () => null,
   limit: () => null,
   timeout: () => null,

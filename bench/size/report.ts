@@ -1,4 +1,4 @@
-import { circumstances } from '../kv/kv.ts';
+import { formatNotes } from '../kv/kv.ts';
 import { markdownTable, short } from '../markdown.ts';
 import type { Measured, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
@@ -13,7 +13,7 @@ export function formatSize(report: SizeReport): string {
   const lines = rows.map((row) =>
     row.map((cell, at) => (at === 0 ? cell.padEnd(widths[at] ?? 0) : cell.padStart(widths[at] ?? 0))).join('  '),
   );
-  return [...lines, ...problems(report), ...circumstances(report), `${report.seconds.toFixed(0)} s`].join('\n');
+  return [...lines, ...problems(report), ...formatNotes(report), `${report.seconds.toFixed(0)} s`].join('\n');
 }
 
 /** The table in docs/BENCHMARKS.md. */

@@ -1,11 +1,11 @@
 /**
- * Operations whose cost may grow with the number of keys or watches, and what a small put waits beside them. Both
- * stores have one member each and take turns.
+ * Measures operations whose cost may grow with the number of keys or watches, and the latency of a concurrent small
+ * put. Both stores have one member, and alternate.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ComparedStore, storesHere } from '../kv/cluster.ts';
-import { type KvReport, median, surroundings } from '../kv/kv.ts';
-import { type BenchOptions, chosen } from '../options.ts';
+import { type KvReport, median, describeMachine } from '../kv/kv.ts';
+import { type BenchOptions, selectNames } from '../options.ts';
 import { type Cost, keyOf, Subject } from './subject.ts';
 
 const SIZES = { keys: [10_000, 100_000, 1_000_000], watches: [100, 1_000, 10_000] } as const;
@@ -28,9 +28,9 @@ const WATCHED_PUTS = { warmUp: 10_000, puts: 2_000, callers: 16, keys: 10_000 } 
 
 /** Revisions of a filled store. */
 interface Revisions {
-  /** When each key was written once. */
+  /** The revision after each key was written once. */
   readonly filled: number;
-  /** Before the last changes. */
+  /** The revision before the last changes. */
   readonly changing: number;
 }
 
@@ -93,7 +93,7 @@ export interface Measured {
   readonly title: string;
   /** Number of keys, or of watches for the row `puts`. */
   readonly size: number;
-  /** null: there is no such store. A text: why it was not measured. */
+  /** Null if the store is not installed, or a string that says why it was not measured. */
   readonly polder: Cost | string | null;
   readonly etcd: Cost | string | null;
 }
@@ -106,18 +106,18 @@ export interface SizeReport extends Pick<KvReport, 'load' | 'memoryFileSystem' |
 type Progress = (line: string) => void;
 
 export async function benchSize(progress: Progress, { quick, rows, sizes }: BenchOptions): Promise<SizeReport> {
-  const run = new SizeRun(progress, chosen([...ROWS.map(({ name }) => name), PUTS], rows, '--row'));
+  const run = new SizeRun(progress, selectNames([...ROWS.map(({ name }) => name), PUTS], rows, '--row'));
   const plan = quick ? QUICK : SIZES;
   const wrong = sizes.find((size) => ![...plan.keys, ...plan.watches].includes(size as never));
   if (wrong !== undefined)
     throw new Error(`--size is one of ${[...plan.watches, ...plan.keys].join(', ')}, not ${wrong}`);
   const wanted = (size: number): boolean => sizes.length === 0 || sizes.includes(size);
-  // If the time is short, it should suffice for the watches, which need little, and for the largest stores, which say most.
+  // Watches and the largest stores come first, in case the time budget runs out.
   for (const watches of plan.watches.filter(wanted)) await run.besideWatches(watches);
   for (const keys of plan.keys.filter(wanted).toReversed()) await run.withKeys(keys);
   const sortKey = ({ row, size }: Measured): number => (row === PUTS ? 0 : size);
   const measured = run.measured.toSorted((a, b) => sortKey(a) - sortKey(b));
-  return { ...surroundings(), seconds: run.elapsedMs / 1_000, rows: measured };
+  return { ...describeMachine(), seconds: run.elapsedMs / 1_000, rows: measured };
 }
 
 class SizeRun {
@@ -126,7 +126,7 @@ class SizeRun {
   readonly #rows: readonly string[];
   readonly #stores = storesHere();
   readonly #startMs = performance.now();
-  /** Why a store has not the present size. */
+  /** Why a store could not be filled to the current size. */
   #unprepared: Partial<Record<ComparedStore, string>> = {};
 
   constructor(progress: Progress, rows: readonly string[]) {

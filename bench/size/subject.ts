@@ -63,12 +63,12 @@ export class Subject {
   // ── requests ──────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Sends a request. Throws if it fails, or if the answer has fewer bytes. */
-  async #call(path: string, fields: readonly Uint8Array[], leastBytes = 1): Promise<void> {
+  async #call(path: string, fields: readonly Uint8Array[], minBytes = 1): Promise<void> {
     const connection = this.#connection;
     const bytes = await new Promise<number | null>((resolve) => {
       connection.call(`/etcdserverpb.${path}`, Buffer.concat(fields), resolve);
     });
-    if (bytes === null || bytes < leastBytes) throw new Error(`${path} was answered with ${bytes ?? 'no'} bytes`);
+    if (bytes === null || bytes < minBytes) throw new Error(`${path} was answered with ${bytes ?? 'no'} bytes`);
   }
 
   /** Writes every `step`th key from 0 up to `end`, `PUTS_PER_TXN` in a transaction. */
@@ -87,7 +87,7 @@ export class Subject {
     await Promise.all(Array.from({ length: FILLERS }, filler));
   }
 
-  /** Puts keys of another prefix, with `callers` at once. */
+  /** Puts keys of another prefix, with `callers` concurrent callers. */
   async putElsewhere(count: number, callers: number): Promise<void> {
     let next = 0;
     const caller = async (): Promise<void> => {
@@ -145,7 +145,7 @@ export class Subject {
 
   // ── measuring ─────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Measures an operation while another client puts a small value again and again. */
+  /** Measures an operation while another client keeps putting a small value. */
   async measured(operation: () => Promise<void>): Promise<Cost> {
     let isOver = false;
     let putMs = 0;
