@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { Cluster } from './kv/cluster.ts';
 import { warmUpByCount, measureAlternating, type Measured, summarize, describeMachine } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
-import { markdownTable, short, whole } from './markdown.ts';
+import { markdownTable, formatCompact, formatInteger } from './markdown.ts';
 import { polderRequestsOf } from './registers/requests.ts';
 
 type Write = 'put' | 'strong write';
@@ -89,10 +89,10 @@ export function tableOfConsensus({ rows, load }: ConsensusReport): string {
     protocol,
     String(members),
     String(callers),
-    whole(opsPerSecond),
-    short(p50Ms),
-    short(p99Ms),
-    whole(serverCpuUs),
+    formatInteger(opsPerSecond),
+    formatCompact(p50Ms),
+    formatCompact(p99Ms),
+    formatInteger(serverCpuUs),
   ]);
   return `${markdownTable(head, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }

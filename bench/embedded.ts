@@ -10,7 +10,7 @@ import { Cluster } from './kv/cluster.ts';
 import { median, describeMachine } from './kv/kv.ts';
 import { Load } from './kv/load.ts';
 import { requestsOf } from './kv/requests.ts';
-import { markdownTable, short, whole } from './markdown.ts';
+import { markdownTable, formatCompact, formatInteger } from './markdown.ts';
 
 const VALUE = new Uint8Array(256).fill(0x61);
 const WARM_UP_PROPOSALS = 1024;
@@ -179,14 +179,14 @@ export function tableOfEmbedded({ rows, etcdPutsPerSecond: etcd, load }: Embedde
   const lines = [...new Set(rows.map(({ concurrency }) => concurrency))].map((concurrency) => {
     const kinds = rows.filter((row) => row.concurrency === concurrency);
     return [
-      whole(concurrency),
-      ...kinds.map(({ opsPerSecond }) => whole(opsPerSecond)),
+      formatInteger(concurrency),
+      ...kinds.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
       ...kinds.map(({ opsPerSecond }) => (etcd === null ? '' : (opsPerSecond / etcd).toFixed(2))),
-      ...kinds.map(({ p99Ms }) => short(p99Ms)),
-      ...kinds.map(({ leaderCpuUs }) => short(leaderCpuUs)),
+      ...kinds.map(({ p99Ms }) => formatCompact(p99Ms)),
+      ...kinds.map(({ leaderCpuUs }) => formatCompact(leaderCpuUs)),
     ];
   });
-  const best = etcd === null ? 'etcd was not measured' : `etcd's best: ${whole(etcd)} puts/s`;
+  const best = etcd === null ? 'etcd was not measured' : `etcd's best: ${formatInteger(etcd)} puts/s`;
   return `${markdownTable(head, lines)}\n\n${best}. Load of the machine at the end: ${load.toFixed(1)}`;
 }
 

@@ -4,11 +4,11 @@ export function markdownTable(head: readonly string[], rows: readonly (readonly 
   return [lineOf(head), `|${'---|'.repeat(head.length)}`, ...rows.map(lineOf)].join('\n');
 }
 
-export function whole(value: number): string {
+export function formatInteger(value: number): string {
   return Math.round(value).toLocaleString('en');
 }
 
 /** Formats with one decimal if there is only one digit before the point. */
-export function short(value: number): string {
-  return value < 10 ? value.toFixed(1) : whole(value);
+export function formatCompact(value: number): string {
+  return value < 10 ? value.toFixed(1) : formatInteger(value);
 }

@@ -1,6 +1,6 @@
 /** `npm run bench -- queue-count`: what it costs to run many queues, each with a worker, in one process. */
 import { Cluster } from '../kv/cluster.ts';
-import { markdownTable, short, whole } from '../markdown.ts';
+import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
 import { SubjectProcess } from './subject.ts';
 
@@ -30,7 +30,7 @@ export async function benchQueueCount(
 ): Promise<QueueCountRow[]> {
   const rows: QueueCountRow[] = [];
   for (const queues of sizes.length === 0 ? COUNTS : sizes) {
-    progress(`queue-count: ${whole(queues)} queues`);
+    progress(`queue-count: ${formatInteger(queues)} queues`);
     const cluster = await Cluster.start({ name: 'polder', members: 1 });
     const client = await SubjectProcess.startQueue('polder', cluster.addresses.join());
     const before = await client.order('usage', null);
@@ -68,10 +68,10 @@ export function tableOfQueueCount(rows: readonly QueueCountRow[]): string {
       'member',
     ],
     rows.map((row) => [
-      whole(row.queues),
-      ...[row.startSeconds, row.clientCpuMs / 1_000, row.memberCpuMs / 1_000].map(short),
-      ...[row.residentBytes, row.retainedBytes].map((bytes) => short(bytes / 1e6)),
-      ...[row.idleClientShare, row.idleMemberShare].map((share) => short(share * 100)),
+      formatInteger(row.queues),
+      ...[row.startSeconds, row.clientCpuMs / 1_000, row.memberCpuMs / 1_000].map(formatCompact),
+      ...[row.residentBytes, row.retainedBytes].map((bytes) => formatCompact(bytes / 1e6)),
+      ...[row.idleClientShare, row.idleMemberShare].map((share) => formatCompact(share * 100)),
     ]),
   );
 }

@@ -2,7 +2,7 @@
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster } from '../kv/cluster.ts';
-import { markdownTable, short, whole } from '../markdown.ts';
+import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
 import type { BenchOptions } from '../options.ts';
 import type { Usage } from './orders.ts';
 import { SubjectProcess } from './subject.ts';
@@ -55,7 +55,7 @@ export async function benchQueueSoak(
       });
     } while (performance.now() - startMs < period * periodMs);
     periods.push({ ...peaksOf(samples), endMinutes: (period * periodMs) / 60_000 });
-    progress(`queue-soak: ${whole(periods.at(-1)?.jobsDone ?? 0)} jobs done, load ${loadavg()[0]?.toFixed(1)}`);
+    progress(`queue-soak: ${formatInteger(periods.at(-1)?.jobsDone ?? 0)} jobs done, load ${loadavg()[0]?.toFixed(1)}`);
   }
   await client.stop();
   await cluster.stop();
@@ -87,11 +87,11 @@ export function tableOfQueueSoak({ load, periods }: SoakReport): string {
     'heap, MB',
   ];
   const rows = periods.map((each) => [
-    short(each.endMinutes),
-    whole(each.jobsDone),
-    whole(each.backlog),
+    formatCompact(each.endMinutes),
+    formatInteger(each.jobsDone),
+    formatInteger(each.backlog),
     ...[each.storedBytes, each.diskBytes, each.memberResidentBytes, each.residentBytes].map((bytes) =>
-      whole(bytes / 1e6),
+      formatInteger(bytes / 1e6),
     ),
     (each.retainedBytes / 1e6).toFixed(1),
   ]);

@@ -1,5 +1,5 @@
 import { median } from '../kv/kv.ts';
-import { markdownTable, whole } from '../markdown.ts';
+import { markdownTable, formatInteger } from '../markdown.ts';
 import type { CallsRow } from './calls.ts';
 import type { ClientReport } from './client.ts';
 import type { LocksRow } from './locks.ts';
@@ -47,19 +47,19 @@ function tablesOf({ calls, watches, locks, queues }: ClientReport): Table[] {
 function tablesOfQueues({ subjects, workers, rows, backlog }: QueuesReport): Table[] {
   const head = subjects.flatMap((subject) => [`${subject}: added/s`, 'done/s', 'CPU µs']);
   const cellsOf = ({ addedPerSecond, donePerSecond, cpuUs }: QueueFigures): string[] =>
-    [addedPerSecond, donePerSecond, cpuUs].map(whole);
+    [addedPerSecond, donePerSecond, cpuUs].map(formatInteger);
   return [
     [WORKERS_HEAD, ...workers.map(cellsOfWorkers)],
     [
       ['jobs at once', 'other jobs waiting', ...head],
-      ...rows.map(({ atOnce, waiting, measured }) => [String(atOnce), whole(waiting), ...measured.flatMap(cellsOf)]),
+      ...rows.map(({ atOnce, waiting, measured }) => [String(atOnce), formatInteger(waiting), ...measured.flatMap(cellsOf)]),
     ],
     [
       ['waiting jobs', '', 'all added, s', 'memory of a server, MB', 'disk of a server, MB'],
       ...backlog.map(({ jobs, subject, seconds, residentMb, diskMb }) => [
-        whole(jobs),
+        formatInteger(jobs),
         subject,
-        ...[seconds, residentMb, diskMb].map(whole),
+        ...[seconds, residentMb, diskMb].map(formatInteger),
       ]),
     ],
   ];
@@ -73,12 +73,12 @@ function cellsOfWorkers({ workers, concurrency, groups, jobMs, target, measured,
   return [
     `${workers} × ${concurrency}${groups === 0 ? '' : `, ${groups} keys`}`,
     String(jobMs),
-    whole(ours.donePerSecond),
-    theirs === undefined ? '' : whole(theirs.donePerSecond),
+    formatInteger(ours.donePerSecond),
+    theirs === undefined ? '' : formatInteger(theirs.donePerSecond),
     ratios.length === 0 ? '' : `${median(ratios).toFixed(2)}${range}`,
     String(target),
-    whole(ours.clientCpuUs),
-    whole(ours.serverCpuUs),
+    formatInteger(ours.clientCpuUs),
+    formatInteger(ours.serverCpuUs),
     kilobytes(ours.bytesRead),
     kilobytes(ours.historyBytes),
   ];
@@ -86,16 +86,16 @@ function cellsOfWorkers({ workers, concurrency, groups, jobMs, target, measured,
 
 function cellsOfCalls({ operation, callers, measured }: CallsRow): string[] {
   const figures = measured.flatMap(({ opsPerSecond, p50Ms, loaderCpuUs }) => [
-    whole(opsPerSecond),
+    formatInteger(opsPerSecond),
     p50Ms.toFixed(1),
-    whole(loaderCpuUs),
+    formatInteger(loaderCpuUs),
   ]);
   return [operation, String(callers), ...figures];
 }
 
 function cellsOfWatches({ subject, keys, watchedMs, residentMb, heardMs }: WatchesRow): string[] {
-  const ms = (value: number | null): string => (value === null ? 'failed' : whole(value));
-  return [whole(keys), subject, ms(watchedMs), whole(residentMb), ms(heardMs)];
+  const ms = (value: number | null): string => (value === null ? 'failed' : formatInteger(value));
+  return [formatInteger(keys), subject, ms(watchedMs), formatInteger(residentMb), ms(heardMs)];
 }
 
 function cellsOfLocks({ subject, medianMs, mostMs }: LocksRow): string[] {
@@ -106,7 +106,7 @@ function notes({ etcdVersion, queues, load, seconds }: ClientReport): string[] {
   return [
     ...(etcdVersion === null ? [] : [`calls, watches and locks: etcd ${etcdVersion}, one member; ms: median`]),
     ...(queues === null ? [] : notesOfQueues(queues)),
-    `load at the end ${load.toFixed(1)}; ${whole(seconds)} s`,
+    `load at the end ${load.toFixed(1)}; ${formatInteger(seconds)} s`,
   ];
 }
 

@@ -1,6 +1,6 @@
 /** Compares this checkout with another built one, in alternating rounds. */
 import { loadavg } from 'node:os';
-import { markdownTable, short, whole } from '../markdown.ts';
+import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { prepareWatchedPuts, watchedPuts } from '../size/size.ts';
 import { type Cost, Subject } from '../size/subject.ts';
@@ -162,10 +162,10 @@ export function tableOfAgainst({ loads, times, load }: AgainstReport): string {
     (here[figure] / there[figure]).toFixed(2);
   const ofLoads = loads.map(({ title, pair }) => [
     title,
-    ...pair.map(({ opsPerSecond }) => whole(opsPerSecond)),
+    ...pair.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
     ...(['opsPerSecond', 'p99Ms', 'serverCpuUs'] as const).map((figure) => ratio(pair, figure)),
   ]);
-  const ofTimes = times.map(({ title, ms }) => [title, ...ms.map(short), (ms[0] / ms[1]).toFixed(2)]);
+  const ofTimes = times.map(({ title, ms }) => [title, ...ms.map(formatCompact), (ms[0] / ms[1]).toFixed(2)]);
   return [
     ...(loads.length > 0 ? [markdownTable(['', 'this/s', 'other/s', 'throughput', 'p99', 'CPU'], ofLoads)] : []),
     ...(times.length > 0 ? [markdownTable(['', 'this ms', 'other ms', 'ratio'], ofTimes)] : []),

@@ -134,7 +134,7 @@ export async function put(member: Pick<ProcessMember, 'host' | 'clientPort'>, ti
   return acknowledged;
 }
 
-export function storesHere(): ComparedStore[] {
+export function installedStores(): ComparedStore[] {
   return etcdVersion() === null ? ['polder'] : ['polder', 'etcd'];
 }
 

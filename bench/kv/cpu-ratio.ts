@@ -4,7 +4,7 @@
  */
 import { loadavg } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
-import { markdownTable, whole } from '../markdown.ts';
+import { markdownTable, formatInteger } from '../markdown.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { Cluster } from './cluster.ts';
 import { hasKubeApiServer, KubeApiServer } from './kube-apiserver.ts';
@@ -59,9 +59,9 @@ export async function benchCpuRatio(
   return { etcd, rows: measured, load: loadavg()[0] ?? 0 };
 }
 
-/** Without a warm-up: the members have served only the start of the API server. */
+/** This plan has no warm-up, so the members' only earlier load is kube-apiserver's startup. */
 const KUBERNETES: Plan = {
-  title: `create ${whole(OBJECTS)} objects through kube-apiserver`,
+  title: `create ${formatInteger(OBJECTS)} objects through kube-apiserver`,
   warmUpRounds: 0,
   rounds: OBJECT_ROUNDS,
   start: async (cluster) => {
@@ -110,8 +110,8 @@ async function compare(plan: Plan, checkout: string | null): Promise<CpuRatioRep
 export function tableOfCpuRatio({ etcd, rows, load }: CpuRatioReport): string {
   const cells = rows.map(({ title, polderUs, etcdUs }) => [
     title,
-    whole(polderUs),
-    whole(etcdUs),
+    formatInteger(polderUs),
+    formatInteger(etcdUs),
     (polderUs / etcdUs).toFixed(2),
   ]);
   const table = markdownTable(['processor time per operation', 'Polder µs', `etcd ${etcd} µs`, 'ratio'], cells);

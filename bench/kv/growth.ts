@@ -2,9 +2,9 @@
 import { mkdirSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
-import { markdownTable, short, whole } from '../markdown.ts';
+import { markdownTable, formatCompact, formatInteger } from '../markdown.ts';
 import { selectNames } from '../options.ts';
-import { Cluster, type StoreName, storesHere } from './cluster.ts';
+import { Cluster, type StoreName, installedStores } from './cluster.ts';
 import { warmUpByCount, measureAlternating, type Measured, summarize } from './kv.ts';
 import { Load } from './load.ts';
 import { type Panel, svgOf } from './log-chart.ts';
@@ -98,7 +98,7 @@ async function measurePoint(shape: Shape, plan: Plan, elapsedMs: number): Promis
     return { measured: [], missing: `the disk has no ${(needBytes / 1e9).toFixed(0)} GB` };
   const loads: Load<Operation>[] = [];
   try {
-    for (const name of storesHere()) {
+    for (const name of installedStores()) {
       const cluster = await Cluster.start({ name, members: shape.members });
       if (shape.valueBytes > BASE.valueBytes) await warmUp(cluster, plan);
       loads.push(await Load.start({ cluster, requestsOf, keys: shape.keys, valueBytes: shape.valueBytes }));
@@ -176,15 +176,15 @@ export function formatGrowth({ file, seconds, points }: GrowthReport): string {
 /** As docs/BENCHMARKS.md shows it: one row for both stores. */
 export function tableOfGrowth({ points }: GrowthReport): string {
   const figures: readonly (readonly [string, (point: StorePoint) => string])[] = [
-    ['/s', ({ put }) => whole(put.opsPerSecond)],
-    [' p99 ms', ({ put }) => short(put.p99Ms)],
-    [' CPU µs', ({ put }) => whole(put.serverCpuUs)],
-    [' MB on disk', ({ diskBytes }) => whole(diskBytes / 1e6)],
+    ['/s', ({ put }) => formatInteger(put.opsPerSecond)],
+    [' p99 ms', ({ put }) => formatCompact(put.p99Ms)],
+    [' CPU µs', ({ put }) => formatInteger(put.serverCpuUs)],
+    [' MB on disk', ({ diskBytes }) => formatInteger(diskBytes / 1e6)],
   ];
   const head = ['', ...figures.flatMap(([name]) => [`Polder${name}`, `etcd${name}`])];
   const rows = points.map(({ axis, value, measured, missing }) => {
     const [polder, etcd] = (['polder', 'etcd'] as const).map((name) => measured.find(({ store }) => store === name));
-    const title = `${whole(value)} ${AXES.find(({ name }) => name === axis)?.title}${missing === null ? '' : `: ${missing}`}`;
+    const title = `${formatInteger(value)} ${AXES.find(({ name }) => name === axis)?.title}${missing === null ? '' : `: ${missing}`}`;
     return [
       title,
       ...figures.flatMap(([, of]) => [polder, etcd].map((point) => (point === undefined ? '' : of(point)))),

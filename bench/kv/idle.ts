@@ -5,7 +5,7 @@ import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { markdownTable } from '../markdown.ts';
-import { Cluster, type StoreName, storesHere } from './cluster.ts';
+import { Cluster, type StoreName, installedStores } from './cluster.ts';
 import { track, untrack } from './running.ts';
 
 const MEMBERS = 3;
@@ -42,7 +42,7 @@ export async function benchIdle(
 ): Promise<Idle[]> {
   const idleMs = (minutes ?? (quick ? QUICK_MINUTES : MINUTES)) * 60_000;
   const watches: IdleSampler[] = [];
-  for (const name of storesHere()) watches.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
+  for (const name of installedStores()) watches.push(new IdleSampler(await Cluster.start({ name, members: MEMBERS })));
   const stopSpinning = spawnBusyLoops(busy, idleMs + 10 * SETTLE_MS);
   await sleep(SETTLE_MS);
   for (const watch of watches) await watch.begin();

@@ -2,8 +2,8 @@
 import { statfsSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import { etcdVersion } from '@polder/test-support/etcd-process';
-import { markdownTable, whole } from '../markdown.ts';
-import { Cluster, storesHere } from './cluster.ts';
+import { markdownTable, formatInteger } from '../markdown.ts';
+import { Cluster, installedStores } from './cluster.ts';
 import { Load, type Slice } from './load.ts';
 import { type Operation, requestsOf } from './requests.ts';
 
@@ -53,7 +53,7 @@ export interface KvReport {
 export async function benchKv(progress: (line: string) => void, quick: boolean): Promise<KvReport> {
   const plan = quick ? QUICK : FULL;
   const loads: Load<Operation>[] = [];
-  for (const name of storesHere()) {
+  for (const name of installedStores()) {
     const cluster = await Cluster.start({ name, members: MEMBERS });
     loads.push(await Load.start({ cluster, requestsOf, keys: KEYS, valueBytes: VALUE_BYTES }));
   }
@@ -176,7 +176,7 @@ const NAMES: Readonly<Record<Operation, string>> = {
 /** One row for each store, of the times of all rounds. */
 export function tableOfTimes(stores: readonly (readonly [string, readonly number[]])[]): string {
   const lines = stores.map(([store, timesMs]) => {
-    const figures = [median(timesMs), Math.min(...timesMs), Math.max(...timesMs)].map((ms) => `${whole(ms)} ms`);
+    const figures = [median(timesMs), Math.min(...timesMs), Math.max(...timesMs)].map((ms) => `${formatInteger(ms)} ms`);
     return [store === 'polder' ? 'Polder' : store, ...figures, String(timesMs.length)];
   });
   const table = markdownTable(['', 'median', 'least', 'most', 'rounds'], lines);
@@ -192,12 +192,12 @@ export function tableOfKv({ rows }: KvReport): string {
     return [
       NAMES[operation],
       String(callers),
-      whole(polder.opsPerSecond),
-      etcd === null ? '' : whole(etcd.opsPerSecond),
+      formatInteger(polder.opsPerSecond),
+      etcd === null ? '' : formatInteger(etcd.opsPerSecond),
       ratio(({ opsPerSecond }) => opsPerSecond),
       ratio(({ p99Ms }) => p99Ms),
-      whole(polder.serverCpuUs),
-      etcd === null ? '' : whole(etcd.serverCpuUs),
+      formatInteger(polder.serverCpuUs),
+      etcd === null ? '' : formatInteger(etcd.serverCpuUs),
       ratio(({ serverCpuUs }) => serverCpuUs),
     ];
   });

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
-import { type ComparedStore, storesHere } from './cluster.ts';
+import { type ComparedStore, installedStores } from './cluster.ts';
 import { median, tableOfTimes } from './kv.ts';
 import { track, untrack } from './running.ts';
 
@@ -35,7 +35,7 @@ export interface Reconnect {
 
 export async function benchReconnect(progress: (line: string) => void, quick: boolean): Promise<Reconnect[]> {
   const reports: Reconnect[] = [];
-  for (const store of storesHere()) {
+  for (const store of installedStores()) {
     progress(`cutting members of ${store} off for ${CUTS_S.join(' and ')} s`);
     reports.push(...(await inOwnNetwork(store, quick ? QUICK_ROUNDS : ROUNDS)));
   }

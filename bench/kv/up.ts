@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { tiedToParent } from '@polder/test-support/child-processes';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { POLDER } from '@polder/test-support/polder-process';
-import { Cluster, put, type StoreName, storesHere } from './cluster.ts';
+import { Cluster, put, type StoreName, installedStores } from './cluster.ts';
 import { median, tableOfTimes } from './kv.ts';
 import { freePorts, HOST } from './ports.ts';
 import { track, untrack } from './running.ts';
@@ -33,7 +33,7 @@ type Endpoint = Parameters<typeof put>[0];
 
 /** The stores alternate. */
 export async function benchUp(progress: (line: string) => void, quick: boolean): Promise<Up[]> {
-  const stores = storesHere();
+  const stores = installedStores();
   const firstWritesMs = stores.map((): number[] => []);
   const rounds = quick ? QUICK_ROUNDS : ROUNDS;
   for (let round = 0; round < rounds; round++) {

@@ -1,5 +1,5 @@
 /** Each level's writes and reads of the registers, beside the puts of the Raft KV on the same members, and etcd's. */
-import { Cluster, storesHere } from '../kv/cluster.ts';
+import { Cluster, installedStores } from '../kv/cluster.ts';
 import {
   formatNotes,
   warmUpByCount,
@@ -12,7 +12,7 @@ import {
 } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { requestsOf } from '../kv/requests.ts';
-import { markdownTable, whole } from '../markdown.ts';
+import { markdownTable, formatInteger } from '../markdown.ts';
 import { polderRequestsOf, REGISTER_OPERATIONS, REGISTER_WRITES, type RegisterOperation } from './requests.ts';
 
 const MEMBERS = 3;
@@ -78,7 +78,7 @@ async function start(): Promise<Loads> {
   const shape = { keys: KEYS, valueBytes: VALUE_BYTES };
   const cluster = await Cluster.start({ name: 'polder', members: MEMBERS });
   const polder = await Load.start<RegisterOperation | 'put'>({ ...shape, cluster, requestsOf: polderRequestsOf });
-  if (!storesHere().includes('etcd')) return { polder, etcd: null };
+  if (!installedStores().includes('etcd')) return { polder, etcd: null };
   const peer = await Cluster.start({ name: 'etcd', members: MEMBERS });
   return { polder, etcd: await Load.start<'put'>({ ...shape, cluster: peer, requestsOf }) };
 }
@@ -165,9 +165,9 @@ export function tableOfRegisters({ rows, load }: RegistersReport): string {
     const measured = rows.filter((row) => row.operation === operation).map((row) => row.measured);
     return [
       operation,
-      ...measured.map(({ opsPerSecond }) => whole(opsPerSecond)),
+      ...measured.map(({ opsPerSecond }) => formatInteger(opsPerSecond)),
       ...measured.map(({ p99Ms }) => p99Ms.toFixed(2)),
-      ...measured.map(({ serverCpuUs }) => whole(serverCpuUs)),
+      ...measured.map(({ serverCpuUs }) => formatInteger(serverCpuUs)),
     ];
   });
   return `${markdownTable(head, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;

@@ -1,5 +1,5 @@
 import { formatNotes } from '../kv/kv.ts';
-import { markdownTable, whole } from '../markdown.ts';
+import { markdownTable, formatInteger } from '../markdown.ts';
 import type { RestReport, RestRow } from './rest.ts';
 
 const HEAD = ['operation', 'keys', 'callers', 'store', 'requests/s', 'median ms', 'p99 ms', 'CPU µs'];
@@ -13,8 +13,8 @@ export function formatRest(report: RestReport): string {
 
 function cellsOf({ operation, keys, callers, subject, measured }: RestRow): string[] {
   const { opsPerSecond, p50Ms, p99Ms, serverCpuUs } = measured;
-  const figures = [whole(opsPerSecond), p50Ms.toFixed(1), p99Ms.toFixed(1), whole(serverCpuUs)];
-  return [operation, whole(keys), String(callers), subject, ...figures];
+  const figures = [formatInteger(opsPerSecond), p50Ms.toFixed(1), p99Ms.toFixed(1), formatInteger(serverCpuUs)];
+  return [operation, formatInteger(keys), String(callers), subject, ...figures];
 }
 
 /** One row for all stores. */
@@ -29,7 +29,7 @@ export function tableOfRest({ rows, load }: RestReport): string {
         ...same.map(({ measured }) => measured.opsPerSecond),
         ...same.map(({ measured }) => measured.serverCpuUs),
       ];
-      return [operation, whole(keys), String(callers), ...figures.map(whole)];
+      return [operation, formatInteger(keys), String(callers), ...figures.map(formatInteger)];
     });
   return `${markdownTable(head, lines)}\n\nLoad of the machine at the end: ${load.toFixed(1)}`;
 }

@@ -1,7 +1,7 @@
 /** Puts and linearizable reads as JSON over HTTP/1.1, against Polder, etcd and antietcd, which has no other API. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessMember } from '@polder/test-support/process-cluster';
-import { Cluster, type ClusterOptions, storesHere } from '../kv/cluster.ts';
+import { Cluster, type ClusterOptions, installedStores } from '../kv/cluster.ts';
 import { warmUpByCount, measureAlternating, type KvReport, type Measured, summarize, describeMachine } from '../kv/kv.ts';
 import { Load } from '../kv/load.ts';
 import { Http1Connection } from './http1-connection.ts';
@@ -13,10 +13,10 @@ const FULL = { callers: [1, 16, 64], rounds: 3, sliceMs: 1_000, warmUpRequests: 
 const QUICK = { callers: [1, 64], rounds: 1, sliceMs: 700, warmUpRequests: 1_000 } as const;
 const CONNECTIONS = 64;
 const WARM_UP_CALLERS = 16;
-const PUTS_A_TRANSACTION = 100;
+const PUTS_PER_TRANSACTION = 100;
 const START_MS = 30_000;
 const JSON_TYPE = { 'content-type': 'application/json' };
-/** antietcd writes its whole data with every put, so its puts are measured with two amounts. In this order, because keys are added. */
+/** antietcd writes its whole data with every put, so puts are measured at two key counts, in ascending order because keys are never deleted. */
 const KINDS = [
   { operation: 'put', keys: 100 },
   { operation: 'put', keys: 1_000 },
@@ -84,7 +84,7 @@ async function start(progress: (line: string) => void): Promise<Subject[]> {
     for (const member of cluster.members) await cluster.untilServing(member);
     subjects.push({ name, cluster });
   };
-  for (const name of storesHere()) await add(name === 'polder' ? 'Polder' : name, { name });
+  for (const name of installedStores()) await add(name === 'polder' ? 'Polder' : name, { name });
   await add('antietcd', { name: 'antietcd', flagsOf: () => ANTIETCD_FLAGS });
   await add('antietcd, unsynced', {
     name: 'antietcd',
@@ -124,12 +124,12 @@ function loadOn(cluster: Cluster, keys: number): Promise<Load<JsonOperation>> {
   });
 }
 
-/** In transactions, each of which antietcd writes to its disk once. */
+/** Preloads keys in batches, because antietcd writes to disk once per transaction. */
 async function fill({ name, members }: Cluster, keys: number): Promise<void> {
   const [member] = members;
   const { at } = jsonRequestsOf('put', new Uint8Array(VALUE_BYTES));
-  for (let key = 0; key < keys; key += PUTS_A_TRANSACTION) {
-    const puts = Array.from({ length: PUTS_A_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
+  for (let key = 0; key < keys; key += PUTS_PER_TRANSACTION) {
+    const puts = Array.from({ length: PUTS_PER_TRANSACTION }, (_, i) => `{"request_put":${at(key + i)}}`);
     const done = member !== undefined && (await post(member, '/v3/kv/txn', `{"success":[${puts.join()}]}`, START_MS));
     if (!done) throw new Error(`${name} refused a transaction`);
   }

@@ -1,5 +1,5 @@
 import { formatNotes } from '../kv/kv.ts';
-import { markdownTable, short } from '../markdown.ts';
+import { markdownTable, formatCompact } from '../markdown.ts';
 import type { Measured, SizeReport } from './size.ts';
 import type { Cost } from './subject.ts';
 
@@ -47,7 +47,7 @@ function isCost(measured: Measured['polder']): measured is Cost {
 
 function ms(measured: Measured['polder'], figure: 'ms' | 'putMs'): string {
   if (!isCost(measured)) return measured === null ? '' : 'failed';
-  return short(measured[figure]);
+  return formatCompact(measured[figure]);
 }
 
 /** A store that was not filled has the same problem in each row. */

@@ -3,7 +3,7 @@
  * put. Both stores have one member, and alternate.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ComparedStore, storesHere } from '../kv/cluster.ts';
+import { type ComparedStore, installedStores } from '../kv/cluster.ts';
 import { type KvReport, median, describeMachine } from '../kv/kv.ts';
 import { type BenchOptions, selectNames } from '../options.ts';
 import { type Cost, keyOf, Subject } from './subject.ts';
@@ -124,7 +124,7 @@ class SizeRun {
   readonly measured: Measured[] = [];
   readonly #progress: Progress;
   readonly #rows: readonly string[];
-  readonly #stores = storesHere();
+  readonly #stores = installedStores();
   readonly #startMs = performance.now();
   /** Why a store could not be filled to the current size. */
   #unprepared: Partial<Record<ComparedStore, string>> = {};

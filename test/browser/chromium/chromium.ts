@@ -1,4 +1,4 @@
-/** Debian's Chromium without a window, with our own sources in an empty page. It reaches for no network. */
+/** Launches headless Chromium and loads our sources into a blank page, without network access. */
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { sourceOf } from '@polder/test-support/vitest/sources';
@@ -14,16 +14,16 @@ const FLAGS = [
   '--disable-component-update',
   '--disable-sync',
 ];
-/** For a browser that hangs: on a busy machine one takes its time. */
+/** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
 const LAUNCH_MS = 120_000;
 
-/** Where it is; null: not on this machine. */
+/** Returns the path of Chromium, or null if it is not installed. */
 export function chromiumPath(): string | null {
   const path = process.env['CHROMIUM_PATH'] ?? '/usr/bin/chromium';
   return existsSync(path) ? path : null;
 }
 
-/** A browser of its own, with a fresh profile that goes when it is closed. */
+/** Launches a separate browser with a temporary profile that is deleted on close. */
 export function launch(executablePath: string): Promise<Browser> {
   return chromium.launch({ executablePath, headless: true, args: FLAGS, timeout: LAUNCH_MS });
 }

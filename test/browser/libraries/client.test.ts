@@ -7,7 +7,7 @@ import { chromium } from 'playwright-core';
 import { expect, test } from 'vitest';
 import { bundle, findChromium, serve } from './browser.ts';
 
-/** For a browser that hangs: on a busy machine one takes its time. */
+/** Launch timeout. It is generous because Chromium starts slowly on a busy machine. */
 const LAUNCH_MS = 120_000;
 const ROOT = { name: 'root', password: 'secret' };
 

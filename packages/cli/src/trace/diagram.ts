@@ -9,7 +9,7 @@ export interface DiagramOptions extends TraceOptions {
   readonly output?: string;
 }
 
-/** Writes an SVG file if stdout is a terminal or with `--output`. Otherwise, and with `--text`, prints text. */
+/** Writes SVG to `--output` if given. Otherwise prints text if `--text` is set or stdout is piped, and else writes `<path>.svg`. */
 export function traceDiagram(path: string, options: DiagramOptions, terminal: Terminal, toTerminal: boolean): void {
   const log = readLog(path, options);
   if (options.output === undefined && (options.text === true || !toTerminal)) {

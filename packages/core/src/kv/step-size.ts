@@ -8,7 +8,7 @@ export interface StepSize {
   readonly pastEach: number;
   /** Number of keys that are counted without being read. */
   readonly counted: number;
-  /** Number of pairs that are sorted. */
+  /** Maximum key-value pairs sorted per step. */
   readonly sorted: number;
 }
 

@@ -77,7 +77,7 @@ describe('after a deletion', () => {
     expect(five.later(asked)).toBe(type === 'read' ? 'absent' : '');
   });
 
-  it('a hint for a replaced directory does not resurrect the value in the new one (REG8, REG9, G13)', () => {
+  it('a hint for the old incarnation of a wiped member does not resurrect the value (REG8, REG9, G13)', () => {
     const cluster = new RegistersCluster(3);
     cluster.cut = (from, to) => from === 3 && to === 2;
     cluster.later(cluster.write(2, 'x', 'a', 'eventual'), SECOND);
@@ -109,7 +109,7 @@ describe('after a deletion', () => {
     cluster.start(3);
     cluster.run(2 * SECOND);
     expect(readEverywhere(cluster, 'x')).toEqual(['absent', 'a', 'a']);
-    // Member 1 hears that member 2 also has the tombstone. It does not know yet about the new directory, which has not.
+    // Member 1 hears that member 2 also has the tombstone. It does not know yet that member 3 was wiped and lacks the tombstone.
     cluster.partition([3], [1, 2]);
     cluster.run(5 * SECOND);
     cluster.partition([2], [1, 3]);

@@ -96,7 +96,7 @@ describe('a hedge', () => {
       expect([early, call.value?.status, cancelled]).toEqual(['pending', 503, [2]]);
     });
 
-    test('is replaced by what `on` throws', async () => {
+    test('is discarded if the failure classifier `on` throws, and the call rejects with that error', async () => {
       const { call } = await raceTwoResponses(200, () => {
         throw failure();
       });

@@ -29,7 +29,7 @@ test('a nested transaction accepts strings and lease objects', async () => {
   expect([found && text(found.value), found?.lease]).toEqual(['new', lease.id]);
 });
 
-test('a deletion in a session is not applied again by a holder that retries it', async () => {
+test('a delete retried with the same session token is deduplicated', async () => {
   const session = await member.session();
   const { token } = session;
   await member.put('a', 'first');

@@ -40,7 +40,7 @@ describe('a linearizable read', () => {
     [3, 1],
     [4, 2],
     [5, 2],
-  ])('needs a majority that counts the leader itself: of %i members %i echoes (R9, RI12)', (members, echoes) => {
+  ])('needs a majority including the leader: %i members need %i heartbeat acks (R9, RI12)', (members, echoes) => {
     const leader = new RaftBench({ members }).leadCommitted();
     leader.read(1);
     for (let peer = 2; peer <= echoes + 1; peer++) {
@@ -77,7 +77,7 @@ describe('a linearizable read', () => {
     expect(of(follower.effects, 'readReady')).toEqual([{ type: 'readReady', id: 7, index: 5 }]);
   });
 
-  it("of a peer needs the same confirmation as the leader's own (R9, RI12)", () => {
+  it("needs the same quorum confirmation when a follower requests it (R9, RI12)", () => {
     const leader = new RaftBench().leadCommitted();
     leader.receive(3, { type: 'readIndex', boot: 6, batch: 9 });
     expect(leader.sent('readIndexReply')).toEqual([]);
@@ -112,10 +112,10 @@ describe('a proposal', () => {
       return follower;
     };
     expect(of(committed().pass(PROPOSAL_US), 'rejected')).toEqual([{ type: 'rejected', id: 1, reason: 'Unknown' }]);
-    const well = committed();
-    well.persisted();
-    well.step({ type: 'applied', index: 1 });
-    expect(of(well.pass(PROPOSAL_US), 'rejected')).toEqual([]);
+    const healthyFollower = committed();
+    healthyFollower.persisted();
+    healthyFollower.step({ type: 'applied', index: 1 });
+    expect(of(healthyFollower.pass(PROPOSAL_US), 'rejected')).toEqual([]);
   });
 
   it('ends as NoLeader if it was never sent, so that the client knows it did not happen (R23, RI13)', () => {

@@ -39,7 +39,7 @@ async function stop(id: number): Promise<void> {
   running.delete(id);
 }
 
-test('a stopped member with a damaged store has an alarm that blocks no writes, until its repair (I7)', async () => {
+test('the corruption alarm of a stopped member does not block writes, and clears after the repair (I7)', async () => {
   const { corruption } = start(1);
   expect(start(3, { isDamaged: true }).corruption.reason).toContain('damaged');
   await stop(3);

@@ -29,7 +29,7 @@ export const FAILING_QUERY = message('Q', 'fail');
 export const FAILING_MESSAGE = message('E', 'no such portal', 0);
 
 const NO_ROWS = /^(?:SELECT|UPDATE|DELETE|INSERT 0) 0$/;
-/** Reads whose results outlast them: a replay has a new transaction ID, and `set_config` returns what it has set. */
+/** Reads that must return the same result on replay, because they expose the transaction ID or change settings. */
 const LASTING = /\b(?:txid_current|pg_current_xact_id|xmin|set_config)\b/i;
 const NO_PARAMETERS = Buffer.alloc(2);
 const errorIn = (answers: readonly Message[]): Message | undefined => answers.find(({ type }) => type === 'E');
@@ -48,8 +48,7 @@ export interface ReplayOptions {
 }
 
 /**
- * Throws `Divergence`. A plain read may return other rows, because the client has had its result. What a savepoint has
- * undone may even fail; it runs only to draw the same sequence values.
+ * Throws `Divergence`. A plain read may differ on replay, because the client already has its result. Statements rolled back to a savepoint may fail; they run only to advance sequences.
  */
 export function replay(engine: Engine, entries: readonly LogEntry[], options: ReplayOptions): void {
   const undone = undoneEntries(entries);
@@ -62,10 +61,10 @@ export function replay(engine: Engine, entries: readonly LogEntry[], options: Re
   }
 }
 
-function replayEntry(engine: Engine, entry: LogEntry, { startUs, isMuted = false, isSkippable }: ReplayOptions): void {
-  const send = (given: Message, tape = emptyTape()): Message[] => sendWithTape(engine, given, tape, startUs, isMuted);
+function replayEntry(engine: Engine, entry: LogEntry, { startUs, isMuted: isLockOnly = false, isSkippable }: ReplayOptions): void {
+  const send = (given: Message, tape = emptyTape()): Message[] => sendWithTape(engine, given, tape, startUs, isLockOnly);
   const sql = isStep(entry) ? entry.text : entry.sql;
-  const statements = isMuted ? splitStatements(sql).map(({ text }) => text) : [];
+  const statements = isLockOnly ? splitStatements(sql).map(({ text }) => text) : [];
   const unmuted = statements
     .filter((text) => !/^(?:notify|listen|unlisten)\b/i.test(text))
     .map((text) => text.replace(/^((?:begin|start|set)\b.*)\bserializable\b/is, '$1repeatable read'));
@@ -108,7 +107,7 @@ export function isNotification(question: string): boolean {
   return question.startsWith('["notify"');
 }
 
-function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: number, isMuted: boolean): Message[] {
+function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: number, isLockOnly: boolean): Message[] {
   const live = engine.surroundings;
   let [clock, random, reply] = [0, 0, 0];
   const notifications: string[] = [];
@@ -118,7 +117,7 @@ function sendWithTape(engine: Engine, given: Message, tape: Tape, startUs: numbe
     ask: (question) => {
       const recorded = tape.replies[reply++] ?? 't';
       if (isNotification(question)) notifications.push(question);
-      return isMuted && isNotification(question) ? 'f' : recorded;
+      return isLockOnly && isNotification(question) ? 'f' : recorded;
     },
   };
   try {

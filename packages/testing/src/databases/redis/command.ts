@@ -100,8 +100,8 @@ const POINT = 256n;
 /** Adds as Redis does on x86: with a mantissa of 64 bits, and to 17 decimals. So 0.1 and 0.2 make 0.3. */
 export function floatSumOf(a: string, b: string): string {
   if (!Number.isFinite(float(a) + float(b))) fail('increment would produce NaN or Infinity');
-  const sum = withMantissa(fixedPointOf(a) + fixedPointOf(b));
-  const decimals = shifted((sum < 0n ? -sum : sum) * 10n ** 17n, POINT);
+  const sum = roundToMantissa(fixedPointOf(a) + fixedPointOf(b));
+  const decimals = shiftAndRound((sum < 0n ? -sum : sum) * 10n ** 17n, POINT);
   const figures = String(decimals).padStart(18, '0');
   const sign = sum < 0n && decimals > 0n ? '-' : '';
   return `${sign}${figures.slice(0, -17)}${`.${figures.slice(-17)}`.replace(/\.?0*$/, '')}`;
@@ -111,18 +111,18 @@ function fixedPointOf(text: string): bigint {
   if (Number(text) === 0) return 0n;
   const [, sign, whole, fraction = '', power = '0'] = DECIMAL.exec(text) ?? [];
   const [scaled, exponent] = [BigInt(`${whole}${fraction}`) << POINT, BigInt(Number(power) - fraction.length)];
-  const value = withMantissa(exponent < 0n ? scaled / 10n ** -exponent : scaled * 10n ** exponent);
+  const value = roundToMantissa(exponent < 0n ? scaled / 10n ** -exponent : scaled * 10n ** exponent);
   return sign === '-' ? -value : value;
 }
 
-function withMantissa(value: bigint): bigint {
-  if (value < 0n) return -withMantissa(-value);
+function roundToMantissa(value: bigint): bigint {
+  if (value < 0n) return -roundToMantissa(-value);
   const excess = BigInt(value.toString(2).length - 64);
-  return excess > 0n ? shifted(value, excess) << excess : value;
+  return excess > 0n ? shiftAndRound(value, excess) << excess : value;
 }
 
 /** Shifts to the right, and rounds a tie to the even result. */
-function shifted(value: bigint, bits: bigint): bigint {
+function shiftAndRound(value: bigint, bits: bigint): bigint {
   return (value + (1n << (bits - 1n)) - 1n + ((value >> bits) & 1n)) >> bits;
 }
 

@@ -13,7 +13,7 @@ const prelude = `
   const storage = new AsyncLocalStorage();
 `;
 
-/** Ways to go on later. Each calls `done` once. */
+/** APIs that schedule an asynchronous callback. Each calls `done` once. */
 const LATER = {
   setTimeout: 'setTimeout(done, 1)',
   setInterval: '{ const timer = setInterval(() => done(clearInterval(timer)), 1); }',
@@ -45,7 +45,7 @@ compare(
       const [bound, snapshot] = storage.run(1, () => [AsyncResource.bind(() => storage.getStore()), AsyncLocalStorage.snapshot()]);
       await sleep(1);
       log(bound(), snapshot(() => storage.getStore()));`,
-    'a store that a timer enters does not reach the next timer': `
+    'enterWith in one timer does not leak into the next': `
       setTimeout(() => storage.enterWith('first'), 1);
       setTimeout(() => log(storage.getStore()), 1);`,
     'timers fire in the order of their times': `
@@ -97,7 +97,7 @@ compare(
     'promises of timers give their value': `log(await sleep(1, 'a'), await later.setImmediate('b'), await later.scheduler.wait(1));`,
     'promises of timers check their arguments': `
       for (const options of [1, { signal: 1 }, { ref: 1 }, { signal: AbortSignal.abort() }]) await code(() => sleep(1, 0, options));`,
-    'an interval that is read ends with its signal': `
+    'the setInterval async iterator stops when its signal aborts': `
       const controller = new AbortController();
       await code(async () => { for await (const value of later.setInterval(20, 'tick', controller)) { log(value); controller.abort(); } });`,
     'signals combine with a time limit': `
