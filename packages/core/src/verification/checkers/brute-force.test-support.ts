@@ -1,17 +1,20 @@
-/** Knows nothing of the checkers: every subset of the unknown operations, in every order, on naive objects. */
+/**
+ * A reference checker that shares no code with the real ones. It tries every subset of the indeterminate operations, in
+ * every order, on naive objects.
+ */
 import type { HistoryEvent } from './index.ts';
 
 export interface Span {
   readonly f: string;
   readonly argument: unknown;
-  /** undefined: unknown. */
+  /** `undefined` if the result is unknown. */
   readonly result: unknown;
   readonly from: number;
   readonly to: number;
   readonly must: boolean;
 }
 
-/** The state after, or null when the answer cannot be. States are JSON. */
+/** `apply` returns the next state, or null if the result is impossible. States are JSON values. */
 export type Naive = { readonly initial: unknown; apply(state: unknown, span: Span): { state: unknown } | null };
 
 const same = (a: unknown, b: unknown): boolean => JSON.stringify(a) === JSON.stringify(b);
@@ -79,8 +82,11 @@ export const NAIVE: Readonly<Record<string, Naive>> = {
   },
 };
 
-/** Of the first `length` events. What is still open then may or may not happen, but only as it turned out. */
-export function spansOf(events: readonly HistoryEvent[], length = events.length): Span[] {
+/**
+ * Returns the spans of the first `length` events. An operation still open at that point is optional, but must agree
+ * with its eventual outcome.
+ */
+export function toSpans(events: readonly HistoryEvent[], length = events.length): Span[] {
   const spans: Span[] = [];
   for (const [from, event] of events.slice(0, length).entries()) {
     if (event.type !== 'invoke') continue;
@@ -96,8 +102,8 @@ export function spansOf(events: readonly HistoryEvent[], length = events.length)
   return spans;
 }
 
-/** Whether the history of one object can be explained. */
-export function explained(events: readonly HistoryEvent[], naive: Naive, length = events.length): boolean {
+/** Whether the history of one object is linearizable. */
+export function isLinearizable(events: readonly HistoryEvent[], naive: Naive, length = events.length): boolean {
   const place = (rest: readonly Span[], state: unknown): boolean => {
     if (rest.every((span) => !span.must)) return true;
     return rest.some((span, i) => {
@@ -106,7 +112,7 @@ export function explained(events: readonly HistoryEvent[], naive: Naive, length 
       return next !== null && place([...rest.slice(0, i), ...rest.slice(i + 1)], next.state);
     });
   };
-  return place(spansOf(events, length), naive.initial);
+  return place(toSpans(events, length), naive.initial);
 }
 
 /** One way in which an operation can be invoked and end. */
@@ -114,23 +120,26 @@ export interface Kind {
   readonly f: string;
   readonly argument: unknown;
   readonly outcome: 'ok' | 'fail' | 'info';
-  /** Of an `ok`. */
+  /** The result, if the outcome is `ok`. */
   readonly result?: unknown;
 }
 
-/** A shape lists operations: the first time its invocation, the second its end. Each is a process of its own. */
-export function historyOf(shape: readonly number[], kinds: readonly Kind[]): HistoryEvent[] {
-  const begun = new Set<number>();
+/**
+ * In a shape, each operation's number appears twice: first for its invocation, then for its completion. Each operation
+ * has its own process.
+ */
+export function buildHistory(shape: readonly number[], kinds: readonly Kind[]): HistoryEvent[] {
+  const invokedProcesses = new Set<number>();
   return shape.map((process, index) => {
     const { f, argument, outcome, result } = kinds[process] as Kind;
-    const type = begun.has(process) ? outcome : 'invoke';
-    begun.add(process);
+    const type = invokedProcesses.has(process) ? outcome : 'invoke';
+    invokedProcesses.add(process);
     const value = type === 'ok' ? (result === undefined ? argument : result) : argument;
     return { index, process, type, f, key: '', value, time: index };
   });
 }
 
-/** Returns every way in which this many intervals can lie. */
+/** Returns every interleaving of this many intervals. */
 export function shapes(operations: number): number[][] {
   const all: number[][] = [];
   const extend = (shape: readonly number[], invoked: number, open: readonly number[]): void => {
@@ -149,46 +158,46 @@ function kind(f: string, argument: unknown, outcome: Kind['outcome'], result?: u
   return result === undefined ? { f, argument, outcome } : { f, argument, outcome, result };
 }
 
-function happening(f: string, ...arguments_: unknown[]): Kind[] {
+function mutationKinds(f: string, ...arguments_: unknown[]): Kind[] {
   return arguments_.flatMap((argument) => [kind(f, argument, 'ok'), kind(f, argument, 'info')]);
 }
 
-function answering(f: string, ...results: unknown[]): Kind[] {
+function queryKinds(f: string, ...results: unknown[]): Kind[] {
   return [...results.map((result) => kind(f, null, 'ok', result)), kind(f, null, 'info')];
 }
 
-/** What operations on each object are drawn from: few values, so that they meet. */
+/** The operations to sample for each model. They use few values, so that they conflict often. */
 export const KINDS: Readonly<Record<string, readonly Kind[]>> = {
-  register: [...answering('read', null, 1, 2, 3), ...happening('write', 1, 2), kind('write', 3, 'fail')],
+  register: [...queryKinds('read', null, 1, 2, 3), ...mutationKinds('write', 1, 2), kind('write', 3, 'fail')],
   'cas-register': [
-    ...answering('read', null, 1, 2),
-    ...happening('write', 1, 2),
-    ...happening('cas', [1, 2], [null, 1], [2, 2]),
+    ...queryKinds('read', null, 1, 2),
+    ...mutationKinds('write', 1, 2),
+    ...mutationKinds('cas', [1, 2], [null, 1], [2, 2]),
     kind('cas', [1, 2], 'fail'),
   ],
   'append-log': [
-    ...answering('read', [], [1], [1, 2], [2, 1], [2], [1, 1]),
-    ...happening('append', 1, 2),
+    ...queryKinds('read', [], [1], [1, 2], [2, 1], [2], [1, 1]),
+    ...mutationKinds('append', 1, 2),
     kind('append', 1, 'fail'),
   ],
-  queue: [...answering('dequeue', null, 1, 2), ...happening('enqueue', 1, 2), kind('enqueue', 1, 'fail')],
-  set: [...answering('read', [], [1], [2, 1]), ...happening('add', 1, 2), kind('add', 2, 'fail')],
+  queue: [...queryKinds('dequeue', null, 1, 2), ...mutationKinds('enqueue', 1, 2), kind('enqueue', 1, 'fail')],
+  set: [...queryKinds('read', [], [1], [2, 1]), ...mutationKinds('add', 1, 2), kind('add', 2, 'fail')],
   lock: [
-    ...happening('acquire', null, 'a'),
-    ...happening('release', null, 'a'),
+    ...mutationKinds('acquire', null, 'a'),
+    ...mutationKinds('release', null, 'a'),
     kind('acquire', null, 'fail'),
     kind('release', 'a', 'fail'),
   ],
   text: [
-    ...answering('read', '', null, 'a', 'ab', 'b'),
-    ...happening('write', 'a', 'b'),
-    ...happening('append', 'a', 'b'),
+    ...queryKinds('read', '', null, 'a', 'ab', 'b'),
+    ...mutationKinds('write', 'a', 'b'),
+    ...mutationKinds('append', 'a', 'b'),
     kind('append', 'b', 'fail'),
   ],
   counter: [
-    ...answering('read', 0, 1, 2, 3, -1),
-    ...happening('add', 1, 2),
-    ...happening('decrement', null),
+    ...queryKinds('read', 0, 1, 2, 3, -1),
+    ...mutationKinds('add', 1, 2),
+    ...mutationKinds('decrement', null),
     kind('increment', null, 'info'),
     kind('increment', null, 'fail'),
   ],

@@ -4,32 +4,32 @@ import type { HistoryEvent } from './index.ts';
 
 export type Pick = (bound: number) => number;
 
-export function picker(seed: number): Pick {
+export function createPicker(seed: number): Pick {
   let n = 0;
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
 
-interface Running {
+interface InFlightOperation {
   readonly process: number;
   readonly kind: Kind;
   state: 'asked' | 'happened' | 'refused';
   answer: unknown;
 }
 
-/** So many draws for an operation that may be impossible at present, such as a release, before the client gives up. */
-const PATIENCE = 12;
+/** Average number of attempts at a currently impossible operation, such as a release, before the client gives up. */
+const MEAN_ATTEMPTS = 12;
 
 /**
- * The values that these functions leave show the order of everything. With few different values, hardly any order could
- * be ruled out.
+ * Functions that get unique arguments, so that results reveal their order. With few distinct values, hardly any order
+ * could be ruled out.
  */
 const ORDERED: readonly string[] = ['enqueue', 'append'];
 
 /**
- * Clients of an object that is linearizable by construction. Some operations time out, and happen later or never;
- * one that cannot happen at present, such as a swap of another value, is rejected.
+ * Generates a history that is linearizable by construction. Some operations time out and take effect later or never. A
+ * currently impossible one, such as a cas that expects another value, fails.
  */
-export function clientsOf(
+export function generateHistory(
   naive: Naive,
   kinds: readonly Kind[],
   pick: Pick,
@@ -37,14 +37,14 @@ export function clientsOf(
   clients: number,
 ): HistoryEvent[] {
   const events: HistoryEvent[] = [];
-  const running: Running[] = [];
-  const lost: Running[] = [];
+  const running: InFlightOperation[] = [];
+  const lost: InFlightOperation[] = [];
   let state = naive.initial;
-  let begun = 0;
-  const emit = ({ process, kind }: Running, type: HistoryEvent['type'], value: unknown): void => {
+  let invokedCount = 0;
+  const emit = ({ process, kind }: InFlightOperation, type: HistoryEvent['type'], value: unknown): void => {
     events.push({ index: events.length, process, type, f: kind.f, key: '', value, time: events.length });
   };
-  const happen = (one: Running): boolean => {
+  const takeEffect = (one: InFlightOperation): boolean => {
     const { f, argument } = one.kind;
     const next = naive.apply(state, { f, argument, result: undefined, from: 0, to: 0, must: true });
     if (next === null) return false;
@@ -53,14 +53,14 @@ export function clientsOf(
     state = next.state;
     return true;
   };
-  while (begun < operations || running.length > 0) {
+  while (invokedCount < operations || running.length > 0) {
     const late = lost[pick(3 * clients)];
-    if (late?.state === 'asked') happen(late);
-    if (begun < operations && running.length < clients && pick(2) === 0) {
+    if (late?.state === 'asked') takeEffect(late);
+    if (invokedCount < operations && running.length < clients && pick(2) === 0) {
       const drawn = kinds[pick(kinds.length)] as Kind;
-      const own = typeof drawn.argument === 'string' ? `${begun};` : begun;
+      const own = typeof drawn.argument === 'string' ? `${invokedCount};` : invokedCount;
       const kind = ORDERED.includes(drawn.f) ? { ...drawn, argument: own } : drawn;
-      const one: Running = { process: begun++, kind, state: 'asked', answer: null };
+      const one: InFlightOperation = { process: invokedCount++, kind, state: 'asked', answer: null };
       emit(one, 'invoke', kind.argument);
       running.push(one);
       continue;
@@ -69,7 +69,7 @@ export function clientsOf(
     const one = running[at];
     if (one === undefined) continue;
     if (one.state === 'asked' && pick(25) > 0) {
-      if (!happen(one) && pick(PATIENCE) === 0) one.state = 'refused';
+      if (!takeEffect(one) && pick(MEAN_ATTEMPTS) === 0) one.state = 'refused';
       continue;
     }
     running.splice(at, 1);

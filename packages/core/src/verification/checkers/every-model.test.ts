@@ -1,16 +1,16 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
-  explained,
-  historyOf,
+  isLinearizable,
+  buildHistory,
   KINDS,
   type Kind,
   NAIVE,
   type Naive,
   shapes,
-  spansOf,
+  toSpans,
 } from './brute-force.test-support.ts';
-import { clientsOf, type Pick, picker } from './clients.test-support.ts';
+import { generateHistory, type Pick, createPicker } from './clients.test-support.ts';
 import {
   checkLinearizable,
   formatHistory,
@@ -20,8 +20,8 @@ import {
   modelNamed,
   type Violation,
 } from './index.ts';
-import { columnsOf } from './linearizable/columns.ts';
-import { type Found, KeySearch, type SearchOptions } from './linearizable/key-search.ts';
+import { toColumns } from './linearizable/columns.ts';
+import { type KeySearchResult, KeySearch, type SearchOptions } from './linearizable/key-search.ts';
 
 /**
  * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000
@@ -64,11 +64,11 @@ function agree(model: string, events: readonly HistoryEvent[], seen: Seen): void
     expect(Object.values(verdict.operations).every(({ ok }) => ok === 0)).toBe(true);
     return;
   }
-  const right = (verdict.result === 'valid') === explained(events, naive);
+  const right = (verdict.result === 'valid') === isLinearizable(events, naive);
   if (!right) expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
   if (verdict.violation === undefined) return;
   const { prefixLength } = verdict.violation;
-  const shortest = !explained(events, naive, prefixLength) && explained(events, naive, prefixLength - 1);
+  const shortest = !isLinearizable(events, naive, prefixLength) && isLinearizable(events, naive, prefixLength - 1);
   if (!shortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
   const complaint = complaintOfOrder(verdict.violation, events, naive);
   if (complaint !== null) expect.fail(`${model}: ${complaint}\n${formatHistory(events)}`);
@@ -83,7 +83,7 @@ function complaintOfOrder(
   const processes = order.map((operation) => operation.process);
   const told = `the order of processes ${processes}`;
   if (new Set(processes).size !== processes.length) return `${told} has one twice`;
-  const spans = spansOf(events, prefixLength - 1);
+  const spans = toSpans(events, prefixLength - 1);
   const spanOf = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
   let state = naive.initial;
   for (const [i, { process, invokedAt }] of order.entries()) {
@@ -111,7 +111,7 @@ function agreeStreaming(model: string, events: readonly HistoryEvent[], reads: n
   for (const [i, event] of events.entries()) {
     const violation = checker.add({ ...event, index: event.index + reads });
     const prefix = events.slice(0, i + 1);
-    if (open) open = explained(prefix, naiveOf(model));
+    if (open) open = isLinearizable(prefix, naiveOf(model));
     if ((violation === null) !== open) expect.fail(`${model}: wrong at event ${i}\n${formatHistory(events)}`);
     if (violation === null) continue;
     expect(violation.prefixLength).toBe(reads + i + 1);
@@ -162,7 +162,7 @@ const randomHistory = (model: string, most: number): fc.Arbitrary<HistoryEvent[]
         fc.array(fc.nat(1000), { minLength: 2 * count, maxLength: 2 * count }),
       ),
     )
-    .map(([codes, choices]) => historyOf(shapeOf(codes.length, choices), picked(model, codes)));
+    .map(([codes, choices]) => buildHistory(shapeOf(codes.length, choices), picked(model, codes)));
 
 describe.each(MODELS)('%s (L1)', (model) => {
   test('the verdict, its prefix and its order are right on every history of up to three operations (D6)', () => {
@@ -172,7 +172,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
       for (const shape of shapes(count)) {
         for (let code = 0; code < kinds ** count; code++) {
           const codes = Array.from({ length: count }, (_, i) => Math.floor(code / kinds ** i) % kinds);
-          agree(model, historyOf(shape, picked(model, codes)), seen);
+          agree(model, buildHistory(shape, picked(model, codes)), seen);
         }
       }
     }
@@ -200,7 +200,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
           const verdict = checkLinearizable(events, { model, ...values });
           seen[verdict.result]++;
           if (verdict.result === 'unknown') return;
-          if ((verdict.result === 'valid') !== explained(events, naive))
+          if ((verdict.result === 'valid') !== isLinearizable(events, naive))
             expect.fail(`${model}: ${verdict.result}, brute force says otherwise\n${formatHistory(events)}`);
           expect(verdict.assumed).toBeUndefined();
           const checker = new LinearizabilityChecker(model, values);
@@ -220,7 +220,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
       fc.property(randomHistory(model, 7), fc.constantFrom(hinted, plain), (events, either) => {
-        const columns = columnsOf(events, either, String);
+        const columns = toColumns(events, either, String);
         const search = new KeySearch(events, columns, columns.events[0] as Int32Array, either, { widest: 0 });
         // One configuration at a time: an interrupted search continues where it stopped.
         let found = search.run(1);
@@ -228,7 +228,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
         seen[found.type]++;
         const naive = naiveOf(model);
         const end = found.type === 'invalid' ? (columns.completedAt[found.operation] as number) : events.length;
-        const right = explained(events, naive, end) && (found.type === 'valid' || !explained(events, naive, end + 1));
+        const right = isLinearizable(events, naive, end) && (found.type === 'valid' || !isLinearizable(events, naive, end + 1));
         if (!right) expect.fail(`${model}: ${found.type} at ${end}\n${formatHistory(events)}`);
       }),
       { seed: 13, numRuns: RANDOM_RUNS },
@@ -240,12 +240,12 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const plain = modelNamed(model);
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const pick = picker(seed);
+      const pick = createPicker(seed);
       const kinds = KINDS[model] as readonly Kind[];
-      const right = clientsOf(naiveOf(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
+      const right = generateHistory(naiveOf(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
       for (const events of [right, withOtherAnswer(right, pick)]) {
-        const columns = columnsOf(events, plain, String);
-        const searchWith = (options: SearchOptions): Found | null =>
+        const columns = toColumns(events, plain, String);
+        const searchWith = (options: SearchOptions): KeySearchResult | null =>
           new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);
         const found = searchWith({ widest: 0, memory: 400 });
         seen[found?.type ?? 'unknown']++;
@@ -271,10 +271,10 @@ describe.each(MODELS)('%s (L1)', (model) => {
     const mayGiveUp = ['queue', 'append-log', 'text'].includes(model);
     const clients = model === 'queue' ? 2 : mayGiveUp ? 4 : 7;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const events = clientsOf(
+      const events = generateHistory(
         naiveOf(model),
         KINDS[model] as readonly Kind[],
-        picker(seed),
+        createPicker(seed),
         model === 'queue' ? 25 : 60,
         clients,
       );
@@ -294,8 +294,8 @@ describe.each(MODELS)('%s (L1)', (model) => {
   test('an altered answer is found by both, or by neither (L3)', () => {
     let found = 0;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
-      const pick = picker(seed);
-      const events = clientsOf(naiveOf(model), KINDS[model] as readonly Kind[], pick, 40, model === 'queue' ? 2 : 4);
+      const pick = createPicker(seed);
+      const events = generateHistory(naiveOf(model), KINDS[model] as readonly Kind[], pick, 40, model === 'queue' ? 2 : 4);
       const altered = withOtherAnswer(events, pick);
       const verdict = checkLinearizable(altered, { model });
       const checker = new LinearizabilityChecker(model);
@@ -330,7 +330,7 @@ test('the best-first search uses no operation of unknown outcome before it began
     ] as const
   ).map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
   const model = modelNamed('append-log');
-  const columns = columnsOf(events, model, String);
+  const columns = toColumns(events, model, String);
   const search = new KeySearch(events, columns, columns.events[0] as Int32Array, model, { widest: 0 });
   expect(search.run(1_000)).toEqual({ type: 'invalid', operation: 1 });
 });

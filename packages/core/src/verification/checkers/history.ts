@@ -69,7 +69,7 @@ export function formatHistory(history: readonly HistoryEvent[]): string {
   for (const event of history) {
     const { index, type, f, key, value, time } = event;
     const process = clientOf(event);
-    lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time }, (_, part: unknown) => jsonFormOf(part))}\n`;
+    lines += `${JSON.stringify({ index, process, type, f, key, value: value ?? null, time }, (_, part: unknown) => toJsonForm(part))}\n`;
   }
   return lines;
 }
@@ -123,10 +123,7 @@ export class EventPairs {
   }
 }
 
-/**
- * Returns the operations of a history in order of invocation. Throws `MalformedHistory` if its events do not fit
- * together.
- */
+/** Returns the operations of a history in invocation order. Throws `MalformedHistory` if its events do not pair up. */
 export function pairOperations(history: readonly HistoryEvent[], where: Where = byPosition): Operation[] {
   checkEvents(history, 'pairOperations(events, where)');
   checkArgument(FUNCTION, where, 'where', 'pairOperations(events, where)');
@@ -137,20 +134,20 @@ export function pairOperations(history: readonly HistoryEvent[], where: Where = 
     const invokedAt = pairs.add(event, position);
     if (invokedAt < 0) {
       slots.set(position, operations.length);
-      operations.push(operationOf(event, position, null, Number.POSITIVE_INFINITY));
+      operations.push(buildOperation(event, position, null, Number.POSITIVE_INFINITY));
       continue;
     }
     const slot = slots.get(invokedAt);
     const invoke = history[invokedAt];
     assert(slot !== undefined && invoke !== undefined, 'a completion is paired with an event of this history');
     slots.delete(invokedAt);
-    operations[slot] = operationOf(invoke, invokedAt, event, position);
+    operations[slot] = buildOperation(invoke, invokedAt, event, position);
   }
   return operations;
 }
 
 /** Builds an operation. `complete` is null if it never completed. */
-export function operationOf(
+export function buildOperation(
   invoke: HistoryEvent,
   invokedAt: number,
   complete: HistoryEvent | null,
@@ -210,15 +207,15 @@ export function checkEvent(value: unknown, position: number, where: Where): Hist
   return value as HistoryEvent;
 }
 
-/** Returns what JSON stores for a value. A program may record its own, such as a date. */
-export function storedAs(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null) return jsonFormOf(value);
+/** Returns the JSON form of a value. Programs may record arbitrary objects, such as dates. */
+export function toStoredValue(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return toJsonForm(value);
   const { toJSON } = value as { readonly toJSON?: unknown };
-  return jsonFormOf(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
+  return toJsonForm(typeof toJSON === 'function' ? (toJSON.call(value) as unknown) : value);
 }
 
 /** JSON would reject a BigInt, and store every set and map as `{}`, which would make them all equal. */
-function jsonFormOf(value: unknown): unknown {
+function toJsonForm(value: unknown): unknown {
   if (typeof value === 'bigint') return integerOf(`${value}`);
   if (!(value instanceof Set || value instanceof Map)) return value;
   return { [value instanceof Set ? '#set' : '#map']: inCanonicalOrder(Array.from<unknown>(value)) };
@@ -232,11 +229,11 @@ export function inCanonicalOrder(items: readonly unknown[]): unknown[] {
 
 /** Returns a value as JSON text, which is the same whatever the order of object keys. */
 export function canonical(given: unknown): string {
-  return textOf(storedAs(given));
+  return stringifyCanonical(toStoredValue(given));
 }
 
-/** Like `canonical`, for a result of `storedAs`. As in JSON, the value's own `toJSON` is not applied again. */
-export function textOf(value: unknown): string {
+/** Like `canonical`, for a result of `toStoredValue`. As in JSON, the value's own `toJSON` is not applied again. */
+export function stringifyCanonical(value: unknown): string {
   if (typeof value === 'number' && Number.isSafeInteger(value)) return `${value}`;
   if (Array.isArray(value)) return `[${value.map(canonical).join(',')}]`;
   if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'null';

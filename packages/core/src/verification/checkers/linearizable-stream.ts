@@ -1,11 +1,11 @@
 import { checkArgument, fields, orNull } from '../../base/argument-checks.ts';
 import { assert } from '../../base/assert.ts';
 import { MODEL, POSITIVE, SEARCH_OPTIONS } from './arguments.ts';
-import { byPosition, EventPairs, type HistoryEvent, type Outcome, operationOf, type Where } from './history.ts';
-import { callOf, validateCall } from './linearizable/columns.ts';
-import { failedSentence, unexplained, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
+import { byPosition, EventPairs, type HistoryEvent, type Outcome, buildOperation, type Where } from './history.ts';
+import { toCall, validateCall } from './linearizable/columns.ts';
+import { explainFailedOperation, explainGenerically, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { FrontierSearch, type Pending } from './linearizable/frontier-search.ts';
-import { machineOf } from './linearizable/machine.ts';
+import { createMachine } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
 import type { Verdict, Violation } from './linearizable.ts';
 import { type FirstValues, modelByKey } from './models/first-value.ts';
@@ -20,9 +20,9 @@ export interface StreamOptions extends FirstValues {
    */
   readonly maxStates?: number;
   /**
-   * For how many returns on its key an operation may stay open before the checker ignores its result. The verdict can
-   * then be `unknown` at best. While a result is pending, the checker keeps all state that it may need. Default:
-   * 100,000.
+   * Maximum number of returns on its key for which an operation may stay open before the checker ignores its result.
+   * The verdict can then be `unknown` at best. While a result is pending, the checker keeps all state that it may need.
+   * Default: 100,000.
    */
   readonly maxOpenReturns?: number;
   /** As for `checkLinearizable`. */
@@ -30,7 +30,7 @@ export interface StreamOptions extends FirstValues {
   readonly where?: Where;
 }
 
-interface Begun {
+interface OpenOperation {
   readonly event: HistoryEvent;
   readonly position: number;
   readonly object: ObjectStream;
@@ -56,17 +56,17 @@ export class LinearizabilityChecker {
   readonly #firstValues: FirstValues;
   readonly #pairs: EventPairs;
   readonly #objects = new Map<string, ObjectStream>();
-  readonly #begun = new Map<number, Begun>();
+  readonly #openOperations = new Map<number, OpenOperation>();
   readonly #counts = new Map<string, Record<Outcome, number>>();
   readonly #inference = new ModelInference();
   #model: Model | null;
   #modelOfKey: ((key: string) => Model) | null = null;
-  /** Events that wait until the model is known. */
-  #waiting: HistoryEvent[] = [];
+  /** Events buffered until the model is known. */
+  #buffered: HistoryEvent[] = [];
   #position = 0;
   #violation: Violation | null = null;
 
-  /** `model` is a model, its name, or null to let the operations decide. Throws `UnknownModel`. */
+  /** `model` is a model, its name, or null to infer it from the operations. Throws `UnknownModel`. */
   constructor(model: Model | string | null = null, options: StreamOptions = {}) {
     const usage = "new LinearizabilityChecker('register', { maxStates: 100_000 })";
     checkArgument(orNull(MODEL), model, 'model', usage);
@@ -84,16 +84,16 @@ export class LinearizabilityChecker {
    * Adds an event. Returns the violation once there is one; later events are only counted. Throws `MalformedHistory`.
    */
   add(event: HistoryEvent): Violation | null {
-    const position = this.#position + this.#waiting.length;
+    const position = this.#position + this.#buffered.length;
     const begun = this.#pairs.add(event, position);
     if (this.#model === null) {
       this.#inference.add(event, position, this.#where);
-      this.#waiting.push(event);
+      this.#buffered.push(event);
       const { certain } = this.#inference;
       if (certain !== null) this.#settleModel(certain);
     } else {
       assert(begun < position, 'a completion follows its invocation');
-      this.#take(event, this.#model);
+      this.#consume(event, this.#model);
     }
     return this.#violation;
   }
@@ -103,7 +103,7 @@ export class LinearizabilityChecker {
     const model = this.#model ?? this.#settleModel(this.#inference.model);
     const operations: Record<string, Record<Outcome, number>> = {};
     for (const f of Object.keys(model.functions)) operations[f] = { ...this.#countOf(f) };
-    for (const { event } of this.#begun.values()) (operations[event.f] as Record<Outcome, number>).info++;
+    for (const { event } of this.#openOperations.values()) (operations[event.f] as Record<Outcome, number>).info++;
     let states = 0;
     const unfinished: string[] = [];
     for (const [key, object] of this.#objects) {
@@ -129,26 +129,26 @@ export class LinearizabilityChecker {
 
   #settleModel(model: Model): Model {
     this.#model = model;
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const event of waiting) this.#take(event, model);
+    const waiting = this.#buffered;
+    this.#buffered = [];
+    for (const event of waiting) this.#consume(event, model);
     return model;
   }
 
-  #take(recorded: HistoryEvent, model: Model): void {
+  #consume(recorded: HistoryEvent, model: Model): void {
     const event = inWordsOf(model, recorded);
     const position = this.#position++;
     if (event.type === 'invoke') return this.#invoke(event, position, model);
-    const begun = this.#begun.get(event.process);
+    const begun = this.#openOperations.get(event.process);
     assert(begun !== undefined, 'a completion was paired with an invocation');
-    this.#begun.delete(event.process);
+    this.#openOperations.delete(event.process);
     if (event.type === 'ok') validateCall(model, begun.event, event, position, this.#where);
     this.#countOf(event.f)[event.type]++;
     if (this.#violation !== null) return;
     const { object, pending } = begun;
     switch (event.type) {
       case 'ok':
-        object.complete(pending, callOf(begun.event, event, model));
+        object.complete(pending, toCall(begun.event, event, model));
         break;
       case 'fail':
         object.refuse(pending);
@@ -166,19 +166,19 @@ export class LinearizabilityChecker {
     let object = this.#objects.get(key);
     if (object === undefined) {
       this.#modelOfKey ??= modelByKey(model, this.#firstValues);
-      const search = new FrontierSearch(machineOf(this.#modelOfKey(key)));
+      const search = new FrontierSearch(createMachine(this.#modelOfKey(key)));
       object = new ObjectStream(search, this.#maxStates, this.#maxOpenReturns);
       this.#objects.set(key, object);
     }
     const kind = model.functions[event.f];
     assert(kind !== undefined, 'the model has accepted this function');
-    const pending = object.invoke(callOf(event, null, model), kind.answers, kind.reads);
-    this.#begun.set(event.process, { event, position, object, pending });
+    const pending = object.invoke(toCall(event, null, model), kind.answers, kind.reads);
+    this.#openOperations.set(event.process, { event, position, object, pending });
   }
 
-  #violationAt(begun: Begun, event: HistoryEvent, position: number): Violation {
-    const operation = operationOf(begun.event, begun.position, event, position);
-    const sentence = event.type === 'fail' ? failedSentence(operation) : unexplained(operation);
+  #violationAt(begun: OpenOperation, event: HistoryEvent, position: number): Violation {
+    const operation = buildOperation(begun.event, begun.position, event, position);
+    const sentence = event.type === 'fail' ? explainFailedOperation(operation) : explainGenerically(operation);
     return { key: event.key, prefixLength: position + 1, operation, order: [], sentence };
   }
 

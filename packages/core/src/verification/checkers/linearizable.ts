@@ -7,12 +7,12 @@ import {
   type HistoryEvent,
   type Operation,
   type Outcome,
-  operationOf,
+  buildOperation,
   type Where,
 } from './history.ts';
-import { type Columns, columnsOf } from './linearizable/columns.ts';
-import { EveryKey } from './linearizable/every-key.ts';
-import { sentenceOf, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
+import { type Columns, toColumns } from './linearizable/columns.ts';
+import { AllKeysSearch } from './linearizable/every-key.ts';
+import { explainViolation, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
 import { assumedOf, type FirstValues, firstValueOf, modelByKey } from './models/first-value.ts';
 import { inWordsOf, isForeign, ModelInference, modelNamed } from './models/infer.ts';
@@ -20,7 +20,7 @@ import type { Model } from './models/model.ts';
 
 /** Options of `checkLinearizable`. */
 export interface CheckOptions extends FirstValues {
-  /** The model of the object, or its name (see `MODELS`). By default, the operations decide. */
+  /** The model of the object, or its name (see `MODELS`). By default, it is inferred from the operations. */
   readonly model?: Model | string;
   /**
    * Maximum number of configurations to search for one key before the result is `unknown`. Default: one million, or 10
@@ -46,12 +46,12 @@ export interface Verdict {
   /** Number of operations, by function and outcome. An operation that never completed counts as `info`. */
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
   readonly keys: number;
-  /** Number of configurations that the searches looked at. */
+  /** Number of configurations explored. */
   readonly states: number;
   readonly violation?: Violation;
   /**
-   * What the check assumed about the violation's key, such as: key "x" held no value at first. Present if
-   * its first value was not given and no answer before the violation shows it. Then another one may explain everything.
+   * The assumed initial value of the violation's key, such as: key "x" held no value at first. Present if that value
+   * was not given and no response before the violation reveals it. A different initial value might explain the history.
    */
   readonly assumed?: string;
 }
@@ -66,8 +66,8 @@ export interface Violation {
   /** The first operation that cannot be linearized. */
   readonly operation: Operation;
   /**
-   * Operations of the key in a legal order that explains every answer before that operation. Empty if finding it would
-   * have taken more than `maxStates`.
+   * A linearization of the key's operations that explains every response before that operation. Empty if finding it
+   * would have taken more than `maxStates`.
    */
   readonly order: readonly Operation[];
   /** A human-readable description of the violation. */
@@ -88,14 +88,14 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
   checkEvents(recorded, USAGE);
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { minimumOk = 1, where = byPosition } = options;
-  const model = modelOf(recorded, options, where);
+  const model = resolveModel(recorded, options, where);
   const history = recorded.some(({ f }) => isForeign(f, model))
     ? recorded.map((event) => inWordsOf(model, event))
     : recorded;
-  const columns = columnsOf(history, model, where);
+  const columns = toColumns(history, model, where);
   const modelOfKey = modelByKey(model, options);
-  const search = new EveryKey(history, columns, modelOfKey);
-  search.run((events) => maxStatesOf(events, options.maxStates));
+  const search = new AllKeysSearch(history, columns, modelOfKey);
+  search.run((events) => resolveMaxStates(events, options.maxStates));
   const { states, undecided, violation: first } = search;
   const operations = Object.fromEntries(
     [...columns.counts].map(([f, [ok = 0, fail = 0, info = 0]]) => [f, { ok, fail, info }]),
@@ -106,21 +106,21 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
       result: 'invalid',
       reason: whyMaybeEarlier(search.unprovenKeys().map((key) => columns.keys[key] as string)),
       ...summary,
-      ...violationOf(history, columns, first, modelOfKey, options),
+      ...buildViolation(history, columns, first, modelOfKey, options),
     };
   }
   const ok = Object.values(operations).reduce((sum, each) => sum + each.ok, 0);
   const [given] = undecided;
   const limit =
     given?.lacks === 'states'
-      ? `${maxStatesOf(columns.events[given.key] as Int32Array, options.maxStates)} states`
+      ? `${resolveMaxStates(columns.events[given.key] as Int32Array, options.maxStates)} states`
       : null;
   const unfinished = undecided.map(({ key }) => columns.keys[key] as string);
   const reason = whyUnknown(unfinished, limit, ok, minimumOk);
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
-function modelOf(history: readonly HistoryEvent[], { model }: CheckOptions, where: Where): Model {
+function resolveModel(history: readonly HistoryEvent[], { model }: CheckOptions, where: Where): Model {
   if (typeof model === 'string') return modelNamed(model);
   if (model !== undefined) return model;
   const inference = new ModelInference();
@@ -130,15 +130,15 @@ function modelOf(history: readonly HistoryEvent[], { model }: CheckOptions, wher
   return inference.model;
 }
 
-function maxStatesOf(events: Int32Array, maxStates: number | undefined): number {
+function resolveMaxStates(events: Int32Array, maxStates: number | undefined): number {
   if (maxStates === undefined) return Math.max(DEFAULT_MAX_STATES, DEFAULT_STATES_PER_EVENT * events.length);
   return maxStates;
 }
 
-function violationOf(
+function buildViolation(
   history: readonly HistoryEvent[],
   columns: Columns,
-  { key, operation }: NonNullable<EveryKey['violation']>,
+  { key, operation }: NonNullable<AllKeysSearch['violation']>,
   modelOfKey: (key: string) => Model,
   options: CheckOptions,
 ): Pick<Verdict, 'violation' | 'assumed'> {
@@ -148,19 +148,19 @@ function violationOf(
   const operationAt = (each: number): Operation => {
     const [invokedAt, completedAt] = [columns.invokedAt[each] as number, columns.completedAt[each] as number];
     const complete = completedAt < 0 ? null : (history[completedAt] as HistoryEvent);
-    return operationOf(history[invokedAt] as HistoryEvent, invokedAt, complete, completedAt);
+    return buildOperation(history[invokedAt] as HistoryEvent, invokedAt, complete, completedAt);
   };
   const ofKey = [...events].filter((event) => event >= 0).map(operationAt);
   const first = operationAt(operation);
   assert(Number.isFinite(first.completedAt), 'only an operation that returned can be impossible to place');
-  const maxStates = maxStatesOf(events, options.maxStates);
+  const maxStates = resolveMaxStates(events, options.maxStates);
   const order = new KeyHistory(history, columns, events, model, maxStates).orderBefore(operation);
   const violation = {
     key: first.key,
     prefixLength: first.completedAt + 1,
     operation: first,
     order: order.map(operationAt),
-    sentence: sentenceOf(first, ofKey, model, firstValueOf(name, options)),
+    sentence: explainViolation(first, ofKey, model, firstValueOf(name, options)),
   };
   const assumed = assumedOf(model, first, ofKey, options);
   return assumed === null ? { violation } : { violation, assumed };

@@ -1,6 +1,6 @@
 import { textLog } from '@polder/test-support/text-log';
 import { expect, test } from 'vitest';
-import { picker } from './clients.test-support.ts';
+import { createPicker } from './clients.test-support.ts';
 import { type Call, checkLinearizable, type HistoryEvent, IMPOSSIBLE, type Model } from './index.ts';
 
 /** As somebody writes it who only wants it to be right: without hints. */
@@ -22,14 +22,14 @@ const TEXT: Model<string> = {
 };
 
 test.each([1, 2, 3])('a log of 50 clients that append and read takes few states per request, seed %i (L8)', (seed) => {
-  const events = textLog(picker(seed), 50, 10, 1_000);
+  const events = textLog(createPicker(seed), 50, 10, 1_000);
   const { result, states } = checkLinearizable(events, { model: TEXT });
   expect(result).toBe('valid');
   expect(states).toBeLessThan(60 * 1_000);
 });
 
 test.each([1, 2, 3])('an answer that lacks an append is found among 50 clients, seed %i', (seed) => {
-  const events = textLog(picker(seed), 50, 10, 1_000);
+  const events = textLog(createPicker(seed), 50, 10, 1_000);
   const long = events.filter(({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4);
   const victim = long[Math.floor(long.length / 2)] as HistoryEvent;
   const value = `${victim.value}`.replace(/yx[^y]*y/, 'y');
@@ -53,7 +53,7 @@ function difficult(key: string, clients: number, first: number): HistoryEvent[] 
 }
 
 test('a log to which 50 clients append is checked by the order that reads show (L8)', () => {
-  const pick = picker(5);
+  const pick = createPicker(5);
   const [events, log, open]: [HistoryEvent[], number[], number[]] = [[], [], []];
   const say = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });

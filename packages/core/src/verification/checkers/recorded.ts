@@ -1,5 +1,5 @@
 import { PolderError } from '../../base/error.ts';
-import { canonical, clientOf, storedAs, textOf } from './history.ts';
+import { canonical, clientOf, toStoredValue, stringifyCanonical } from './history.ts';
 
 /**
  * What the checkers of consistency levels need to know about an operation. The `Operation` of a paired history has it.
@@ -48,8 +48,8 @@ export function verdictOf<Violation>(
  * common, stand for themselves.
  */
 export function identityOf(given: unknown): unknown {
-  const value = storedAs(given);
-  return typeof value === 'object' && value !== null ? `\u0000${textOf(value)}` : (value ?? null);
+  const value = toStoredValue(given);
+  return typeof value === 'object' && value !== null ? `\u0000${stringifyCanonical(value)}` : (value ?? null);
 }
 
 /** Formats a value for messages. */

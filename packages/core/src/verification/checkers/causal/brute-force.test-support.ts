@@ -1,4 +1,4 @@
-/** The three definitions as they stand in the paper (section 2), by trying every causal order: knows no bad pattern. */
+/** The three definitions from section 2 of the paper, checked by trying every causal order, without bad patterns. */
 import { subsets } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import type { CausalModel } from './index.ts';
@@ -6,7 +6,7 @@ import type { CausalModel } from './index.ts';
 /** `after[i]` has a bit for every operation that comes after operation i. */
 type Order = readonly number[];
 
-/** Small histories of reads and writes; some choice among the writes of unknown outcome must do. */
+/** For small read/write histories. Passes if some subset of the indeterminate writes makes the history causal. */
 export function isCausal(history: readonly RecordedOperation[], model: CausalModel): boolean {
   const ok = history.filter(({ outcome }) => outcome === 'ok');
   const info = history.filter(({ outcome, f }) => outcome === 'info' && f === 'write');
@@ -29,7 +29,7 @@ function programOrder(operations: readonly RecordedOperation[]): Order {
 
 const known = new Map<string, Order[]>();
 
-/** Every strict partial order that holds the given one. */
+/** Returns every strict partial order that contains the given one. */
 function ordersExtending(start: Order): Order[] {
   const cached = known.get(start.join());
   if (cached !== undefined) return cached;
@@ -78,7 +78,7 @@ function satisfies(operations: readonly RecordedOperation[], order: Order, model
   );
 }
 
-/** Whether some total order of the items that keeps the given order passes. */
+/** Whether some linear extension of `order` over the items satisfies `passes`. */
 function someExtension(order: Order, items: readonly number[], passes: (total: readonly number[]) => boolean): boolean {
   const extend = (total: readonly number[], rest: readonly number[]): boolean => {
     if (rest.length === 0) return passes(total);

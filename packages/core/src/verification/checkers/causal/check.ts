@@ -10,10 +10,7 @@ import { findCausalPatterns, findCyclicConflict, findThinAirReads } from './patt
 /** Options of `checkCausal`. */
 export interface CausalOptions {
   readonly model?: CausalModel;
-  /**
-   * Maximum number of entries of vector clocks that are computed, of 4 bytes each. For CM, some are computed more than
-   * once.
-   */
+  /** Maximum number of vector clock entries to compute, at 4 bytes each. For CM, some are computed more than once. */
   readonly maxCells?: number;
 }
 

@@ -16,9 +16,7 @@ export class Clocks {
     this.#cells = cells;
   }
 
-  /**
-   * `extra` contains edges in addition to those of the graph: for some accesses, the ends of edges that start there.
-   */
+  /** `extra` holds edges in addition to the graph's, as adjacency lists. */
   static of(
     graph: Digraph,
     mask: number,

@@ -5,7 +5,7 @@ import type { Access, CausalHistory } from './history.ts';
 import { ORDER } from './model.ts';
 
 /** For example: process 1's read of 2 at "x" (event 4). */
-export function nameOf({ operation }: Access): string {
+export function describeAccess({ operation }: Access): string {
   return describeOperation(operation);
 }
 
@@ -40,19 +40,19 @@ export function describePath(history: CausalHistory, path: readonly Edge[]): str
     const [before, after] = [history.access(edge.from), history.access(edge.to)];
     if (edge.label === ORDER.program) {
       if (previous === ORDER.program) words.pop();
-      words.push(`then process ${clientOf(after.operation)} did its ${stepOf(after)}`);
+      words.push(`then process ${clientOf(after.operation)} did its ${describeStep(after)}`);
     } else if (edge.label === ORDER.readsFrom) {
       words.push(`process ${clientOf(after.operation)} read that (event ${after.operation.invokedAt})`);
     } else {
       const reader = history.access(edge.evidence[0]);
-      const saw = `${nameOf(reader)} saw ${stepOf(after)} and not ${formatValue(before.value)}, which came before that read`;
-      words.push(`${stepOf(before)} must be ordered before ${stepOf(after)}, because ${saw}`);
+      const saw = `${describeAccess(reader)} saw ${describeStep(after)} and not ${formatValue(before.value)}, which came before that read`;
+      words.push(`${describeStep(before)} must be ordered before ${describeStep(after)}, because ${saw}`);
     }
     previous = edge.label;
   }
   return words.join('; ');
 }
 
-function stepOf({ type, value, operation }: Access): string {
+function describeStep({ type, value, operation }: Access): string {
   return `${type} of ${formatValue(value)} at ${JSON.stringify(operation.key)} (event ${operation.invokedAt})`;
 }

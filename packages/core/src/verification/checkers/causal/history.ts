@@ -67,8 +67,7 @@ export class CausalHistory {
   }
 
   /**
-   * Returns the write that a read reads from, null for the initial value, or undefined if no write that may have
-   * happened fits.
+   * Returns the write that a read reads from, null for the initial value, or undefined if no possible write matches.
    */
   source(read: Access): Access | null | undefined {
     return this.#sources.get(read.id);

@@ -3,7 +3,7 @@ import type { Digraph } from '../graph/digraph.ts';
 import { Clocks } from './clocks.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL, type CausalViolation, ORDER } from './model.ts';
-import { cycleOf, initialReadSentence, violation } from './patterns.ts';
+import { findCycleViolation, describeInitialRead, violation } from './patterns.ts';
 
 export type MemoryResult =
   | { readonly type: 'done'; readonly violations: readonly CausalViolation[] }
@@ -19,11 +19,10 @@ interface ForcedEdge {
 const ALL = CAUSAL | ORDER.happenedBefore;
 
 /**
- * Checks causal memory, process by process: one explanation must hold for everything that a process read, from its
- * first answer to its last. Each read of a write forces every other write of the key that came before the read to come
- * before that write, too. This may put more writes before reads, so edges are added until none is missing (section 5.3,
- * HB_o; the last operation of a process has all edges of the earlier ones). `maxCells` limits the clocks that are
- * computed.
+ * Checks causal memory, process by process: a single serialization must explain all of a process's reads. A read of a
+ * write w forces every other write to that key that precedes the read to precede w too. That can put more writes before
+ * reads, so edges are added up to a fixed point (section 5.3, HB_o; the last operation of a process has all edges of
+ * the earlier ones). `maxCells` limits the number of clock entries computed.
  */
 export function checkMemory(history: CausalHistory, maxCells: number): MemoryResult {
   const readsByChain = new Map<number, Access[]>();
@@ -40,7 +39,7 @@ export function checkMemory(history: CausalHistory, maxCells: number): MemoryRes
       const clocks = Clocks.of(causal, CAUSAL, history, ends);
       if (clocks === null) {
         const graph = graphWith(history, edges.values());
-        violations.push(cycleOf('CyclicHB', history, graph, ORDER.happenedBefore, ALL));
+        violations.push(findCycleViolation('CyclicHB', history, graph, ORDER.happenedBefore, ALL));
         break;
       }
       const initial = findInitialRead(history, reads, clocks, edges);
@@ -72,7 +71,7 @@ function findInitialRead(
       const write = clocks.latest(read, writes);
       if (write === null) continue;
       const graph = graphWith(history, edges.values());
-      return violation('WriteHBInitRead', [write, read], initialReadSentence(history, graph, write, read));
+      return violation('WriteHBInitRead', [write, read], describeInitialRead(history, graph, write, read));
     }
   }
   return null;

@@ -2,9 +2,9 @@ import type { ConsistencyVerdict, RecordedOperation } from '../recorded.ts';
 
 /**
  * The three kinds of causal consistency in Bouajjani, Enea, Guerraoui and Hamza ("On verifying causal consistency",
- * POPL 2017). With CC, the causal past of each answer explains it. With CCv (causal convergence), all processes also
- * resolve concurrent writes in the same order. With CM (causal memory), each process also keeps to its own earlier
- * answers.
+ * POPL 2017). With CC, each read is explained by its causal past. With CCv (causal convergence), all processes also
+ * resolve concurrent writes in the same order. With CM (causal memory), each process also stays consistent with its own
+ * earlier reads.
  */
 export type CausalModel = 'CC' | 'CCv' | 'CM';
 
@@ -23,7 +23,7 @@ export type CausalPattern =
 /** A bad pattern in a history. */
 export interface CausalViolation {
   readonly pattern: CausalPattern;
-  /** The operations that form the pattern. For a cycle, they are in its order. */
+  /** The operations that form the pattern, in cycle order if it is a cycle. */
   readonly operations: readonly RecordedOperation[];
   /** A human-readable description of the violation. */
   readonly sentence: string;

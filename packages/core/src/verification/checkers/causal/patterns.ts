@@ -1,17 +1,17 @@
 import { assert } from '../../../base/assert.ts';
-import { componentsOf } from '../graph/components.ts';
+import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import type { Digraph } from '../graph/digraph.ts';
 import { clientOf } from '../history.ts';
 import { identityOf, type RecordedOperation, writtenBy } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
-import { describePath, nameOf, pathBetween } from './explain.ts';
+import { describePath, describeAccess, pathBetween } from './explain.ts';
 import type { Access, CausalHistory } from './history.ts';
 import { CAUSAL, type CausalPattern, type CausalViolation, ORDER } from './model.ts';
 
 const MAX_VISITS = 5_000_000;
 /** Maximum number of violations of each pattern that are described. */
-const MAX_OF_EACH = 8;
+const MAX_PER_PATTERN = 8;
 
 /** Finds reads of values that no operation can have written. */
 export function findThinAirReads(
@@ -19,20 +19,20 @@ export function findThinAirReads(
   operations: readonly RecordedOperation[],
 ): readonly CausalViolation[] {
   const thin = history.reads().filter((read) => history.source(read) === undefined);
-  return thin.slice(0, MAX_OF_EACH).map((read): CausalViolation => {
+  return thin.slice(0, MAX_PER_PATTERN).map((read): CausalViolation => {
     const failed = operations.find((operation) => {
       const { f, key, outcome } = operation;
       const isSame = key === read.key && identityOf(writtenBy(operation)) === identityOf(read.value);
       return outcome === 'fail' && f !== 'read' && isSame;
     });
     const why = failed === undefined ? 'nobody wrote that' : 'the only operation to write that had failed';
-    return violation('ThinAirRead', [read], `${nameOf(read)} came out of thin air: ${why}.`);
+    return violation('ThinAirRead', [read], `${describeAccess(read)} came out of thin air: ${why}.`);
   });
 }
 
-/** Finds the other patterns of CC, with the clocks of the causal order. Without clocks, the order itself is a cycle. */
+/** Finds the other CC patterns, using the causal order's clocks. `clocks` is null if that order has a cycle. */
 export function findCausalPatterns(history: CausalHistory, graph: Digraph, clocks: Clocks | null): CausalViolation[] {
-  if (clocks === null) return [cycleOf('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL)];
+  if (clocks === null) return [findCycleViolation('CyclicCO', history, graph, ORDER.readsFrom, CAUSAL)];
   const found: CausalViolation[] = [];
   const counts = { WriteCOInitRead: 0, WriteCORead: 0 };
   for (const read of history.reads()) {
@@ -42,7 +42,7 @@ export function findCausalPatterns(history: CausalHistory, graph: Digraph, clock
       const write: Access | null = source === null ? first(clocks, read, writes) : clocks.latest(read, writes);
       if (write === null || write === source || (source !== null && !clocks.includes(write, source))) continue;
       const pattern = source === null ? 'WriteCOInitRead' : 'WriteCORead';
-      if (counts[pattern]++ < MAX_OF_EACH) found.push(stale(pattern, history, graph, source, write, read));
+      if (counts[pattern]++ < MAX_PER_PATTERN) found.push(staleReadViolation(pattern, history, graph, source, write, read));
       break;
     }
   }
@@ -54,7 +54,7 @@ function first(clocks: Clocks, read: Access, writes: readonly Access[]): Access 
   return write === null ? null : (writes[0] ?? null);
 }
 
-function stale(
+function staleReadViolation(
   pattern: CausalPattern,
   history: CausalHistory,
   graph: Digraph,
@@ -63,13 +63,13 @@ function stale(
   read: Access,
 ): CausalViolation {
   const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL));
-  const known = `the read comes causally after ${nameOf(write)}: ${path}`;
+  const known = `the read comes causally after ${describeAccess(write)}: ${path}`;
   if (source === null) {
-    return violation(pattern, [write, read], `${nameOf(read)} saw the initial value, yet ${known}.`);
+    return violation(pattern, [write, read], `${describeAccess(read)} saw the initial value, yet ${known}.`);
   }
   const replaced = describePath(history, pathBetween(graph, source.id, write.id, CAUSAL));
-  const older = `that write itself comes causally after ${nameOf(source)}: ${replaced}`;
-  return violation(pattern, [source, write, read], `${nameOf(read)} is stale: ${known}. And ${older}.`);
+  const older = `that write itself comes causally after ${describeAccess(source)}: ${replaced}`;
+  return violation(pattern, [source, write, read], `${describeAccess(read)} is stale: ${known}. And ${older}.`);
 }
 
 /**
@@ -89,17 +89,17 @@ export function findCyclicConflict(history: CausalHistory, clocks: Clocks): Caus
   const graph = builder.build();
   const mask = CAUSAL | ORDER.conflict;
   if (Clocks.of(graph, mask, history) !== null) return [];
-  return [cycleOf('CyclicCF', history, graph, ORDER.conflict, mask)];
+  return [findCycleViolation('CyclicCF', history, graph, ORDER.conflict, mask)];
 }
 
-export function cycleOf(
+export function findCycleViolation(
   pattern: CausalPattern,
   history: CausalHistory,
   graph: Digraph,
   start: number,
   mask: number,
 ): CausalViolation {
-  const { of, cyclic } = componentsOf(graph, mask);
+  const { of, cyclic } = findComponents(graph, mask);
   const search = new CycleSearch(graph, MAX_VISITS);
   const cycles = cyclic.map((members) => search.shortest(members, of, { start, rest: mask }, null));
   const cycle = cycles.filter((each) => each !== null).sort((a, b) => a.length - b.length)[0];
@@ -107,12 +107,12 @@ export function cycleOf(
   const accesses = cycle.map(({ from }) => history.access(from));
   const home = accesses[0];
   assert(home !== undefined, 'a cycle has edges');
-  const meaning = meaningOf(pattern, history, cycle[0]?.evidence[0] ?? -1);
-  const sentence = `${meaning}: begin with ${nameOf(home)}; ${describePath(history, cycle)}.`;
+  const meaning = describePattern(pattern, history, cycle[0]?.evidence[0] ?? -1);
+  const sentence = `${meaning}: begin with ${describeAccess(home)}; ${describePath(history, cycle)}.`;
   return violation(pattern, accesses, sentence);
 }
 
-function meaningOf(pattern: CausalPattern, history: CausalHistory, reader: number): string {
+function describePattern(pattern: CausalPattern, history: CausalHistory, reader: number): string {
   if (pattern === 'CyclicCO') return 'the causal order has a cycle';
   if (pattern === 'CyclicCF') return 'no single order of concurrent writes explains what was read';
   return `no order explains all that process ${clientOf(history.access(reader).operation)} read`;
@@ -123,8 +123,8 @@ export function violation(pattern: CausalPattern, accesses: readonly Access[], s
   return { pattern, operations: accesses.map(({ operation }) => operation), sentence: text };
 }
 
-export function initialReadSentence(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
+export function describeInitialRead(history: CausalHistory, graph: Digraph, write: Access, read: Access): string {
   const path = describePath(history, pathBetween(graph, write.id, read.id, CAUSAL | ORDER.happenedBefore));
   const who = `process ${clientOf(read.operation)}`;
-  return `${nameOf(read)} saw the initial value, yet in all that ${who} read ${nameOf(write)} came before it: ${path}.`;
+  return `${describeAccess(read)} saw the initial value, yet in all that ${who} read ${describeAccess(write)} came before it: ${path}.`;
 }

@@ -9,7 +9,7 @@ import {
   type RecordedOperation,
   verdictOf,
 } from '../recorded.ts';
-import { type ConvergenceViolation, differenceOf } from './differences.ts';
+import { type ConvergenceViolation, findDifference } from './differences.ts';
 
 /** Options of `checkConvergence`. */
 export interface ConvergenceOptions {
@@ -69,7 +69,7 @@ export function checkConvergence(
       holder: `process ${clientOf(read)}`,
       value: read.value ?? null,
     }));
-    const difference = differenceOf(key, held);
+    const difference = findDifference(key, held);
     if (difference === null) continue;
     const late = options.settled === true ? [] : ordered.filter((each) => each.key === key && isLateWrite(each));
     if (mayExplain(late, difference)) excused.push(key);
@@ -88,7 +88,7 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
   const violations: ConvergenceViolation[] = [];
   for (const key of keys) {
     const held = states.map(({ name, entries }) => ({ holder: name, value: entries.get(key) }));
-    const difference = differenceOf(key, held);
+    const difference = findDifference(key, held);
     if (difference !== null) violations.push(difference);
   }
   const few = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;

@@ -10,7 +10,7 @@ export interface ConvergenceViolation {
 }
 
 /** Returns how the holders of a key differ, or null. A value is undefined if the holder lacks the key. */
-export function differenceOf(
+export function findDifference(
   key: string,
   held: readonly { readonly holder: string; readonly value: unknown }[],
 ): ConvergenceViolation | null {
@@ -28,14 +28,14 @@ export function differenceOf(
   // A stored null must not read like a key that is missing elsewhere.
   const text = (value: unknown): string => (value === null && byValue.has(undefined) ? 'null' : formatValue(value));
   const differs = others.map(({ value, holders }) => {
-    return `${holders.join(', ')} has ${text(value)}${howItDiffers(value, most.value)}`;
+    return `${holders.join(', ')} has ${text(value)}${describeDifference(value, most.value)}`;
   });
   const agreed = `${most.holders.join(', ')} ${most.holders.length === 1 ? 'has' : 'have'} ${text(most.value)}`;
   return { key, groups, sentence: `At ${atKey(key)}, ${agreed}, but ${differs.join('; ')}.` };
 }
 
 /** Names the parts that differ, for lists and objects. */
-function howItDiffers(value: unknown, from: unknown): string {
+function describeDifference(value: unknown, from: unknown): string {
   if (Array.isArray(value) && Array.isArray(from)) {
     const [missing, extra] = [absentIn(from, value), absentIn(value, from)];
     if (missing.length === 0 && extra.length === 0) {

@@ -1,7 +1,4 @@
-/**
- * Describes operations, values and times in words that are safe to print: without control characters or text that
- * changes the writing direction.
- */
+/** Formats operations, values and times so that they are safe to print: without control or bidi characters. */
 import { canonical, clientOf } from '../history.ts';
 import type { DrawnOperation } from './history-drawing.ts';
 
@@ -15,7 +12,7 @@ const WIDE =
 const BARE = /^[\p{L}_][\p{L}\p{M}\p{N}_./:#@-]*$/u;
 const RESERVED = ['null', 'true', 'false', 'nothing', 'failed', 'unknown'];
 
-const LONGEST_NAME_COLUMNS = 18;
+const MAX_NAME_COLUMNS = 18;
 
 export interface OperationLabel {
   /** For example, `read x → 2`. */
@@ -26,8 +23,8 @@ export interface OperationLabel {
 
 export function labelOperation(operation: DrawnOperation, shortened = true): OperationLabel {
   const name = (value: unknown): string => {
-    const text = nameOf(value);
-    return shortened ? truncate(text, LONGEST_NAME_COLUMNS) : text;
+    const text = formatName(value);
+    return shortened ? truncate(text, MAX_NAME_COLUMNS) : text;
   };
   const { f, key, outcome, value, member } = operation;
   const ending = outcome === 'ok' ? '' : outcome === 'fail' ? 'failed' : '? unknown';
@@ -41,8 +38,8 @@ export function labelOperation(operation: DrawnOperation, shortened = true): Ope
   return { action: (value === null || value === undefined ? start : `${start} ${name(value)}`) + place, ending };
 }
 
-/** Returns the whole sentence, for titles and lists. */
-export function sentenceOf(operation: DrawnOperation): string {
+/** Returns the untruncated label, for titles and lists. */
+export function fullLabel(operation: DrawnOperation): string {
   const { action, ending } = labelOperation(operation, false);
   return ending === '' ? action : `${action} ${ending}`;
 }
@@ -53,7 +50,7 @@ export function clientLabel(operation: DrawnOperation): string {
   return typeof client === 'number' ? `p${client}` : printable(client);
 }
 
-function nameOf(value: unknown): string {
+function formatName(value: unknown): string {
   if (value === null || value === undefined) return 'nothing';
   if (typeof value === 'string' && BARE.test(value) && !RESERVED.includes(value)) return value;
   return printable(canonical(value));
@@ -61,7 +58,7 @@ function nameOf(value: unknown): string {
 
 /** Returns the string as one line. Invisible characters are escaped, as in `\u{202e}`. */
 export function printable(text: string): string {
-  return text.replace(UNPRINTABLE, escaped);
+  return text.replace(UNPRINTABLE, escapeCharacter);
 }
 
 export function ascii(text: string): string {
@@ -71,25 +68,25 @@ export function ascii(text: string): string {
     .replaceAll('µ', 'u')
     .replaceAll('–', '-')
     .replaceAll('⋮', ':');
-  return plain.replace(NOT_ASCII, escaped);
+  return plain.replace(NOT_ASCII, escapeCharacter);
 }
 
-function escaped(character: string): string {
+function escapeCharacter(character: string): string {
   return `\\u{${(character.codePointAt(0) ?? 0).toString(16)}}`;
 }
 
-export function columnsOf(text: string): number {
+export function displayWidth(text: string): number {
   let columns = 0;
   for (const character of text) columns += COMBINING.test(character) ? 0 : WIDE.test(character) ? 2 : 1;
   return columns;
 }
 
 export function truncate(text: string, columns: number): string {
-  if (columnsOf(text) <= columns) return text;
+  if (displayWidth(text) <= columns) return text;
   let kept = '';
   let used = 1;
   for (const character of text) {
-    used += columnsOf(character);
+    used += displayWidth(character);
     if (used > columns) break;
     kept += character;
   }
@@ -97,7 +94,7 @@ export function truncate(text: string, columns: number): string {
 }
 
 export function pad(text: string, columns: number): string {
-  return text + ' '.repeat(Math.max(0, columns - columnsOf(text)));
+  return text + ' '.repeat(Math.max(0, columns - displayWidth(text)));
 }
 
 /** Wraps a string into lines of at most `columns`. Longer words are truncated. */
@@ -106,7 +103,7 @@ export function wrap(text: string, columns: number): string[] {
   let line = '';
   for (const whole of text.split(' ')) {
     const word = truncate(whole, columns);
-    if (line !== '' && columnsOf(line) + 1 + columnsOf(word) > columns) {
+    if (line !== '' && displayWidth(line) + 1 + displayWidth(word) > columns) {
       lines.push(line);
       line = word;
     } else {
@@ -119,8 +116,8 @@ export function wrap(text: string, columns: number): string[] {
 export function formatDuration(us: number): string {
   if (us === 0) return '0';
   if (Math.abs(us) < 1_000) return `${us} µs`;
-  if (Math.abs(us) < 1_000_000) return `${trimmed(us / 1_000, 1)} ms`;
-  return `${trimmed(us / 1_000_000, 2)} s`;
+  if (Math.abs(us) < 1_000_000) return `${formatDecimal(us / 1_000, 1)} ms`;
+  return `${formatDecimal(us / 1_000_000, 2)} s`;
 }
 
 /** Returns a time such as `2117.4 ms`, which shows the order of events that are close together. */
@@ -128,7 +125,7 @@ export function formatMilliseconds(us: number): string {
   return `${(us / 1_000).toFixed(1)} ms`;
 }
 
-function trimmed(value: number, digits: number): string {
+function formatDecimal(value: number, digits: number): string {
   return value.toFixed(digits).replace(/\.0+$/, '');
 }
 

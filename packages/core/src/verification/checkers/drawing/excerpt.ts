@@ -20,13 +20,13 @@ export type Row =
 
 const MAX_SPANS = 16;
 /**
- * If operations must be left out: how many are kept because they mention the value that the violation saw, and how many
- * because they come after it.
+ * When operations must be omitted, the maximum number to keep that mention the value the violation observed, and the
+ * maximum number to keep after the violation.
  */
 const MAX_MENTIONS = 4;
 const MAX_AFTER = 3;
 
-export function excerptOf(drawing: HistoryDrawing, maxOperations: number): Excerpt {
+export function selectExcerpt(drawing: HistoryDrawing, maxOperations: number): Excerpt {
   const operations = drawing.operations.toSorted((a, b) => a.invokedAt - b.invokedAt);
   const violation = drawing.violation?.operation;
   const shown = select(operations, violation, maxOperations);
@@ -50,26 +50,26 @@ export function excerptOf(drawing: HistoryDrawing, maxOperations: number): Excer
 function select(
   operations: readonly DrawnOperation[],
   violation: DrawnOperation | undefined,
-  most: number,
+  limit: number,
 ): { kept: ReadonlySet<number>; otherKeys: number } {
   const invocations = (chosen: readonly DrawnOperation[]): number[] => chosen.map(({ invokedAt }) => invokedAt);
-  if (operations.length <= most) return { kept: new Set(invocations(operations)), otherKeys: 0 };
+  if (operations.length <= limit) return { kept: new Set(invocations(operations)), otherKeys: 0 };
   if (violation === undefined) {
-    const tail = Math.floor(most / 2);
-    const ends = [...operations.slice(0, most - tail), ...operations.slice(operations.length - tail)];
+    const tail = Math.floor(limit / 2);
+    const ends = [...operations.slice(0, limit - tail), ...operations.slice(operations.length - tail)];
     return { kept: new Set(invocations(ends)), otherKeys: 0 };
   }
   // Keys are independent, so operations on other keys say nothing about this one.
   const ofKey = operations.filter(({ key }) => key === violation.key);
   const otherKeys = operations.length - ofKey.length;
-  if (ofKey.length <= most) return { kept: new Set(invocations(ofKey)), otherKeys };
+  if (ofKey.length <= limit) return { kept: new Set(invocations(ofKey)), otherKeys };
   const until = ofKey.filter(({ invokedAt }) => invokedAt < violation.completedAt);
-  const after = ofKey.slice(until.length, until.length + Math.min(MAX_AFTER, Math.floor(most / 4)));
-  const room = most - after.length;
+  const after = ofKey.slice(until.length, until.length + Math.min(MAX_AFTER, Math.floor(limit / 4)));
+  const remaining = limit - after.length;
   const seen = canonical(violation.f === 'cas' ? (violation.value as unknown[])[0] : violation.value);
-  const old = until.slice(0, Math.max(0, until.length - room)).filter((each) => mentions(each, seen));
-  const mentioned = old.slice(-Math.min(MAX_MENTIONS, Math.floor(room / 2)));
-  const near = until.slice(Math.max(0, until.length - (room - mentioned.length)));
+  const old = until.slice(0, Math.max(0, until.length - remaining)).filter((each) => mentions(each, seen));
+  const mentioned = old.slice(-Math.min(MAX_MENTIONS, Math.floor(remaining / 2)));
+  const near = until.slice(Math.max(0, until.length - (remaining - mentioned.length)));
   const must = ofKey.filter(({ invokedAt }) => invokedAt === violation.invokedAt);
   return { kept: new Set(invocations([...mentioned, ...near, ...must, ...after])), otherKeys };
 }

@@ -1,7 +1,7 @@
 import type { Outcome } from '../history.ts';
 import type { SpaceTimeDrawing } from './space-time.ts';
 
-/** What a drawing needs to know about an operation. The `Operation` of every model has it. */
+/** The fields of an operation that a drawing needs. Every model's `Operation` has them. */
 export interface DrawnOperation {
   readonly f: string;
   readonly key: string;
@@ -12,7 +12,7 @@ export interface DrawnOperation {
   /** Positions of events in the history, from 0. `completedAt` is Infinity if the outcome is unknown. */
   readonly invokedAt: number;
   readonly completedAt: number;
-  /** The member that the client asked, if known. */
+  /** The member that received the request, if known. */
   readonly member?: number | undefined;
 }
 
@@ -54,7 +54,7 @@ export interface LeaderSpan {
   readonly toUs: number | null;
 }
 
-/** What happened at the members. */
+/** The report of a failed run: its member events and messages. */
 export interface DrawnStory {
   /** The outcome, such as the invariant that was violated, and how. */
   readonly title: string;

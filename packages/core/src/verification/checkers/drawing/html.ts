@@ -1,17 +1,17 @@
-/** Arranges a history as a chart, and puts its drawing into a page. */
+/** Lays out a history as a chart and embeds the chart in an HTML page. */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, escapeMarkup } from '../../../clocks/chart-drawing.ts';
 import { checkHistoryDrawing } from '../arguments.ts';
 import { clientOf } from '../history.ts';
-import { clientLabel, formatDuration, formatMilliseconds, plural, printable, sentenceOf } from './describe.ts';
-import { type Excerpt, excerptOf } from './excerpt.ts';
+import { clientLabel, formatDuration, formatMilliseconds, plural, printable, fullLabel } from './describe.ts';
+import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultKind, FaultSpan, HistoryDrawing } from './history-drawing.ts';
 import { drawSpaceTimeSvg } from './space-time.ts';
 import { drawText } from './text.ts';
 
 const DEFAULT_MAX_OPERATIONS = 300;
-const LONGEST_LISTED_ORDER = 200;
+const MAX_LISTED_ORDER = 200;
 
 const STYLE = `:root { color-scheme: light dark; }
 body { margin: 0 auto; padding: 16px 32px 48px; max-width: 1500px; background: light-dark(#fff, #0f171d); font: 15px/1.5 system-ui, sans-serif; }
@@ -27,8 +27,8 @@ th { padding-right: 16px; font-weight: 400; text-align: right; vertical-align: t
 export function drawHtml(drawing: HistoryDrawing): string {
   checkHistoryDrawing(drawing, 'drawHtml');
   const { operations, violation, notes = [], faults = [], story } = drawing;
-  const { chart, times } = arrange(drawing, excerptOf(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS));
-  const title = safe(story?.title ?? (violation === undefined ? 'A history' : 'No order explains this history'));
+  const { chart, times } = arrange(drawing, selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS));
+  const title = escapeText(story?.title ?? (violation === undefined ? 'A history' : 'No order explains this history'));
   const verdict = violation?.sentence ?? story?.sentence;
   const processes = new Set(operations.map(({ process }) => process)).size;
   const about = [
@@ -40,12 +40,12 @@ export function drawHtml(drawing: HistoryDrawing): string {
   const body = [
     `<h1>${title}</h1>`,
     `<p>${about.join(', ')}. ${leftOut}Time runs down in even steps; what matters is the order.</p>`,
-    verdict === undefined ? '' : `<p class="verdict">${safe(verdict)}</p>`,
+    verdict === undefined ? '' : `<p class="verdict">${escapeText(verdict)}</p>`,
     violation === undefined ? '' : `<p>${linkTo(violation.operation, 'Jump to the first error')}</p>`,
-    storyOf(drawing),
+    renderStory(drawing),
     `<figure>${chartSvg(chart, { title: 'Operations and faults in order of time', times, anchor: 'operation' })}</figure>`,
-    orderOf(drawing, chart),
-    ...notes.map((note) => `<p>${safe(note)}</p>`),
+    renderLongestOrder(drawing, chart),
+    ...notes.map((note) => `<p>${escapeText(note)}</p>`),
     `<details><summary>The same as text</summary><pre>${escapeMarkup(drawText({ ...drawing, widthColumns: 100 }))}</pre></details>`,
   ];
   return `<!doctype html>
@@ -64,23 +64,23 @@ ${body.filter((part) => part !== '').join('\n')}
 `;
 }
 
-function storyOf({ story }: HistoryDrawing): string {
+function renderStory({ story }: HistoryDrawing): string {
   if (story === undefined) return '';
   const rows = story.moments.map(
-    ({ atUs, text }) => `<tr><th>${formatMilliseconds(atUs)}</th><td>${safe(text)}</td></tr>`,
+    ({ atUs, text }) => `<tr><th>${formatMilliseconds(atUs)}</th><td>${escapeText(text)}</td></tr>`,
   );
   return `<h2>What happened</h2><table>${rows.join('\n')}</table>
 <h2>The messages between the members</h2><figure>${drawSpaceTimeSvg(story.diagram)}</figure>
 <h2>What the clients saw</h2>`;
 }
 
-function orderOf({ violation }: HistoryDrawing, { marks }: Chart): string {
+function renderLongestOrder({ violation }: HistoryDrawing, { marks }: Chart): string {
   const order = violation?.longestOrder ?? [];
   if (order.length === 0) return '';
-  const skipped = Math.max(0, order.length - LONGEST_LISTED_ORDER);
+  const skipped = Math.max(0, order.length - MAX_LISTED_ORDER);
   const drawn = new Set(marks.map(({ id }) => id));
   const items = order.slice(skipped).map((operation) => {
-    const words = `${safe(sentenceOf(operation))} (${safe(clientLabel(operation))})`;
+    const words = `${escapeText(fullLabel(operation))} (${escapeText(clientLabel(operation))})`;
     return `<li>${drawn.has(operation.invokedAt) ? linkTo(operation, words) : words}</li>`;
   });
   return `<h2>The longest legal order</h2><p>Up to here one order explains every answer; nothing can come next that explains the marked one.</p>
@@ -91,7 +91,7 @@ function linkTo({ invokedAt }: DrawnOperation, html: string): string {
   return `<a href="#operation-${invokedAt}">${html}</a>`;
 }
 
-function safe(text: string): string {
+function escapeText(text: string): string {
   return escapeMarkup(printable(text));
 }
 
@@ -109,7 +109,7 @@ const TONES: { readonly [outcome in DrawnOperation['outcome']]: ChartTone } = {
   info: 'unknown',
 };
 
-/** Returns a chart with a row for each beginning and each end, and the times of the rows. */
+/** Returns a chart with one row per start or end of an operation or span, and the times of the rows. */
 function arrange(drawing: HistoryDrawing, { rows, leaders, faults, axis }: Excerpt): { chart: Chart; times: string[] } {
   const operations = rows.flatMap((row) => (row.type === 'operation' ? row.operation : []));
   const spans: Span[] = [
@@ -195,8 +195,8 @@ function describe(
   const isViolation = violation?.operation.invokedAt === invokedAt;
   const verdict = isViolation ? ` The first that cannot be placed: ${printable(violation.sentence)}` : '';
   return {
-    label: `${clientLabel(operation)} ${sentenceOf(operation)}${place < 0 ? '' : ` (number ${place + 1} of the order)`}`,
-    text: `Process ${printable(String(clientOf(operation)))}: ${sentenceOf(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
+    label: `${clientLabel(operation)} ${fullLabel(operation)}${place < 0 ? '' : ` (number ${place + 1} of the order)`}`,
+    text: `Process ${printable(String(clientOf(operation)))}: ${fullLabel(operation)}. Invoked at ${when(invokedAt)}, ${ends}.${verdict}`,
     tone: isViolation ? 'bad' : TONES[outcome],
   };
 }

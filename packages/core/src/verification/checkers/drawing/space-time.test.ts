@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { columnsOf } from './describe.ts';
+import { displayWidth } from './describe.ts';
 import {
   type DrawnMessage,
   drawSpaceTimeSvg,
@@ -70,7 +70,7 @@ describe('messages as text', () => {
       "
     `);
     expect(text).toMatch(/^[\x20-\x7e\n]*$/);
-    expect(Math.max(...text.split('\n').map(columnsOf))).toBeLessThanOrEqual(44);
+    expect(Math.max(...text.split('\n').map(displayWidth))).toBeLessThanOrEqual(44);
   });
 
   it('show an arrival before the change that it causes, and this before the message that follows', () => {

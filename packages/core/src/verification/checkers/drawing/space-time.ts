@@ -4,7 +4,7 @@ import { checkArgument } from '../../../base/argument-checks.ts';
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '../../../clocks/chart.ts';
 import { chartSvg, chartText, type Strokes } from '../../../clocks/chart-drawing.ts';
 import { ARRAY, WIDTH } from '../arguments.ts';
-import { ascii, columnsOf, formatDuration, pad, plural, printable, truncate } from './describe.ts';
+import { ascii, displayWidth, formatDuration, pad, plural, printable, truncate } from './describe.ts';
 
 /** How a member's lane looks. */
 export type MemberState = 'follower' | 'candidate' | 'leader' | 'down' | 'paused';
@@ -31,7 +31,7 @@ export interface MemberChange {
 
 /** The members and messages to draw. */
 export interface SpaceTimeDrawing {
-  /** From left to right. */
+  /** Member ids, in lane order from left to right. */
   readonly members: readonly number[];
   readonly messages: readonly DrawnMessage[];
   readonly changes: readonly MemberChange[];
@@ -82,7 +82,7 @@ export function drawSpaceTimeText(drawing: SpaceTimeText): string {
   const columns = members.map(() => pitch);
   const { header, rows } = chartText(chart, columns, drawing.ascii === true ? ASCII : UNICODE);
   const timeOf = (x: number): string => plain(times[x] ?? '');
-  const timeColumns = Math.max(4, ...rows.map(({ mark }) => columnsOf(timeOf(mark.x))));
+  const timeColumns = Math.max(4, ...rows.map(({ mark }) => displayWidth(timeOf(mark.x))));
   const lanesColumns = pitch * Math.max(members.length - 1, 0) + 3;
   const labelColumns = widthColumns - timeColumns - 2 - lanesColumns - 2;
   const margin = ' '.repeat(timeColumns + 2);
@@ -113,15 +113,15 @@ function checkDrawing(drawing: SpaceTimeDrawing | undefined, name: string): void
   }
 }
 
-/** Something that has its own line. A message has it at its arrival or, if it is lost, when it was sent. */
+/** An event with its own row. A message gets its row at its arrival time or, if lost, at its send time. */
 type Moment =
   | { readonly type: 'arrival' | 'loss'; readonly atUs: number; readonly message: DrawnMessage }
   | { readonly type: 'change'; readonly atUs: number; readonly change: MemberChange };
 
-/** At the same time, arrivals come before the changes that they cause, and these before what is then sent. */
+/** Tie-break for equal times: arrivals, then the state changes they cause, then lost sends. */
 const ORDER = { arrival: 0, change: 1, loss: 2 } as const;
 
-const LOOKS: { readonly [state in MemberState]: readonly [ChartSpan['type'] | null, ChartTone] } = {
+const STATE_STYLES: { readonly [state in MemberState]: readonly [ChartSpan['type'] | null, ChartTone] } = {
   follower: [null, 'plain'],
   candidate: ['candidate', 'unknown'],
   leader: ['leads', 'lead'],
@@ -129,7 +129,7 @@ const LOOKS: { readonly [state in MemberState]: readonly [ChartSpan['type'] | nu
   paused: ['paused', 'fault'],
 };
 
-/** Returns a chart of the last `most` moments, and the time of each of its rows. */
+/** Returns a chart of the last `maxMoments` moments, and the time of each row. */
 function arrange(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart; times: string[]; leftOut: number } {
   const ofMessage = (message: DrawnMessage): Moment =>
     message.receivedUs === null
@@ -158,10 +158,10 @@ function arrange(drawing: SpaceTimeDrawing, maxMoments: number): { chart: Chart;
 class Rows {
   readonly times: string[] = [];
   readonly #members: readonly number[];
-  /** Time of the last moment that is left out. What was sent before it begins above the first row. */
+  /** Time of the last omitted moment. Messages sent before it start above the first row. */
   readonly #sinceUs: number;
   readonly #builder = new ChartBuilder();
-  readonly #sendings = new Map<string, number>();
+  readonly #sendMarks = new Map<string, number>();
   /** The present state of each lane, and the row at which it began. */
   readonly #states = new Map<number, { readonly type: ChartSpan['type'] | null; readonly x: number }>();
 
@@ -175,23 +175,23 @@ class Rows {
     const { type = null, x: since = 0 } = this.#states.get(member) ?? {};
     const lane = this.#members.indexOf(member);
     if (type !== null && since < x && lane >= 0) this.#builder.spans.push({ lane, x: since, endX: x, type });
-    this.#states.set(member, { type: LOOKS[state][0], x });
+    this.#states.set(member, { type: STATE_STYLES[state][0], x });
   }
 
   change(change: MemberChange): void {
     const { member, atUs, state } = change;
     const label = `m${member} ${printable(change.label)}`;
     this.become(change, this.times.length);
-    this.#mark(member, this.#row(atUs), label, `${label}, at ${formatDuration(atUs)}`, LOOKS[state][1]);
+    this.#mark(member, this.#row(atUs), label, `${label}, at ${formatDuration(atUs)}`, STATE_STYLES[state][1]);
   }
 
   /** Returns the unlabelled mark at which a message begins. Messages that a member sends simultaneously share it. */
   sending({ from, sentUs }: DrawnMessage): number {
     const name = `${from} ${sentUs}`;
     const mark =
-      this.#sendings.get(name) ??
+      this.#sendMarks.get(name) ??
       this.#mark(from, sentUs < this.#sinceUs ? -1 : this.#row(sentUs), '', `m${from} sends`, 'plain');
-    this.#sendings.set(name, mark);
+    this.#sendMarks.set(name, mark);
     return mark;
   }
 

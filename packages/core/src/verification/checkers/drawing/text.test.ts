@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { columnsOf } from './describe.ts';
+import { displayWidth } from './describe.ts';
 import type { HistoryDrawing } from './history-drawing.ts';
 import { operation, sequence } from './operations.test-support.ts';
 import { drawText } from './text.ts';
@@ -120,7 +120,7 @@ describe('a history as text', () => {
       .trimEnd()
       .split('\n');
     expect(lines).toHaveLength(31);
-    expect(Math.max(...lines.map(columnsOf))).toBeLessThanOrEqual(80);
+    expect(Math.max(...lines.map(displayWidth))).toBeLessThanOrEqual(80);
   });
 
   it('is never wider than asked, whatever keys and values are, and every operation has one line', () => {
@@ -129,7 +129,7 @@ describe('a history as text', () => {
       fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), anything), { maxLength: 20 }), (made) => {
         const operations = sequence(made.length, (i) => ({ key: made[i]?.[0] ?? '', value: made[i]?.[1] }));
         const text = drawText({ operations, widthColumns: 60 });
-        expect(Math.max(...text.split('\n').map(columnsOf))).toBeLessThanOrEqual(60);
+        expect(Math.max(...text.split('\n').map(displayWidth))).toBeLessThanOrEqual(60);
         expect(text.split('\n')).toHaveLength(2 + operations.length);
         expect(text.replaceAll('\n', '')).not.toMatch(/\p{C}/u);
       }),

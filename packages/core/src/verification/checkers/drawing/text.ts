@@ -3,17 +3,17 @@ import { checkHistoryDrawing, WIDTH } from '../arguments.ts';
 import {
   ascii,
   clientLabel,
-  columnsOf,
+  displayWidth,
   formatDuration,
   labelOperation,
   pad,
   plural,
   printable,
-  sentenceOf,
+  fullLabel,
   truncate,
   wrap,
 } from './describe.ts';
-import { type Excerpt, excerptOf } from './excerpt.ts';
+import { type Excerpt, selectExcerpt } from './excerpt.ts';
 import type { DrawnOperation, FaultSpan, HistoryDrawing, LeaderSpan } from './history-drawing.ts';
 
 /** A drawing of a history, with options for text. */
@@ -64,15 +64,14 @@ const DEFAULT_MAX_OPERATIONS = 40;
 const LAST_OF_ORDER = 8;
 
 /**
- * Draws a history for a terminal. It has a line for each operation in order of invocation, with a bar from the
- * invocation to the return. Faults are above, and an arrow marks the operation that cannot be placed. Lines end without
- * spaces.
+ * Draws a history for a terminal: one line per operation in invocation order, with a bar from invocation to return.
+ * Faults are shown above, and an arrow marks the operation that cannot be linearized. Lines have no trailing spaces.
  */
 export function drawText(drawing: TextDrawing): string {
   checkHistoryDrawing(drawing, 'drawText');
   const widthColumns = drawing.widthColumns ?? 80;
   checkArgument(WIDTH, widthColumns, 'widthColumns', 'drawText({ operations, widthColumns: 80 })');
-  const excerpt = excerptOf(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS);
+  const excerpt = selectExcerpt(drawing, drawing.maxOperations ?? DEFAULT_MAX_OPERATIONS);
   const picture = new TextPicture(drawing, excerpt, widthColumns);
   const lines = [...picture.spans(), ...picture.timeLine(), ...picture.operations(), ...picture.remarks()];
   const text = lines.map((line) => `${line.trimEnd()}\n`).join('');
@@ -102,10 +101,10 @@ class TextPicture {
     for (const row of excerpt.rows) {
       if (row.type === 'gap') continue;
       isOpen ||= row.operation.outcome === 'info';
-      process = Math.max(process, columnsOf(this.#client(row.operation)));
-      label = Math.max(label, columnsOf(this.#plain(sentenceOf(row.operation))));
+      process = Math.max(process, displayWidth(this.#client(row.operation)));
+      label = Math.max(label, displayWidth(this.#plain(fullLabel(row.operation))));
     }
-    for (const span of excerpt.faults) label = Math.max(label, columnsOf(this.#plain(span.label)) - process - 1);
+    for (const span of excerpt.faults) label = Math.max(label, displayWidth(this.#plain(span.label)) - process - 1);
     this.#lastRank = excerpt.axis.length - (isOpen ? 0 : 1);
     this.#processColumns = process;
     this.#labelColumns = Math.min(label, Math.floor(widthColumns * 0.4) - process);
@@ -153,7 +152,7 @@ class TextPicture {
     if (faultsLeftOut > 0) remarks.push(`${plural(faultsLeftOut, 'fault')} outside this picture left out.`);
     const order = this.#drawing.violation?.longestOrder ?? [];
     if (order.length > 0) {
-      const last = order.slice(-LAST_OF_ORDER).map((each) => `${sentenceOf(each)} (${clientLabel(each)})`);
+      const last = order.slice(-LAST_OF_ORDER).map((each) => `${fullLabel(each)} (${clientLabel(each)})`);
       const before = order.length > last.length ? `${order.length - last.length} earlier, ` : '';
       remarks.push(`Longest legal order, ${plural(order.length, 'operation')}: ${before}${last.join(', ')}.`);
     }
@@ -186,7 +185,7 @@ class TextPicture {
     const isMoment = span.toUs === span.fromUs;
     const stroke = span.toUs === null ? this.#strokes.open : this.#strokes.fault;
     const name = pad(truncate(this.#plain(label), columns), columns);
-    // A span that is shorter than a column must not look like a moment.
+    // A span shorter than a column must not look instantaneous.
     return `  ${name}  ${bar(from, isMoment ? from : Math.max(to, Math.min(from + 1, this.#barColumns - 1)), stroke)}`;
   }
 

@@ -1,9 +1,9 @@
 import { roughNumber } from '../../../base/exact-json.ts';
 import { type HistoryEvent, malformed } from '../history.ts';
 import { EdnError, EdnReader } from './edn.ts';
-import { clientName, textIn } from './edn-values.ts';
-import { EventCollector, isNemesis, typeNamed } from './events.ts';
-import { withoutFrame } from './plain-lines.ts';
+import { clientName, decodeString } from './edn-values.ts';
+import { EventCollector, isNemesis, parseEventType } from './events.ts';
+import { stripHeaderAndFooter } from './plain-lines.ts';
 import type { RecordedHistory } from './recorded.ts';
 
 const ADVICE = 'write {:process 0, :type :invoke, :f :read, :value nil}';
@@ -15,7 +15,7 @@ const ADVICE = 'write {:process 0, :type :invoke, :f :read, :value nil}';
  */
 export function parseEdnHistory(text: string): RecordedHistory {
   const collector = new EventCollector();
-  const reader = new EdnReader(withoutFrame(text, /^[ \t]*(?:#[\w./]+\s*)?[[({]/m, collector));
+  const reader = new EdnReader(stripHeaderAndFooter(text, /^[ \t]*(?:#[\w./]+\s*)?[[({]/m, collector));
   try {
     let closing: string | null = null;
     while (!reader.ended) {
@@ -30,20 +30,20 @@ export function parseEdnHistory(text: string): RecordedHistory {
     if (error instanceof EdnError) throw malformed(`line ${error.line}`, `${error.message}: write a vector of maps`);
     throw error;
   }
-  return collector.finish(appendsTexts(collector.events) ? withPlainText : undefined);
+  return collector.finish(appendsStrings(collector.events) ? withPlainText : undefined);
 }
 
 /** Whether the events append to strings. All their values are strings then, so quotes carry no information. */
-function appendsTexts(events: readonly HistoryEvent[]): boolean {
+function appendsStrings(events: readonly HistoryEvent[]): boolean {
   return (
     events.some(({ f }) => f === 'append') &&
-    events.every(({ value }) => value === null || value === undefined || textIn(value) !== null)
+    events.every(({ value }) => value === null || value === undefined || decodeString(value) !== null)
   );
 }
 
 /** Removes the quotes that distinguish a string from other EDN values. They would be missing inside a longer string. */
 function withPlainText(event: HistoryEvent): HistoryEvent {
-  return { ...event, value: textIn(event.value) ?? event.value };
+  return { ...event, value: decodeString(event.value) ?? event.value };
 }
 
 function addEvent(reader: EdnReader, collector: EventCollector): void {
@@ -58,11 +58,11 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
     throw malformed(where, `has no ${name}: write {:process :type :f :value}`);
   };
   const client = required(':process');
-  if (isNemesis(client)) return collector.leaveOutNemesis(wordOf(fields[':type']), wordOf(fields[':f']), line);
+  if (isNemesis(client)) return collector.leaveOutNemesis(keywordName(fields[':type']), keywordName(fields[':f']), line);
   const process = collector.processOf(clientName(client), line);
-  const type = typeNamed(wordOf(required(':type')));
+  const type = parseEventType(keywordName(required(':type')));
   if (type === undefined) throw malformed(where, 'has an unknown :type: use one of :invoke, :ok, :fail, :info');
-  const f = wordOf(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? required(':f'));
+  const f = keywordName(fields[':f'] ?? collector.functionOf(process, type, fields[':value']) ?? required(':f'));
   if (f === '') throw malformed(where, 'has no :f: write what the operation does, such as :read');
   collector.follow(fields[':index'], line);
   const key = fields[':key'] === undefined ? '' : collector.keyText(fields[':key']);
@@ -72,6 +72,6 @@ function addEvent(reader: EdnReader, collector: EventCollector): void {
 }
 
 /** Returns the name of a keyword, or of a string that is used like one. Empty for anything else. */
-function wordOf(value: unknown): string {
+function keywordName(value: unknown): string {
   return typeof value === 'string' ? value.replace(/^:/, '') : '';
 }

@@ -28,7 +28,7 @@ export function stringOf(text: string): string {
 }
 
 /** Returns the content of an EDN string, or null if `value` is not a string. */
-export function textIn(value: unknown): string | null {
+export function decodeString(value: unknown): string | null {
   if (typeof value !== 'string') return null;
   if (value.startsWith('"')) return JSON.parse(value) as string;
   return LIKE_AN_ATOM.test(value) ? null : value;
@@ -47,21 +47,21 @@ export function atomOf(token: string): unknown {
   if (token === 'true' || token === 'false') return token === 'true';
   // Numbers are tried first, because they are more common than symbols, and no symbol begins with a digit.
   if (INTEGER.test(token)) return integerOf(token.replace('N', ''));
-  if (DOUBLE.test(token) && !/^[+-]?0\d/.test(token)) return doubleOf(Number(token));
+  if (DOUBLE.test(token) && !/^[+-]?0\d/.test(token)) return encodeDouble(Number(token));
   if (DECIMAL.test(token)) return token.replace('+', '');
   const [, numerator, denominator] = RATIO.exec(token) ?? [];
-  if (numerator !== undefined && !/^0*$/.test(denominator ?? '')) return ratioOf(numerator, denominator ?? '');
+  if (numerator !== undefined && !/^0*$/.test(denominator ?? '')) return encodeRatio(numerator, denominator ?? '');
   return `'${token}`;
 }
 
 /** In EDN, 1.0 and 1 are different. */
-function doubleOf(value: number): unknown {
+function encodeDouble(value: number): unknown {
   if (!Number.isFinite(value)) return value > 0 ? '##Inf' : '##-Inf';
   const text = String(value);
   return /^-?\d+$/.test(text) ? JSON.rawJSON(`${text}.0`) : value;
 }
 
-function ratioOf(numerator: string, denominator: string): unknown {
+function encodeRatio(numerator: string, denominator: string): unknown {
   const [above, below] = [BigInt(numerator), BigInt(denominator)];
   let [divisor, rest] = [above < 0n ? -above : above, below];
   while (rest !== 0n) [divisor, rest] = [rest, divisor % rest];
@@ -81,13 +81,13 @@ export function elementsOf(value: unknown): readonly unknown[] | undefined {
 export function taggedOf(tag: string, value: unknown): unknown {
   if (typeof value !== 'string') return { [`#${tag}`]: value };
   if (tag === 'uuid') return { '#uuid': value.toLowerCase() };
-  return { [`#${tag}`]: tag === 'inst' ? instantOf(value) : value };
+  return { [`#${tag}`]: tag === 'inst' ? normalizeInstant(value) : value };
 }
 
 const INSTANT = /^(\d{4}-\d\d-\d\dT\d\d:\d\d)(:\d\d)?(?:\.(\d+))?(?:Z|([+-]\d\d:\d\d))$/;
 
 /** Normalizes an instant to UTC without trailing zeros, so that all spellings of one instant are equal. */
-function instantOf(text: string): string {
+function normalizeInstant(text: string): string {
   const [, minutes, seconds = ':00', fraction = '', offset = 'Z'] = INSTANT.exec(text) ?? [];
   if (minutes === undefined) return text;
   // This parses a date and reads no clock.
@@ -110,6 +110,6 @@ export function keyText(key: unknown, namespace: string): string {
 
 /** Returns the name in a string, keyword, symbol or UUID. Anything else stays as it is. */
 export function clientName(value: unknown): unknown {
-  if (typeof value === 'string') return textIn(value) ?? value.replace(/^[:']/, '');
+  if (typeof value === 'string') return decodeString(value) ?? value.replace(/^[:']/, '');
   return (value as { readonly '#uuid'?: unknown } | null)?.['#uuid'] ?? value;
 }

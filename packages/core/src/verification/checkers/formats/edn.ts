@@ -34,7 +34,7 @@ export class EdnReader {
     this.#text = text;
   }
 
-  /** The line of what was read last, or after `ended`, of what comes next. */
+  /** The line of the last form read or, after `ended`, of the next one. */
   get line(): number {
     for (let at = this.#text.indexOf('\n', this.#counted); at >= 0 && at < this.#at; ) {
       this.#line++;
@@ -44,13 +44,13 @@ export class EdnReader {
     return this.#line;
   }
 
-  /** Whether only space, comments and discarded forms follow. */
+  /** Whether only whitespace, comments and discarded forms follow. */
   get ended(): boolean {
     this.#skip(0);
     return this.#at >= this.#text.length;
   }
 
-  /** Whether what was read last ends at the end of a column. */
+  /** Whether the last form read is followed by whitespace or the end of the input. */
   get endsColumn(): boolean {
     return /^(?:\s|$)/.test(this.#text.slice(this.#at, this.#at + 1));
   }

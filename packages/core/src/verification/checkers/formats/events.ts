@@ -22,7 +22,7 @@ const TYPES: ReadonlyMap<string, HistoryEvent['type']> = new Map([
   ['info', 'info'],
 ]);
 
-export function typeNamed(name: string): HistoryEvent['type'] | undefined {
+export function parseEventType(name: string): HistoryEvent['type'] | undefined {
   return TYPES.get(name);
 }
 
@@ -34,8 +34,8 @@ export function isNemesis(process: unknown): boolean {
   return process === ':nemesis' || process === 'nemesis';
 }
 
-/** Returns the number in a string, since some programs write all numbers as strings. */
-export function unquoted(value: unknown): unknown {
+/** Parses a numeric string, since some programs quote all numbers. Other values are returned unchanged. */
+export function unquoteNumber(value: unknown): unknown {
   return typeof value === 'string' && /^\d{1,15}$/.test(value) ? Number(value) : value;
 }
 
@@ -57,9 +57,9 @@ export class EventCollector {
    * in place of the value. The reason says nothing about the object, so it is dropped.
    */
   addForeign({ process, type, f, key, value, time }: ForeignEvent, line: number): void {
-    const said = type === 'fail' || type === 'info' ? null : value;
+    const effectiveValue = type === 'fail' || type === 'info' ? null : value;
     const index = this.events.length;
-    this.add({ index, process, type, f, key, value: said, time: time ?? index }, line);
+    this.add({ index, process, type, f, key, value: effectiveValue, time: time ?? index }, line);
   }
 
   /**
@@ -67,7 +67,7 @@ export class EventCollector {
    * gets a provisional number until `finish` knows which ones are free. Throws `MalformedHistory`.
    */
   processOf(client: unknown, line: number): number {
-    const plain = unquoted(client);
+    const plain = unquoteNumber(client);
     if (Number.isSafeInteger(plain) && (plain as number) >= 0) return plain as number;
     const isNumber = typeof plain === 'number' || JSON.isRawJSON(plain);
     const name = isNumber ? canonical(plain) : plain;
@@ -96,14 +96,14 @@ export class EventCollector {
     else known.count++;
   }
 
-  /** Notes that something was left out which may have been an event, so no verdict is certain. */
+  /** Records that a skipped line may have been an event, which makes any verdict uncertain. */
   doubt(why: string): void {
     this.#doubt ??= why;
   }
 
   /**
-   * Checks the index that a foreign format gives an event. Within a run it grows, and each new run starts from the
-   * initial state.
+   * Checks that a foreign format's event index increases. If not, the file may hold several runs, each from the initial
+   * state.
    */
   follow(index: unknown, line: number): void {
     if (typeof index !== 'number') return;
@@ -115,8 +115,8 @@ export class EventCollector {
   }
 
   /**
-   * Returns the function of an event that has none, or undefined. Elle's histories leave it out: the steps of a
-   * transaction say what it is, and a completion belongs to the last invocation of its process.
+   * Infers a missing `f`, or returns undefined. Elle's histories omit it: a value with micro-operations implies `txn`,
+   * and a completion has the `f` of its process's last invocation.
    */
   functionOf(process: unknown, type: unknown, value: unknown): string | undefined {
     if (hasSteps(value)) return 'txn';
@@ -133,8 +133,8 @@ export class EventCollector {
   }
 
   /**
-   * Checks that the events fit together, and throws `MalformedHistory` with the line if not. `translate` converts each
-   * event first.
+   * Checks that invocations and completions pair up, and throws `MalformedHistory` with the line if not. `translate`
+   * converts each event first.
    */
   finish(translate?: (event: HistoryEvent) => HistoryEvent): RecordedHistory {
     const lines = this.#lines;
@@ -171,7 +171,7 @@ export class EventCollector {
 }
 
 /**
- * Converts sets in answers to lists, which the models expect. If sets are also written as values, they stay different
+ * Converts sets in results to lists, which the models expect. If sets are also written as values, they stay distinct
  * from lists.
  */
 function setsAsLists(events: HistoryEvent[]): HistoryEvent[] {

@@ -1,7 +1,7 @@
 import { withoutColours } from '../../../base/decode-text.ts';
 import { malformed } from '../history.ts';
 import { EdnError, EdnReader } from './edn.ts';
-import { EventCollector, isNemesis, typeNamed } from './events.ts';
+import { EventCollector, isNemesis, parseEventType } from './events.ts';
 import type { RecordedHistory } from './recorded.ts';
 
 /**
@@ -20,7 +20,7 @@ const PROCESS = /^\d{1,15}(?:\.0+)?(?:E\+0+)?$/;
  */
 const NAME = /^"([^"]+)"$|^(?!:type$|jepsen\.):?([^\s"{}[\]]*\p{L}[^\s"{}[\]]*|-\d+)$/u;
 const FIRST_CELL = /^(?:[^\t]* - )?([^\t]+)\t:(?:invoke|ok|fail|info)\t/;
-/** Matches what is not only a name: a time, a log level, or a damaged number. */
+/** Matches a cell that is not a plain client name: a timestamp, a log level, or a damaged number. */
 const LOG_PREFIX = /^[\d[+.,-]|\d:\d|\b(?:INFO|DEBUG|WARN)\b|^$/;
 
 /**
@@ -31,14 +31,14 @@ export function parseJepsenLog(text: string): RecordedHistory {
   const collector = new EventCollector();
   for (const [i, written] of text.split('\n').entries()) {
     const line = i + 1;
-    const content = unquoted(withoutColours(written));
+    const content = unquoteCells(withoutColours(written));
     const [, process = '', type = '', f = '', rest = ''] = OPERATION.exec(content.trimEnd()) ?? [];
-    const known = typeNamed(type);
-    const client = clientIn(process, content);
+    const known = parseEventType(type);
+    const client = parseClient(process, content);
     if (isNemesis(client)) {
       collector.leaveOutNemesis(type, f, line);
     } else if (known !== undefined && client !== undefined) {
-      const value = valueOf(rest, known, line);
+      const value = parseValue(rest, known, line);
       collector.addForeign({ process: collector.processOf(client, line), type: known, f, key: '', value }, line);
     } else if (content.trim() !== '') {
       collector.leaveOut('lines without an operation', line);
@@ -52,31 +52,31 @@ export function parseJepsenLog(text: string): RecordedHistory {
   throw malformed('the file', `holds no operation as Jepsen logs them: ${advice}`);
 }
 
-/** `word` is the last one before the type. Between tabs, a name may have several. */
-function clientIn(word: string, line: string): number | string | undefined {
+/** `word` is the last word before the type. In a tab-separated line, a name may contain spaces. */
+function parseClient(word: string, line: string): number | string | undefined {
   if (PROCESS.test(word)) return Number(word);
   const [, quoted, bare] = NAME.exec(word) ?? [];
   const cell = FIRST_CELL.exec(line)?.[1]?.trim();
   return quoted ?? (cell === undefined || LOG_PREFIX.test(cell) ? bare : cell.replace(/^:/, ''));
 }
 
-/** Removes the quotes that a spreadsheet puts around cells, and those that it doubles within them. */
-function unquoted(line: string): string {
+/** Removes a spreadsheet's quotes around cells, and unescapes the doubled quotes inside them. */
+function unquoteCells(line: string): string {
   if (!line.includes('"')) return line;
   const cells = line.split('\t');
   const areQuoted = cells.length > 1 && cells.every((cell) => /^"(?:[^"]|"")*"$/.test(cell));
-  const cellOf = (cell: string): string => {
+  const unquoteCell = (cell: string): string => {
     const isQuoted = areQuoted || /^"(?:[^"]|"")*""(?:[^"]|"")*"$/.test(cell);
     return isQuoted ? cell.slice(1, -1).replaceAll('""', '"') : cell;
   };
-  return cells.map(cellOf).join('\t');
+  return cells.map(unquoteCell).join('\t');
 }
 
 /**
  * Reads a value. Anything after it, such as an error, is ignored, and so is the reason that replaces it in `fail` and
  * `info`.
  */
-function valueOf(rest: string, type: string, line: number): unknown {
+function parseValue(rest: string, type: string, line: number): unknown {
   if (type === 'fail' || type === 'info') return null;
   if (rest === '') return undefined;
   try {

@@ -3,10 +3,10 @@ import { decodeText } from '../../../base/decode-text.ts';
 import { roughNumber } from '../../../base/exact-json.ts';
 import { TEXT_OR_BYTES } from '../arguments.ts';
 import { checkEvent, type HistoryEvent } from '../history.ts';
-import { EventCollector, isNemesis, unquoted } from './events.ts';
+import { EventCollector, isNemesis, unquoteNumber } from './events.ts';
 import { jsonValues } from './json-values.ts';
-import { completionOfMaelstrom, invocationOfMaelstrom, isOfMaelstrom } from './maelstrom-history.ts';
-import { withoutFrame } from './plain-lines.ts';
+import { convertMaelstromCompletion, convertMaelstromInvocation, isMaelstromCompletion } from './maelstrom-history.ts';
+import { stripHeaderAndFooter } from './plain-lines.ts';
 import type { RecordedHistory } from './recorded.ts';
 
 const EVENT_TYPES: readonly unknown[] = ['invoke', 'ok', 'fail', 'info'] satisfies HistoryEvent['type'][];
@@ -27,7 +27,7 @@ export function parseHistory(jsonl: string): HistoryEvent[] {
 export function parseJsonLines(text: string): RecordedHistory {
   const collector = new EventCollector();
   let fromMaelstrom = false;
-  for (const { value, line } of jsonValues(withoutFrame(text, /^[ \t]*[[{]/m, collector))) {
+  for (const { value, line } of jsonValues(stripHeaderAndFooter(text, /^[ \t]*[[{]/m, collector))) {
     if (!isObject(value)) {
       checkEvent(value, 0, () => `line ${line}`);
       continue;
@@ -36,41 +36,41 @@ export function parseJsonLines(text: string): RecordedHistory {
       collector.leaveOutNemesis(value['type'], value['f'], line);
       continue;
     }
-    const isCompletion = isOfMaelstrom(value);
+    const isCompletion = isMaelstromCompletion(value);
     fromMaelstrom ||= isCompletion;
-    const event = completed(isCompletion ? completionOfMaelstrom(value, line) : value, collector, line);
+    const event = normalizeEvent(isCompletion ? convertMaelstromCompletion(value, line) : value, collector, line);
     collector.add(
       checkEvent(event, 0, () => `line ${line}`),
       line,
     );
   }
-  return collector.finish(fromMaelstrom ? invocationOfMaelstrom : undefined);
+  return collector.finish(fromMaelstrom ? convertMaelstromInvocation : undefined);
 }
 
-function completed(
+function normalizeEvent(
   { index, process: client, type: word, f, key, value, time }: Readonly<Record<string, unknown>>,
   collector: EventCollector,
   line: number,
 ): Readonly<Record<string, unknown>> {
-  const place = (collector.events.at(-1)?.index ?? -1) + 1;
+  const position = (collector.events.at(-1)?.index ?? -1) + 1;
   const process = collector.processOf(client, line);
   const plain = typeof word === 'string' ? word.trim().toLowerCase() : word;
-  // An unknown word is reported as it stands in the file.
+  // An unknown type is reported as spelled in the file.
   const type = EVENT_TYPES.includes(plain) ? plain : word;
   return {
-    index: unquoted(index) ?? place,
+    index: unquoteNumber(index) ?? position,
     process,
     type,
     f: f ?? collector.functionOf(process, type, value),
     key:
       typeof key === 'string' || typeof key === 'number' || JSON.isRawJSON(key) ? collector.keyText(key) : (key ?? ''),
     value,
-    time: time === undefined ? place : millisecondsOf(roughNumber(unquoted(time))),
+    time: time === undefined ? position : parseTimestamp(roughNumber(unquoteNumber(time))),
   };
 }
 
 /** Converts a date such as 2026-01-02T10:00:00Z. Anything else stays as it is. */
-function millisecondsOf(time: unknown): unknown {
+function parseTimestamp(time: unknown): unknown {
   if (typeof time !== 'string' || !/^\d{4}-\d\d-\d\d[T ]\d\d:/.test(time)) return time;
   // This parses a date and reads no clock.
   // oxlint-disable-next-line no-restricted-globals

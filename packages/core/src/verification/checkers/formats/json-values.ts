@@ -20,16 +20,16 @@ const PRIMITIVE = /[^\s,[\]{}"]+/y;
  */
 export function* jsonValues(text: string): Generator<JsonValue, void> {
   let [at, line, arrayLine] = [0, 1, 0];
-  // Most files have one value on each line. Then its end need not be searched for.
+  // Most files have one value per line, which saves scanning for the value's end.
   let isByLine = true;
-  const pass = (to: number): void => {
-    line += newlines(text.slice(at, to));
+  const advanceTo = (to: number): void => {
+    line += countNewlines(text.slice(at, to));
     at = to;
   };
   for (;;) {
     BETWEEN.lastIndex = at;
     BETWEEN.test(text);
-    pass(BETWEEN.lastIndex);
+    advanceTo(BETWEEN.lastIndex);
     if (at >= text.length) break;
     if (text[at] === (arrayLine === 0 ? '[' : ']')) {
       arrayLine = arrayLine === 0 ? line : 0;
@@ -44,12 +44,12 @@ export function* jsonValues(text: string): Generator<JsonValue, void> {
       isByLine = value !== undefined;
     }
     if (!isByLine) {
-      end = endOf(text, at);
+      end = findValueEnd(text, at);
       value = tryParse(text.slice(at, end));
     }
     if (value === undefined) throw notJson(text.slice(at, lineEnd(text, at)), line);
     yield { value, line };
-    pass(end);
+    advanceTo(end);
   }
   if (arrayLine > 0)
     throw malformed(`line ${arrayLine}`, 'begins a JSON array that does not end: the file is cut short');
@@ -74,7 +74,7 @@ function tryParse(json: string, isLast = false): unknown {
 }
 
 /** Returns the position after the value that begins at `start`. A value that is never closed ends with its line. */
-function endOf(text: string, start: number): number {
+function findValueEnd(text: string, start: number): number {
   PRIMITIVE.lastIndex = start;
   if (PRIMITIVE.test(text)) return PRIMITIVE.lastIndex;
   let depth = 0;
@@ -106,7 +106,7 @@ function closingQuote(text: string, opening: number): number {
   return -1;
 }
 
-function newlines(text: string): number {
+function countNewlines(text: string): number {
   let count = 0;
   for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) count++;
   return count;

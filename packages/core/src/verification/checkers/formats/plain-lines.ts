@@ -8,7 +8,7 @@ const PART_OF_EVENT = /[{}[\]]|"\s*:|(?:^|\s):\w|^\s*(?:[;,]|\)\s*$)/;
  * `event` matches the start of a line with an event. If one of these lines may be part of a damaged event, nothing is
  * removed, so that the reader reports the damage.
  */
-export function withoutFrame(text: string, event: RegExp, collector: EventCollector): string {
+export function stripHeaderAndFooter(text: string, event: RegExp, collector: EventCollector): string {
   const start = Math.max(0, text.search(event));
   const above = text.slice(0, start).split('\n').slice(0, -1);
   if (above.some((line) => PART_OF_EVENT.test(line))) return text;

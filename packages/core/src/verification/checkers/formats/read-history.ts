@@ -23,7 +23,7 @@ export type HistoryFormat = (typeof FORMATS)[number];
 export function readHistory(source: string | Uint8Array, format?: string): RecordedHistory {
   checkArgument(TEXT_OR_BYTES, source, 'source', "readHistory(readFileSync(path), 'jsonl')");
   const text = decodeText(source);
-  const named = format ?? recognized(text);
+  const named = format ?? detectFormat(text);
   switch (named) {
     case 'jsonl':
       return parseJsonLines(text);
@@ -50,13 +50,13 @@ const MAP = /^(?:#[\w./]+\s*)?[[(]?\s*(?:#[\w./]+\s*)?\{\s*(.)/;
 const COLUMNS = /(?:^|\s)"?(?!:type\s)[^\s"{}]+"?\s+"?:(?:invoke|ok|fail|info)"?\s+"?:/m;
 const FIRST_MAP = /^[ \t]*(?:#[\w./]+\s*)?[[({]/m;
 
-/** Returns the format by the first event. Unknown content is treated as JSON lines. */
+/** Detects the format from the first event. Unknown content is treated as JSON lines. */
 export function formatOf(text: string): HistoryFormat {
   checkArgument(STRING, text, 'text', "formatOf(readFileSync(path, 'utf8'))");
-  return recognized(text) ?? 'jsonl';
+  return detectFormat(text) ?? 'jsonl';
 }
 
-function recognized(text: string): HistoryFormat | null {
+function detectFormat(text: string): HistoryFormat | null {
   const start = text.slice(0, 100_000).replace(/^(?:\s|,|\ufeff|;[^\n]*\n)+/, '');
   if (start === '') return 'jsonl';
   const first = MAP.exec(start);
@@ -64,6 +64,6 @@ function recognized(text: string): HistoryFormat | null {
   if (COLUMNS.test(text)) return 'log';
   // Lines above the first event are a title.
   const below = start.search(FIRST_MAP);
-  if (below > 0) return recognized(start.slice(below));
+  if (below > 0) return detectFormat(start.slice(below));
   return /^[[(#]/.test(start) ? 'edn' : null;
 }

@@ -12,7 +12,7 @@ export interface Components {
  * paths are no problem. `among` excludes nodes with a negative entry, and edges between nodes with different entries.
  * Use it for a finer graph, whose components lie within those of a coarser one.
  */
-export function componentsOf(graph: Digraph, mask: number, among?: Int32Array): Components {
+export function findComponents(graph: Digraph, mask: number, among?: Int32Array): Components {
   const of = new Int32Array(graph.nodes).fill(-1);
   const order = new Int32Array(graph.nodes).fill(-1);
   const low = new Int32Array(graph.nodes);
@@ -65,7 +65,7 @@ export function componentsOf(graph: Digraph, mask: number, among?: Int32Array): 
  * Returns the length of the longest path to each node along edges in `mask`, or -1 for nodes on a cycle or after one.
  * Paths lead from lower to higher levels, so a search can skip most of the graph.
  */
-export function levelsOf(graph: Digraph, mask: number): Int32Array {
+export function computeLevels(graph: Digraph, mask: number): Int32Array {
   const waiting = new Int32Array(graph.nodes);
   for (let edge = 0; edge < graph.edges; edge++) {
     if ((graph.label(edge) & mask) !== 0) waiting[graph.target(edge)] = (waiting[graph.target(edge)] ?? 0) + 1;

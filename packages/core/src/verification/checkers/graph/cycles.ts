@@ -1,4 +1,4 @@
-import { levelsOf } from './components.ts';
+import { computeLevels } from './components.ts';
 import type { Digraph, Edge } from './digraph.ts';
 
 export interface CycleShape {
@@ -11,9 +11,9 @@ export interface CycleShape {
 }
 
 /**
- * Finds shortest cycles of a certain shape by breadth-first searches that share their memory. An edge of a cycle leads
- * from one plain node to another, through any junctions. Each search skips what no shorter cycle can use: paths that
- * are as long as the best one so far, and nodes from which there is no way back according to the levels.
+ * Finds shortest cycles of a given shape, with breadth-first searches that share their buffers. An edge of a cycle
+ * leads from one plain node to another, through any junctions. Each search prunes paths as long as the best cycle so
+ * far, and nodes whose level shows that they cannot reach the start.
  */
 export class CycleSearch {
   readonly #graph: Digraph;
@@ -33,7 +33,7 @@ export class CycleSearch {
     this.#cameBy = new Int32Array(2 * graph.nodes);
   }
 
-  /** Whether the limit was not reached. If false, the search may have missed a cycle or a shorter one. */
+  /** Whether the visit budget sufficed. If false, the search may have missed a cycle or a shorter one. */
   get exhaustive(): boolean {
     return this.#budget > 0;
   }
@@ -43,7 +43,7 @@ export class CycleSearch {
    * because the graph is then mostly acyclic.
    */
   levels(shape: CycleShape): Int32Array | null {
-    return (shape.rest & shape.start) === 0 ? levelsOf(this.#graph, shape.rest) : null;
+    return (shape.rest & shape.start) === 0 ? computeLevels(this.#graph, shape.rest) : null;
   }
 
   /**
@@ -60,14 +60,14 @@ export class CycleSearch {
         if (best?.length === 2) return best;
         if (this.#budget <= 0 && (best !== null || !certain)) return best;
         const limit: number = best === null ? graph.nodes + 1 : best.length - 1;
-        best = this.#back(node, edge, of, shape, levels, limit) ?? best;
+        best = this.#searchFrom(node, edge, of, shape, levels, limit) ?? best;
       }
     }
     return best;
   }
 
   /** Returns a cycle of at most `limit` edges that starts with `edge` from `home`, or null. */
-  #back(
+  #searchFrom(
     home: number,
     edge: number,
     of: Int32Array,
@@ -92,7 +92,7 @@ export class CycleSearch {
     };
     const startFlag = (graph.label(edge) & apart) === 0 ? 0 : 1;
     const first = enter(graph.target(edge), startFlag, -1, edge);
-    /** Adds the states that follow to `into`. Returns the edge that leads home, or -1. */
+    /** Adds the successor states to `into`. Returns the edge that closes the cycle at `home`, or -1. */
     const leave = (state: number, into: number[]): number => {
       const [node, flag] = [state >> 1, state & 1];
       const junction = graph.isJunction(node);
@@ -129,7 +129,7 @@ export class CycleSearch {
     return null;
   }
 
-  /** Returns the edges from `home` by `edge` to the state, and home by `last`. Edges through a junction become one. */
+  /** Rebuilds the cycle from `home` via `edge` to `state`, and back via `last`. Edges through a junction are merged. */
   #path(home: number, edge: number, state: number, last: number): Edge[] {
     const graph = this.#graph;
     const edges: number[] = [last];

@@ -5,7 +5,7 @@ export interface Edge {
   readonly from: number;
   readonly to: number;
   readonly label: number;
-  /** What the edge is based on, as two numbers that its creator understands. */
+  /** Why the edge exists: two numbers whose meaning is up to the caller. */
   readonly evidence: readonly [number, number];
 }
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TIMEOUT_MS, trials } from '../recorded.test-support.ts';
-import { componentsOf, levelsOf } from './components.ts';
+import { findComponents, computeLevels } from './components.ts';
 import { CycleSearch, type CycleShape } from './cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from './digraph.ts';
 
@@ -61,7 +61,7 @@ function shortestByTrying(arrows: readonly Arrow[], { start, rest, apart = 0 }: 
 }
 
 function shortestFound(graph: Digraph, shape: CycleShape): Edge[] | null {
-  const { of, cyclic } = componentsOf(graph, shape.start | shape.rest);
+  const { of, cyclic } = findComponents(graph, shape.start | shape.rest);
   const search = new CycleSearch(graph, 1_000_000);
   const all = cyclic.map((members) => search.shortest(members, of, shape, search.levels(shape)));
   expect(search.exhaustive).toBe(true);
@@ -107,7 +107,7 @@ describe('cycles', () => {
             }
             return seen;
           };
-          const { cyclic } = componentsOf(graph, SOLID | DASHED | DOTTED);
+          const { cyclic } = findComponents(graph, SOLID | DASHED | DOTTED);
           for (let a = 0; a < PLAIN_NODES; a++) {
             for (let b = 0; b < a; b++) {
               const together = cyclic.some((members) => members.includes(a) && members.includes(b));
@@ -126,7 +126,7 @@ describe('cycles', () => {
     () => {
       fc.assert(
         fc.property(graphs, ({ graph, arrows }) => {
-          const levels = levelsOf(graph, SOLID | DASHED);
+          const levels = computeLevels(graph, SOLID | DASHED);
           for (const [from, to, by] of arrows) {
             if ((by & (SOLID | DASHED)) === 0 || levels[to] === -1) continue;
             expect(levels[from]).toBeGreaterThanOrEqual(0);
@@ -142,6 +142,6 @@ describe('cycles', () => {
   test('a path of a million nodes needs no stack', () => {
     const builder = new DigraphBuilder(1_000_000);
     for (let at = 1; at < 1_000_000; at++) builder.addEdge(at - 1, at, SOLID);
-    expect(componentsOf(builder.build(), SOLID).cyclic).toEqual([]);
+    expect(findComponents(builder.build(), SOLID).cyclic).toEqual([]);
   });
 });

@@ -3,7 +3,7 @@ import type { Call } from '../models/model.ts';
 import { identityOf } from '../recorded.ts';
 import { type Columns, FAIL, OK } from './columns.ts';
 
-/** The answer of a read that no order explains. Nobody writes this value. */
+/** Stands for the result of a read that no order explains. Nobody writes this value. */
 const IMPOSSIBLE_VALUE = 'impossible';
 const FIRST = -1;
 
@@ -28,7 +28,7 @@ export function appendsAsSwaps(
     if (appends.has(value)) return null;
     appends.set(value, operation);
   }
-  /** For each append, the one that reads show right before it. */
+  /** For each append, its immediate predecessor according to the reads. */
   const previous = new Map<number, number>();
   const answers = new Map<number, unknown>();
   for (const event of events) {

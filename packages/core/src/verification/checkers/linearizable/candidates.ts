@@ -2,8 +2,8 @@ import type { Machine } from './machine.ts';
 import type { UnknownKinds } from './unknown-kinds.ts';
 
 /**
- * Replaces an action if the operation must not be placed, because its effect depends on an answer that is not known
- * yet.
+ * Placeholder action for an operation that must not be linearized yet, because its effect depends on a pending
+ * response.
  */
 export const AWAITED = -1;
 
@@ -11,8 +11,8 @@ export const AWAITED = -1;
 export type SlotActions = readonly number[];
 
 /**
- * Chooses the operations that are worth placing before the one that returns. They give something that this one takes,
- * or that an operation which cannot wait takes, directly or through others (see `Model.gives`).
+ * Chooses the operations worth linearizing before the returning one: those that produce a topic consumed, directly or
+ * transitively, by the returning operation or by one that cannot wait (see `Model.gives`).
  */
 export class Candidates {
   readonly slots: number[] = [];

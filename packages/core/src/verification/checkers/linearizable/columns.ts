@@ -21,7 +21,7 @@ export interface Columns {
 }
 
 /** Converts a history to columns. Throws `MalformedHistory`. */
-export function columnsOf(history: readonly HistoryEvent[], model: Model, where: Where): Columns {
+export function toColumns(history: readonly HistoryEvent[], model: Model, where: Where): Columns {
   const pairs = new EventPairs(where);
   const operationAt = new Int32Array(history.length);
   const invokedAt = new Int32Array(history.length);
@@ -80,7 +80,7 @@ function byKey(operationAt: Int32Array, keyOf: Int32Array, sizes: readonly numbe
   return events;
 }
 
-export function callOf(invoke: HistoryEvent, ok: HistoryEvent | null, model: Model): Call {
+export function toCall(invoke: HistoryEvent, ok: HistoryEvent | null, model: Model): Call {
   const answers = ok !== null && model.functions[invoke.f]?.answers === true;
   return { f: invoke.f, key: invoke.key, argument: invoke.value, result: answers ? ok.value : undefined };
 }

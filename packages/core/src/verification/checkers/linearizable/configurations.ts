@@ -1,7 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import type { UsedSets } from './used-sets.ts';
 
-/** The columns of a record. The words of `placed` and those of `covered` follow them. */
+/** Field offsets of a record. The `placed` bitmask starts at `PLACED`, and the `covered` bitmask follows it. */
 export const STATE = 0;
 export const USED = 1;
 export const TRACE = 2;
@@ -11,9 +11,9 @@ export const PLACED = 3;
 export const SUPERSEDED = -1;
 
 /** Up to this many records are compared one by one, without buckets. */
-const SCANNED = 8;
+const MAX_LINEAR_SCAN = 8;
 const BUCKETS = 16;
-const LOAD = 4;
+const MAX_LOAD_FACTOR = 4;
 const NOTHING = new Int32Array(0);
 
 /**
@@ -31,11 +31,11 @@ export class Configurations {
   /** Number of records, including superseded ones. */
   count = 0;
   #superseded = 0;
-  /** See `separate`. Empty: no slot is one of these. */
+  /** See `separate`. Empty if there are no such slots. */
   #neverCovered: Int32Array = NOTHING;
   /**
-   * Buckets by the state and what is placed for certain. `#heads` has the last record of each, and `#next` the record
-   * before each record.
+   * Hash buckets, keyed by the state and the placed slots that are never covered. `#heads` has each bucket's last
+   * record, and `#next` each record's predecessor.
    */
   #buckets = 0;
   #heads: Int32Array = NOTHING;
@@ -60,8 +60,8 @@ export class Configurations {
   }
 
   /**
-   * Gives the slots whose operations are never covered, as a mask. Only records with the same of them placed can
-   * replace each other, so the others need not be compared.
+   * Sets the mask of slots whose operations are never covered. One record can dominate another only if both have the
+   * same of these slots placed, so other pairs need not be compared.
    */
   separate(neverCovered: Int32Array): void {
     this.#neverCovered = neverCovered;
@@ -87,7 +87,7 @@ export class Configurations {
     return copy;
   }
 
-  /** Renumbers states and used sets. The new numbers must be different for different old ones. */
+  /** Renumbers states and used sets. Both mappings must be injective. */
   rewrite(state: (old: number) => number, used: (old: number) => number): void {
     for (let at = 0; at < this.count * this.stride; at += this.stride) {
       if (this.data[at] === SUPERSEDED) continue;
@@ -120,12 +120,12 @@ export class Configurations {
     return true;
   }
 
-  /** Adds a record. Returns false, without adding it, if an existing record can replace it. */
+  /** Adds a record. Returns false, without adding it, if an existing record dominates it. */
   add(record: Int32Array, used: UsedSets): boolean {
     assert(record.length === this.stride, 'a record has the words of its set');
     if (this.#buckets === 0) {
-      if (this.count <= SCANNED) {
-        for (let i = 0; i < this.count; i++) if (!this.#settle(i, record, used)) return false;
+      if (this.count <= MAX_LINEAR_SCAN) {
+        for (let i = 0; i < this.count; i++) if (!this.#checkDominance(i, record, used)) return false;
         this.#append(record);
         return true;
       }
@@ -134,41 +134,40 @@ export class Configurations {
     const bucket = this.#bucketOf(record, 0);
     let after = -1;
     for (let i = this.#heads[bucket] as number; i >= 0; i = this.#next[i] as number) {
-      if (this.data[i * this.stride] !== SUPERSEDED && !this.#settle(i, record, used)) return false;
+      if (this.data[i * this.stride] !== SUPERSEDED && !this.#checkDominance(i, record, used)) return false;
       if (this.data[i * this.stride] !== SUPERSEDED) after = i;
       else if (after < 0) this.#heads[bucket] = this.#next[i] as number;
       else this.#next[after] = this.#next[i] as number;
     }
     this.#append(record);
     this.#link(this.count - 1, bucket);
-    if (this.count > LOAD * this.#buckets) this.#index(this.#buckets * 4);
+    if (this.count > MAX_LOAD_FACTOR * this.#buckets) this.#index(this.#buckets * 4);
     return true;
   }
 
   /**
-   * Compares a new record with record i. Returns false if record i can replace the new one. Marks record i as
-   * superseded if it is the other way round. A covered operation can stand for one that is placed, and for one that is
-   * not.
+   * Returns false if record i dominates the new record. Marks record i as superseded if the new one dominates it. A
+   * covered operation matches both a placed and an unplaced one.
    */
-  #settle(i: number, record: Int32Array, used: UsedSets): boolean {
+  #checkDominance(i: number, record: Int32Array, used: UsedSets): boolean {
     const { data, words } = this;
     const at = i * this.stride;
     used.steps += this.stride;
     if (data[at] !== record[STATE]) return true;
-    let theirsDoes = true;
-    let oursDoes = true;
+    let theirsDominates = true;
+    let oursDominates = true;
     for (let word = PLACED; word < PLACED + words; word++) {
       const differs = (data[at + word] as number) ^ (record[word] as number);
       const theirs = data[at + words + word] as number;
       const ours = record[words + word] as number;
-      if (((differs | ours) & ~theirs) !== 0) theirsDoes = false;
-      if (((differs | theirs) & ~ours) !== 0) oursDoes = false;
+      if (((differs | ours) & ~theirs) !== 0) theirsDominates = false;
+      if (((differs | theirs) & ~ours) !== 0) oursDominates = false;
     }
-    if (!theirsDoes && !oursDoes) return true;
+    if (!theirsDominates && !oursDominates) return true;
     const theirs = data[at + USED] as number;
     const ours = record[USED] as number;
-    if (theirsDoes && used.within(theirs, ours)) return false;
-    if (oursDoes && used.within(ours, theirs)) {
+    if (theirsDominates && used.within(theirs, ours)) return false;
+    if (oursDominates && used.within(ours, theirs)) {
       data[at] = SUPERSEDED;
       this.#superseded++;
     }

@@ -10,12 +10,11 @@ import { Zones } from './zones.ts';
 const FIRST_PASS_STATES = 1_000;
 const GROWTH = 4;
 /**
- * Once a violation is known, the search for an earlier one may cost as much as everything before, or this much if that
- * is more.
+ * Once a violation is known, the search for an earlier one may explore as many states again, and at least this many.
  */
-const FOR_AN_EARLIER_ONE = 10_000;
+const MIN_EXTRA_STATES = 10_000;
 
-interface Unfinished {
+interface UnfinishedSearch {
   readonly key: number;
   readonly history: KeyHistory;
   readonly search: KeySearch;
@@ -25,18 +24,18 @@ interface Unfinished {
  * Checks all keys round-robin with growing limits (iterative deepening), so that an obvious violation on one key does
  * not wait for the searches of difficult ones.
  */
-export class EveryKey {
-  /** The first violation that was found: its key, and the operation that fits into no order. */
+export class AllKeysSearch {
+  /** The earliest violation found: its key, and the operation that cannot be linearized. */
   violation: { readonly key: number; readonly operation: number } | null = null;
   /** Keys without a result, and the resource that their searches ran out of. */
   readonly undecided: { readonly key: number; readonly lacks: 'states' | 'memory' }[] = [];
-  /** Number of configurations that were looked at. */
+  /** Number of configurations explored. */
   states = 0;
   readonly #history: readonly HistoryEvent[];
   readonly #columns: Columns;
   readonly #modelOf: (key: string) => Model;
   /** Searches that reached a limit or were abandoned. */
-  readonly #cutShort: Unfinished[] = [];
+  readonly #cutShort: UnfinishedSearch[] = [];
   #lastState = Number.POSITIVE_INFINITY;
 
   constructor(history: readonly HistoryEvent[], columns: Columns, modelOf: (key: string) => Model) {
@@ -47,7 +46,7 @@ export class EveryKey {
 
   run(maxStatesOf: (events: Int32Array) => number): void {
     let clusters: Int32Array | null = null;
-    let unfinished: Unfinished[] = [];
+    let unfinished: UnfinishedSearch[] = [];
     for (const [key, events] of this.#columns.events.entries()) {
       const model = this.#modelOf(this.#columns.keys[key] as string);
       if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operations);
@@ -55,16 +54,16 @@ export class EveryKey {
         clusters === null ? null : Zones.of(this.#history, this.#columns, events, clusters, firstOfRegister(model));
       if (zones !== null) {
         const operation = zones.firstImpossible();
-        if (operation >= 0) this.#found(key, operation);
+        if (operation >= 0) this.#recordViolation(key, operation);
         continue;
       }
       const history = new KeyHistory(this.#history, this.#columns, events, model, maxStatesOf(events));
       const each = { key, history, search: history.search() };
       if (!this.#continue(each, FIRST_PASS_STATES)) unfinished.push(each);
     }
-    for (let turn = FIRST_PASS_STATES * GROWTH; unfinished.length > 0; turn *= GROWTH) {
+    for (let passLimit = FIRST_PASS_STATES * GROWTH; unfinished.length > 0; passLimit *= GROWTH) {
       unfinished = unfinished.filter((each) => {
-        if (this.states < this.#lastState) return !this.#continue(each, turn);
+        if (this.states < this.#lastState) return !this.#continue(each, passLimit);
         this.#cutShort.push(each);
         return false;
       });
@@ -78,15 +77,15 @@ export class EveryKey {
   }
 
   /** Continues the search of one key. Returns false if the key needs another pass. */
-  #continue(unfinished: Unfinished, turn: number): boolean {
+  #continue(unfinished: UnfinishedSearch, passLimit: number): boolean {
     const { key, history, search } = unfinished;
     const { maxStates } = history;
     const before = search.states;
-    let found = search.run(Math.min(turn, maxStates), this.#positionOfViolation());
+    let found = search.run(Math.min(passLimit, maxStates), this.#positionOfViolation());
     this.states += search.states - before;
-    if (found === null && turn < maxStates) return false;
+    if (found === null && passLimit < maxStates) return false;
     if (found?.type === 'invalid') found = history.firstImpossible(found.operation);
-    if (found?.type === 'invalid') this.#found(key, found.operation);
+    if (found?.type === 'invalid') this.#recordViolation(key, found.operation);
     else if (found?.type !== 'valid') {
       this.undecided.push({ key, lacks: found === null ? 'states' : 'memory' });
       this.#cutShort.push(unfinished);
@@ -94,8 +93,8 @@ export class EveryKey {
     return true;
   }
 
-  #found(key: number, operation: number): void {
-    if (this.violation === null) this.#lastState = this.states + Math.max(this.states, FOR_AN_EARLIER_ONE);
+  #recordViolation(key: number, operation: number): void {
+    if (this.violation === null) this.#lastState = this.states + Math.max(this.states, MIN_EXTRA_STATES);
     const position = this.#columns.completedAt[operation] as number;
     if (position < this.#positionOfViolation()) this.violation = { key, operation };
   }

@@ -3,18 +3,18 @@ import type { Model } from '../models/model.ts';
 import { firstOfRegister, isRegister } from '../models/registers.ts';
 
 /**
- * Explains why no order can place an operation. `ofKey` contains the other operations on the same object, and `first`
- * is what it held before them.
+ * Explains why an operation cannot be linearized. `ofKey` contains the operations on the same object, and `first` is
+ * the object's initial value.
  */
-export function sentenceOf(operation: Operation, ofKey: readonly Operation[], model: Model, first: unknown): string {
-  if (isRegister(model)) return registerSentence(operation, ofKey, canonical(firstOfRegister(model)));
+export function explainViolation(operation: Operation, ofKey: readonly Operation[], model: Model, first: unknown): string {
+  if (isRegister(model)) return explainRegisterViolation(operation, ofKey, canonical(firstOfRegister(model)));
   const missing = missingElement(operation, ofKey, first);
-  return missing === null ? unexplained(operation) : `${doing(operation)}, but ${missing}.`;
+  return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
 }
 
-/** Explains it without considering the other operations. */
-export function unexplained(operation: Operation): string {
-  return `${doing(operation)}, but no order of the operations so far explains both that and the answers before it.`;
+/** A generic explanation that does not refer to other operations. */
+export function explainGenerically(operation: Operation): string {
+  return `${describeWithEvents(operation)}, but no order of the operations so far explains both that and the answers before it.`;
 }
 
 const FEWER_ORDERS = 'use more keys or fewer concurrent clients';
@@ -29,7 +29,7 @@ export function whyUnknown(
   minimumOk: number,
 ): string | null {
   if (unfinished.length > 0) {
-    const keys = keysShown(unfinished);
+    const keys = formatKeys(unfinished);
     if (limit === null) return `${keys}: so many orders are possible that they do not fit into memory; ${FEWER_ORDERS}`;
     return `${keys}: no answer within ${limit}; raise maxStates, or ${FEWER_ORDERS}`;
   }
@@ -38,34 +38,35 @@ export function whyUnknown(
 }
 
 /**
- * Explains why a violation may not be the first, or returns null if it is. `unproven`: keys without a result up to it.
+ * Explains why an earlier violation may exist, or returns null. `unproven` lists the keys not checked up to the
+ * violation.
  */
 export function whyMaybeEarlier(unproven: readonly string[]): string | null {
   if (unproven.length === 0) return null;
-  return `the search of ${keysShown(unproven)} was cut short, so there may be an earlier violation`;
+  return `the search of ${formatKeys(unproven)} was cut short, so there may be an earlier violation`;
 }
 
-function keysShown(keys: readonly string[]): string {
+function formatKeys(keys: readonly string[]): string {
   return `key ${JSON.stringify(keys[0])}${keys.length > 1 ? ` and ${keys.length - 1} more` : ''}`;
 }
 
-function doing(operation: Operation): string {
+function describeWithEvents(operation: Operation): string {
   return `${did(operation)} (events ${operation.invokeIndex} to ${operation.completeIndex})`;
 }
 
 /** Describes an operation that was reported as failed although its effect was seen. */
-export function failedSentence(operation: Operation): string {
+export function explainFailedOperation(operation: Operation): string {
   const what = `${operation.f}${operation.value === null ? '' : ` of ${canonical(operation.value)}`}`;
   const told = `Process ${clientOf(operation)} was told at event ${operation.completeIndex} that its ${what} had failed`;
   return `${told}${atKey(operation.key)}, but the answers before that can be explained only if it happened.`;
 }
 
-function registerSentence(operation: Operation, ofKey: readonly Operation[], first: string): string {
+function explainRegisterViolation(operation: Operation, ofKey: readonly Operation[], first: string): string {
   const { key, invokeIndex, completeIndex } = operation;
   const observed = canonical(operation.f === 'cas' ? (operation.value as unknown[])[0] : operation.value);
-  const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${shown(observed)}`;
+  const who = `Process ${clientOf(operation)} ${operation.f === 'cas' ? 'swapped' : 'read'} ${formatValue(observed)}`;
   const start = `${who}${atKey(key)} (events ${invokeIndex} to ${completeIndex})`;
-  const writers = ofKey.filter((other) => other !== operation && other.f !== 'read' && written(other) === observed);
+  const writers = ofKey.filter((other) => other !== operation && other.f !== 'read' && writtenValue(other) === observed);
   const inTime = writers.filter((other) => other.invokedAt < operation.completedAt && other.outcome !== 'fail');
   if (inTime.length === 0 && observed !== first) {
     const failed = writers.some((other) => other.invokedAt < operation.completedAt);
@@ -73,15 +74,15 @@ function registerSentence(operation: Operation, ofKey: readonly Operation[], fir
   }
   const before = ofKey.filter((other) => other.f !== 'read' && other.completedAt < operation.invokedAt);
   const latest = before.filter((other) => other.outcome === 'ok').sort((a, b) => b.completedAt - a.completedAt)[0];
-  if (latest !== undefined && written(latest) !== observed) {
-    const did = `process ${clientOf(latest)}'s ${latest.f} of ${shown(written(latest))}`;
+  if (latest !== undefined && writtenValue(latest) !== observed) {
+    const did = `process ${clientOf(latest)}'s ${latest.f} of ${formatValue(writtenValue(latest))}`;
     const acknowledged = `was acknowledged at event ${latest.completeIndex}, before that began`;
-    return `${start}, but ${did} ${acknowledged}, and no order of the operations brings ${shown(observed)} back.`;
+    return `${start}, but ${did} ${acknowledged}, and no order of the operations brings ${formatValue(observed)} back.`;
   }
   return `${start}, but no order of the operations so far explains both that and the answers before it.`;
 }
 
-/** Describes something in an answer that nobody can have put there, or returns null. */
+/** Describes an element of the result that no operation can have added, or returns null. */
 function missingElement(operation: Operation, ofKey: readonly Operation[], first: unknown): string | null {
   const seen = operation.f === 'dequeue' ? [operation.value] : Array.isArray(operation.value) ? operation.value : [];
   if (operation.f !== 'dequeue' && operation.f !== 'read') return null;
@@ -101,7 +102,7 @@ function did(operation: Operation): string {
   const at = atKey(key);
   switch (f) {
     case 'read':
-      return `Process ${process} read ${shown(canonical(value))}${at}`;
+      return `Process ${process} read ${formatValue(canonical(value))}${at}`;
     case 'dequeue':
       return value === null
         ? `Process ${process} found nothing to dequeue${at}`
@@ -119,10 +120,10 @@ function atKey(key: string): string {
   return key === '' ? '' : ` at key ${JSON.stringify(key)}`;
 }
 
-function written(operation: Operation): string {
+function writtenValue(operation: Operation): string {
   return canonical(operation.f === 'cas' ? (operation.value as unknown[])[1] : operation.value);
 }
 
-function shown(value: string): string {
+function formatValue(value: string): string {
   return value === 'null' ? 'no value' : value;
 }

@@ -13,7 +13,7 @@ export interface Pending {
   call: Call;
   action: number;
   readonly slot: number;
-  /** The caller's number for the operation. Only a trace needs it. */
+  /** The caller's id for the operation. Only a trace needs it. */
   readonly operation: number;
 }
 
@@ -38,14 +38,16 @@ export interface Round {
 }
 
 const NO_CALL: Call = { f: '', key: '', argument: undefined, result: undefined };
-/** The tables are rebuilt when they have more records than this, and `GROWTH` times more than were last needed. */
+/**
+ * The tables are rebuilt when they exceed both this many records and `GROWTH` times their size after the last rebuild.
+ */
 const MINIMUM_WEIGHT = 8192;
 const GROWTH = 4;
-/** A search may keep this many small records, which take some hundred megabytes. */
+/** Maximum number of small records per search, which take a few hundred megabytes. */
 export const MAXIMUM_WEIGHT = 3_000_000;
 /**
- * A search may take this many steps for each configuration that it may look at. Most take a few dozen. But each is
- * compared with all that have the same state, and many operations of unknown outcome make those thousands.
+ * Step budget per allowed configuration. Most configurations take a few dozen steps, but each is compared with all
+ * others of the same state, and many indeterminate operations can make those thousands.
  */
 export const STEPS_PER_STATE = 1_000;
 
@@ -62,7 +64,7 @@ export const STEPS_PER_STATE = 1_000;
  *   used or cover, only the better one is kept (`configurations.ts`).
  */
 export class FrontierSearch {
-  /** Number of configurations that were looked at. */
+  /** Number of configurations explored. */
   states = 0;
   readonly #trace: Trace | null;
   readonly #candidates = new Candidates();
@@ -76,13 +78,11 @@ export class FrontierSearch {
   #newestUnknown = 0;
   #words = 1;
   #frontier: Configurations;
-  /** The present return. `complete` reuses the same object. */
+  /** The round of the current return. `complete` reuses the same object. */
   #round: Round;
-  /**
-   * The configuration that is expanded, the one that is being built from it, and the latter after the target's return.
-   */
+  /** Scratch records: the configuration being expanded, its successor, and the successor after the target returns. */
   #current: Int32Array;
-  #made: Int32Array;
+  #successor: Int32Array;
   #done: Int32Array;
   readonly #unchanged = new UnchangedMasks();
   /** Slots whose operations overwrite any state, as a mask. */
@@ -95,24 +95,24 @@ export class FrontierSearch {
     this.#frontier = new Configurations(1);
     this.#round = this.#emptyRound(this.#frontier);
     this.#current = new Int32Array(this.#frontier.stride);
-    this.#made = new Int32Array(this.#frontier.stride);
+    this.#successor = new Int32Array(this.#frontier.stride);
     this.#done = new Int32Array(this.#frontier.stride);
-    this.#made[STATE] = machine.initial;
-    this.#made[TRACE] = NO_TRACE;
-    this.#frontier.add(this.#made, this.#used);
+    this.#successor[STATE] = machine.initial;
+    this.#successor[TRACE] = NO_TRACE;
+    this.#frontier.add(this.#successor, this.#used);
   }
 
-  /** The work so far, in a unit that is the same on every machine. */
+  /** Work done so far, in machine-independent steps. */
   get steps(): number {
     return this.#used.steps;
   }
 
-  /** What limits count: the configurations that were looked at, or more if they took many steps. */
+  /** The measure that limits apply to: configurations explored, or more if they took many steps. */
   get effort(): number {
     return Math.max(this.states, this.steps / STEPS_PER_STATE);
   }
 
-  /** Counts the work of an earlier search as its own. */
+  /** Carries over the work counters of an earlier search. */
   succeed({ states, steps }: FrontierSearch): void {
     this.states = states;
     this.#used.steps = steps;
@@ -142,7 +142,7 @@ export class FrontierSearch {
     return pending;
   }
 
-  /** Sets the answer of an operation that was awaited. */
+  /** Supplies the response of an operation that was opened as `awaited`. */
   answer(pending: Pending, call: Call): void {
     pending.call = call;
     pending.action = this.#machine.action(call);
@@ -201,7 +201,7 @@ export class FrontierSearch {
     this.#free.push(slot);
   }
 
-  /** Goes to another point in time, with the operations in progress and the possible configurations of that time. */
+  /** Moves the search to another point in the history, given that point's pending operations and frontier. */
   travel(pending: readonly (Pending | null)[], frontier: Configurations | null): void {
     this.#pending = [...pending];
     this.#actions = pending.map((each) => each?.action ?? AWAITED);
@@ -233,12 +233,12 @@ export class FrontierSearch {
     return true;
   }
 
-  /** Whether the search must be given up because it needs too much memory. */
+  /** Whether the search has exceeded its memory limit. */
   get full(): boolean {
     return this.#machine.weight > MAXIMUM_WEIGHT || this.#trace?.full === true;
   }
 
-  /** Reserves slots for this many concurrent operations. Rounds that were begun cannot be widened later. */
+  /** Reserves slots for this many concurrent operations. Existing rounds cannot be widened later. */
   reserve(slots: number): void {
     while (this.#words * 32 < slots) this.#widen();
   }
@@ -256,22 +256,22 @@ export class FrontierSearch {
     return { target, pending: [], actions: [], newestUnknown, entries, seen, results, candidates: null };
   }
 
-  #turnTo(round: Round): void {
+  #switchRound(round: Round): void {
     if (this.#round === round) return;
     this.#round = round;
     this.#unchanged.begin(this.#words);
-    if (round.candidates !== null) this.#noteOverwriting();
+    if (round.candidates !== null) this.#updateOverwriting();
   }
 
   /** Adds a configuration of the previous return, before any operation is placed. */
   enter(round: Round, index: number): void {
-    this.#turnTo(round);
-    if (round.entries.read(index, this.#made, this.#words)) this.#visit();
+    this.#switchRound(round);
+    if (round.entries.read(index, this.#successor, this.#words)) this.#visit();
   }
 
   /** Places each candidate in a configuration that does not contain the target. */
   expand(round: Round, index: number): void {
-    this.#turnTo(round);
+    this.#switchRound(round);
     if (!round.seen.read(index, this.#current, this.#words)) return;
     if (round.candidates === null) this.#prepare();
     this.states++;
@@ -284,11 +284,11 @@ export class FrontierSearch {
     this.#candidates.choose(round.target.slot, this.#machine, round.actions, this.#kinds);
     const { slots, kinds } = this.#candidates;
     round.candidates = { slots: [...slots], kinds: [...kinds] };
-    this.#noteOverwriting();
+    this.#updateOverwriting();
     this.#separate();
   }
 
-  /** Notes which operations in progress can never be covered: those that are no reads and overwrite nothing. */
+  /** Computes the mask of pending operations that can never be covered: those that neither read nor overwrite. */
   #separate(): void {
     const { actions, seen, results } = this.#round;
     let mask: Int32Array | null = null;
@@ -303,7 +303,7 @@ export class FrontierSearch {
     results.separate(mask);
   }
 
-  #noteOverwriting(): void {
+  #updateOverwriting(): void {
     const { actions } = this.#round;
     this.#overwriting.fill(0);
     for (let slot = 0; slot < actions.length; slot++) {
@@ -313,11 +313,11 @@ export class FrontierSearch {
   }
 
   /**
-   * Handles the new configuration `made`. It is finished if the target is placed or covered; otherwise it is expanded
-   * later.
+   * Handles the configuration in `#successor`. It is finished if the target is placed or covered; otherwise it is
+   * expanded later.
    */
   #visit(): void {
-    const made = this.#made;
+    const made = this.#successor;
     const target = this.#round.target.slot;
     this.#cover();
     if (has(made, PLACED, target)) return this.#finish(made);
@@ -336,9 +336,9 @@ export class FrontierSearch {
     this.#round.results.add(this.#done, this.#used);
   }
 
-  /** Covers the reads that are possible in the state of `made`. */
+  /** Covers the reads that are possible in the state of `#successor`. */
   #cover(): void {
-    const made = this.#made;
+    const made = this.#successor;
     const words = this.#words;
     const at = this.#unchanged.at(made[STATE] as number, this.#machine, this.#round.actions);
     const masks = this.#unchanged.masks;
@@ -347,12 +347,12 @@ export class FrontierSearch {
       const more = (masks[at + word] as number) & ~before;
       if (more === 0) continue;
       made[PLACED + words + word] = (made[PLACED + words + word] as number) | more;
-      if (this.#trace !== null) this.#note(more, word, 'unchanged');
+      if (this.#trace !== null) this.#traceMask(more, word, 'unchanged');
     }
   }
 
   #expand(): void {
-    const [current, made, machine] = [this.#current, this.#made, this.#machine];
+    const [current, made, machine] = [this.#current, this.#successor, this.#machine];
     const { actions, candidates, target } = this.#round;
     assert(candidates !== null, 'candidates are chosen before anything is expanded');
     const state = current[STATE] as number;
@@ -375,7 +375,7 @@ export class FrontierSearch {
     const used = this.#current[USED] as number;
     const uses = this.#used.count(used, kind);
     if (uses >= operations.length || (operations[uses] as number) > this.#round.newestUnknown) return;
-    const made = this.#made;
+    const made = this.#successor;
     copy(this.#current, made);
     made[STATE] = next;
     made[USED] = this.#used.with(used, kind);
@@ -383,27 +383,29 @@ export class FrontierSearch {
       const operation = this.#kinds.operation(kind, uses);
       made[TRACE] = this.#trace.add(made[TRACE] as number, operation, 'placed');
     }
-    if (this.#hide(action) || next !== state) this.#visit();
+    if (this.#coverOverwritten(action) || next !== state) this.#visit();
   }
 
-  /** Places the operation of a slot in `made`. Returns false if that is useless because the operation is covered. */
+  /**
+   * Places a slot's operation in `#successor`. Returns false if that gains nothing because the operation is covered.
+   */
   #move(slot: number, next: number): boolean {
-    const made = this.#made;
+    const made = this.#successor;
     const changes = next !== made[STATE] || !has(made, PLACED + this.#words, slot);
     made[STATE] = next;
     put(made, PLACED, slot);
     drop(made, PLACED + this.#words, slot);
-    if (this.#trace !== null) this.#note(1 << (slot & 31), slot >>> 5, 'placed');
-    return this.#hide(this.#round.actions[slot] as number) || changes;
+    if (this.#trace !== null) this.#traceMask(1 << (slot & 31), slot >>> 5, 'placed');
+    return this.#coverOverwritten(this.#round.actions[slot] as number) || changes;
   }
 
   /**
-   * Covers every other write in progress that `by` overwrites. Returns whether there was any. A write of the present
-   * value changes nothing else, but it has this use.
+   * Covers every other pending write that `by` overwrites. Returns whether there was any. This makes even a write of
+   * the current value worth placing.
    */
-  #hide(by: number): boolean {
+  #coverOverwritten(by: number): boolean {
     if (!this.#machine.overwrites(by)) return false;
-    const made = this.#made;
+    const made = this.#successor;
     const words = this.#words;
     let hidden = false;
     for (let word = 0; word < words; word++) {
@@ -412,18 +414,18 @@ export class FrontierSearch {
       if (more === 0) continue;
       made[PLACED + words + word] = (made[PLACED + words + word] as number) | more;
       hidden = true;
-      if (this.#trace !== null) this.#note(more, word, 'hidden');
+      if (this.#trace !== null) this.#traceMask(more, word, 'hidden');
     }
     return hidden;
   }
 
   /** Notes in the trace how each slot in one word of a mask was handled. */
-  #note(mask: number, word: number, way: Way): void {
+  #traceMask(mask: number, word: number, way: Way): void {
     for (let bit = 0; bit < 32; bit++) {
       if ((mask & (1 << bit)) === 0) continue;
       const operation = this.#round.pending[32 * word + bit]?.operation;
       assert(this.#trace !== null && operation !== undefined, 'a trace notes what is under way');
-      this.#made[TRACE] = this.#trace.add(this.#made[TRACE] as number, operation, way);
+      this.#successor[TRACE] = this.#trace.add(this.#successor[TRACE] as number, operation, way);
     }
   }
 
@@ -432,7 +434,7 @@ export class FrontierSearch {
     const { results } = this.#round;
     results.clear();
     for (let i = 0; i < source.count; i++) {
-      if (source.read(i, this.#made, this.#words) && change(this.#made)) results.add(this.#made, this.#used);
+      if (source.read(i, this.#successor, this.#words) && change(this.#successor)) results.add(this.#successor, this.#used);
     }
     this.#round.results = this.#frontier;
     this.#frontier = results;
@@ -448,10 +450,7 @@ export class FrontierSearch {
     return this.weight > this.#weightLimit;
   }
 
-  /**
-   * Rebuilds the tables without what can no longer matter. `alsoLive` and `alsoPending` are what the caller still
-   * needs.
-   */
+  /** Garbage-collects the tables. `alsoLive` and `alsoPending` are the caller's additional roots. */
   forget(alsoLive: Iterable<Configurations> = [], alsoPending: Iterable<Pending | null> = []): void {
     const live = new Set([this.#frontier, ...alsoLive]);
     const old = this.#machine;
@@ -471,7 +470,7 @@ export class FrontierSearch {
     this.#weightLimit = Math.max(MINIMUM_WEIGHT, GROWTH * this.weight);
   }
 
-  /** Does the same for rounds that were begun and may continue. The first of them has no earlier one to return to. */
+  /** Like `forget`, but keeps these unfinished rounds. The search cannot backtrack past the first of them. */
   forgetAllBut(rounds: readonly Round[]): void {
     this.#frontier = defined(rounds[0], 'a search keeps its newest round').entries;
     const pending = new Set<Pending | null>();
@@ -492,7 +491,7 @@ export class FrontierSearch {
     this.#round = this.#emptyRound(this.#frontier);
     const { stride } = this.#round.seen;
     this.#current = new Int32Array(stride);
-    this.#made = new Int32Array(stride);
+    this.#successor = new Int32Array(stride);
     this.#done = new Int32Array(stride);
     this.#overwriting = new Int32Array(this.#words);
     this.#transform(() => true);
@@ -500,7 +499,7 @@ export class FrontierSearch {
   }
 }
 
-/** Faster than `set` for the few words of a record. */
+/** Faster than `TypedArray.set` for the few words of a record. */
 function copy(from: Int32Array, to: Int32Array): void {
   for (let i = 0; i < from.length; i++) to[i] = from[i] as number;
 }

@@ -4,7 +4,7 @@ import type { Model } from '../models/model.ts';
 import { CAS_REGISTER } from '../models/registers.ts';
 import { appendsAsSwaps } from './append-order.ts';
 import type { Columns } from './columns.ts';
-import { type Found, KeySearch } from './key-search.ts';
+import { type KeySearchResult, KeySearch } from './key-search.ts';
 import { Trace } from './trace.ts';
 
 /** The operations of one key, and the searches that answer questions about them. */
@@ -23,7 +23,7 @@ export class KeyHistory {
     this.maxStates = maxStates;
   }
 
-  /** Creates a search that may use every answer before a position of the history. */
+  /** Creates a search that may use every response before the given position of the history. */
   search(before = Number.POSITIVE_INFINITY, trace: Trace | null = null): KeySearch {
     const [history, columns, events] = [this.#history, this.#columns, this.#events];
     const call = this.#swaps(before);
@@ -40,7 +40,7 @@ export class KeyHistory {
    * responses may blame an operation that is too early, so this bisects. Returns null if that takes too many
    * configurations.
    */
-  firstImpossible(found: number): Found | null {
+  firstImpossible(found: number): KeySearchResult | null {
     if (this.#swaps(0) === null) return { type: 'invalid', operation: found };
     const ends = [...this.#events].filter((event) => event < 0).map((event) => ~event);
     let [legal, illegal] = [-1, ends.length - 1];
@@ -55,9 +55,7 @@ export class KeyHistory {
     return { type: 'invalid', operation: ends[illegal] as number };
   }
 
-  /**
-   * Returns operations in a legal order that explains every return before `end`. Returns none if that takes too long.
-   */
+  /** Returns a linearization that explains every return before `end`, or an empty array if that takes too long. */
   orderBefore(end: number): number[] {
     const trace = new Trace(this.maxStates);
     const before = this.#columns.completedAt[end] as number;

@@ -1,17 +1,17 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Call, Model } from '../models/model.ts';
 import { BestFirst } from './best-first.ts';
-import { type Columns, callOf, FAIL, INFO, OK } from './columns.ts';
+import { type Columns, toCall, FAIL, INFO, OK } from './columns.ts';
 import { TRACE } from './configurations.ts';
 import { FrontierSearch, MAXIMUM_WEIGHT, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
-import { machineOf } from './machine.ts';
+import { createMachine } from './machine.ts';
 import { Trace } from './trace.ts';
 
 /**
- * The result of a search for one key. `operation` is the first that cannot be placed. `unknown`: the search needs more
- * memory than it may use.
+ * The result of a search for one key. `operation` is the first that cannot be linearized. `unknown` means that the
+ * memory limit was reached.
  */
-export type Found =
+export type KeySearchResult =
   | { readonly type: 'valid' }
   | { readonly type: 'invalid'; readonly operation: number }
   | { readonly type: 'unknown' };
@@ -20,9 +20,9 @@ export type Found =
  * If a return needs more configurations than this, it and all later ones are searched best first. Until then the search
  * is breadth first, which discards settled state and so suits long histories.
  */
-const WIDEST = 100;
-/** How much wider a return may be each time the search starts again. */
-const WIDER = 100;
+const MAX_BREADTH = 100;
+/** Factor by which the breadth-first limit grows on each restart. */
+const BREADTH_GROWTH = 100;
 
 /** Options of a search. */
 export interface SearchOptions {
@@ -32,7 +32,7 @@ export interface SearchOptions {
   readonly trace?: Trace | null;
   /** Number of configurations up to which the search is breadth first. */
   readonly widest?: number;
-  /** Number of records that a search for the best order may keep. */
+  /** Maximum number of records that the best-first search may keep. */
   readonly memory?: number;
 }
 
@@ -44,7 +44,7 @@ export class KeySearch {
   readonly #model: Model;
   readonly #trace: Trace | null;
   #search: FrontierSearch;
-  #widest: number;
+  #maxBreadth: number;
   readonly #memory: number;
   readonly #open = new Map<number, Pending>();
   readonly #taken: ReadonlySet<unknown> | null;
@@ -61,9 +61,9 @@ export class KeySearch {
     columns: Columns,
     events: Int32Array,
     model: Model,
-    { call, trace = null, widest = WIDEST, memory = MAXIMUM_WEIGHT }: SearchOptions = {},
+    { call, trace = null, widest = MAX_BREADTH, memory = MAXIMUM_WEIGHT }: SearchOptions = {},
   ) {
-    this.#widest = widest;
+    this.#maxBreadth = widest;
     this.#memory = memory;
     this.#history = history;
     this.#columns = columns;
@@ -71,28 +71,28 @@ export class KeySearch {
     this.#model = model;
     this.#call = call ?? ((operation) => this.#recorded(operation));
     this.#trace = trace;
-    this.#search = new FrontierSearch(machineOf(model), trace);
+    this.#search = new FrontierSearch(createMachine(model), trace);
     this.#taken = model.seenInAnswers === true ? this.#takenByAnswers() : null;
   }
 
-  /** Number of configurations that were looked at. */
+  /** Number of configurations explored. */
   get states(): number {
     return this.#search.states;
   }
 
   /**
-   * Continues until the effort of the search is `last` in total. Returns null if that was not enough.
-   * Operations that return at `before` or later do not count.
+   * Runs until the search's total effort reaches `maxEffort`. Returns null if that was not enough. Operations that
+   * return at `before` or later are ignored.
    */
-  run(last: number, before = Number.POSITIVE_INFINITY): Found | null {
+  run(maxEffort: number, before = Number.POSITIVE_INFINITY): KeySearchResult | null {
     this.#before = before;
     if (this.hasExplained(before)) return { type: 'valid' };
     const search = this.#search;
     while (this.#bestFirst === null) {
-      if (search.effort >= last) return null;
+      if (search.effort >= maxEffort) return null;
       const pending = this.#next();
       if (pending === null) return { type: 'valid' };
-      if (!search.complete(pending, this.#widest, STEPS_PER_STATE * Math.min(this.#widest, last))) {
+      if (!search.complete(pending, this.#maxBreadth, STEPS_PER_STATE * Math.min(this.#maxBreadth, maxEffort))) {
         search.reserve(this.#maxConcurrency());
         this.#bestFirst = new BestFirst(search, this.#memory, pending, () => this.#next());
       } else if (search.impossible) {
@@ -102,14 +102,14 @@ export class KeySearch {
         if (search.crowded) search.forget();
       }
     }
-    switch (this.#bestFirst.run(last)) {
+    switch (this.#bestFirst.run(maxEffort)) {
       case 'possible':
         return { type: 'valid' };
       case 'impossible':
         return { type: 'invalid', operation: this.#returned };
       case 'lost':
-        this.#startAgain();
-        return this.run(last, before);
+        this.#restart();
+        return this.run(maxEffort, before);
       case 'full':
         return { type: 'unknown' };
       case 'interrupted':
@@ -122,12 +122,12 @@ export class KeySearch {
     return this.#returned >= 0 && (this.#columns.completedAt[this.#returned] as number) >= before;
   }
 
-  /** Searches again, with all orders of more returns, so that nothing needs to be forgotten before it is settled. */
-  #startAgain(): void {
+  /** Restarts with a higher breadth-first limit, so that fewer unfinished rounds have to be evicted. */
+  #restart(): void {
     const earlier = this.#search;
-    this.#search = new FrontierSearch(machineOf(this.#model), this.#trace);
+    this.#search = new FrontierSearch(createMachine(this.#model), this.#trace);
     this.#search.succeed(earlier);
-    this.#widest = Math.max(this.#widest, 1) * WIDER;
+    this.#maxBreadth = Math.max(this.#maxBreadth, 1) * BREADTH_GROWTH;
     this.#open.clear();
     this.#at = 0;
     this.#returned = -1;
@@ -172,16 +172,16 @@ export class KeySearch {
 
   /** Returns the maximum concurrency of the operations that return. */
   #maxConcurrency(): number {
-    let [open, most] = [0, 0];
+    let [open, max] = [0, 0];
     for (const event of this.#events) {
       if (this.#columns.outcome[event < 0 ? ~event : event] !== OK) continue;
       open += event < 0 ? -1 : 1;
-      most = Math.max(most, open);
+      max = Math.max(max, open);
     }
-    return most;
+    return max;
   }
 
-  /** Returns everything that some answer takes (see `Model.seenInAnswers`). */
+  /** Returns every topic that some response consumes (see `Model.seenInAnswers`). */
   #takenByAnswers(): Set<unknown> {
     const taken = new Set<unknown>();
     for (const event of this.#events) {
@@ -197,7 +197,7 @@ export class KeySearch {
     const { invokedAt, completedAt, outcome } = this.#columns;
     const invoke = this.#history[invokedAt[operation] as number] as HistoryEvent;
     const ended = outcome[operation] === INFO ? -1 : (completedAt[operation] as number);
-    return callOf(invoke, ended < 0 ? null : (this.#history[ended] as HistoryEvent), this.#model);
+    return toCall(invoke, ended < 0 ? null : (this.#history[ended] as HistoryEvent), this.#model);
   }
 
   /** Returns the longest order that the search found to explain everything so far. */

@@ -5,9 +5,7 @@ import { firstOfRegister, isRegister } from '../models/registers.ts';
 import { RegisterMachine } from './register-machine.ts';
 import { ValueTable } from './value-table.ts';
 
-/**
- * A model in small integers, for states, actions (distinct calls) and topics (what a call gives, see `Model.gives`).
- */
+/** A model with its states, actions (distinct calls) and topics (see `Model.gives`) interned as small integers. */
 export interface Machine {
   readonly initial: number;
   /** Approximate size of its tables, in units of a small record. A search rebuilds them when they grow too large. */
@@ -24,11 +22,11 @@ export interface Machine {
   canWait(action: number): boolean;
   /** Returns another machine for the same model, with empty tables. */
   fresh(): Machine;
-  /** Returns the number that a state of this machine has in another one. */
+  /** Translates a state id of this machine to the id in another one. */
   carry(state: number, other: Machine): number;
 }
 
-export function machineOf(model: Model): Machine {
+export function createMachine(model: Model): Machine {
   // Registers are the most common objects. Their states are plain values, which need no cache.
   return isRegister(model) ? new RegisterMachine(firstOfRegister(model)) : new InternedMachine(model);
 }
@@ -39,7 +37,7 @@ const UNITS_PER_RECORD = 64;
 /** A non-string state with a string identity takes about this many times the memory of that string. */
 const TEXT_WEIGHT = 4;
 
-/** Numbers the states and calls of any model as they appear, and caches every step. */
+/** Interns the states and calls of any model as they appear, and caches every step. */
 class InternedMachine implements Machine {
   readonly initial: number;
   readonly #model: Model;

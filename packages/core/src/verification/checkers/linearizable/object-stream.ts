@@ -2,11 +2,11 @@ import type { Call } from '../models/model.ts';
 import type { Configurations } from './configurations.ts';
 import { type FrontierSearch, type Pending, STEPS_PER_STATE } from './frontier-search.ts';
 
-/** Something that happened to an operation. It is kept while an answer is awaited that may change what was possible. */
+/** An operation's completion. It is kept for replay while a pending response may still change what was possible. */
 interface Moment {
   readonly type: 'complete' | 'refuse' | 'leaveOpen';
   readonly pending: Pending;
-  /** The operations in progress and the configurations, just before. */
+  /** The pending operations and the frontier just before this moment. */
   readonly inProgress: readonly (Pending | null)[];
   before: Configurations;
 }
@@ -14,26 +14,26 @@ interface Moment {
 export type StreamState = 'possible' | 'impossible' | 'gaveUp';
 
 /**
- * Follows one object while operations are still in progress. An answer, such as the value read, decides what its
- * operation may have seen at any time since it began. So when the answer comes, the search goes back to that time and
- * forward again. For this, it keeps what happened since the oldest operation with an awaited answer began.
+ * Checks one object online. A response, such as the value read, constrains what its operation may have seen at any time
+ * since its invocation. So when the response arrives, the search rewinds to the invocation and replays. For that, it
+ * keeps every moment since the invocation of the oldest operation that awaits a response.
  */
 export class ObjectStream {
   readonly #search: FrontierSearch;
   readonly #maxStates: number;
   readonly #maxMoments: number;
   #moments: Moment[] = [];
-  /** Number of the first moment that is kept. */
+  /** Index of the first retained moment. */
   #first = 0;
-  /** Operations with an awaited answer, oldest first, each with the number of the first moment after it began. */
+  /** Operations that await a response, oldest first, each with the index of the first moment after its invocation. */
   readonly #awaited = new Map<Pending, number>();
-  /** Operations that were open for so long that their answers will be ignored. */
+  /** Operations that were open for so long that their responses will be ignored. */
   readonly #unwatched = new Set<Pending>();
   #sawEverything = true;
   #gaveUp = false;
   /**
-   * The step at which the search gives up. Each operation adds a little, and one answer can use no more than
-   * `maxStates` allows. So many answers that are each just within that limit do not take minutes together.
+   * The step count at which the search gives up. It works like a token bucket: each operation adds a little, up to what
+   * `maxStates` allows one response. This keeps many responses just under the limit from adding up to minutes.
    */
   #lastStep: number;
 
@@ -48,7 +48,7 @@ export class ObjectStream {
     return this.#search.states;
   }
 
-  /** Whether all answers were considered. If not, "possible" only means that no violation was found. */
+  /** Whether all responses were considered. If not, "possible" only means that no violation was found. */
   get sawEverything(): boolean {
     return this.#sawEverything;
   }
@@ -63,7 +63,7 @@ export class ObjectStream {
     return this.#moments.reduce((sum, moment) => sum + moment.before.count, this.#search.frontier.count);
   }
 
-  /** Starts an operation. `answers` says that its answer will show what it did, `reads` that it changes nothing. */
+  /** Starts an operation. `answers` means that its response reveals what it did, `reads` that it is read-only. */
   invoke(call: Call, answers: boolean, reads: boolean): Pending {
     if (this.#gaveUp) return { call, action: 0, slot: 0, operation: 0 };
     this.#lastStep = Math.min(this.#lastStep + this.#maxStates, this.#search.steps + this.#maxStates * STEPS_PER_STATE);
@@ -72,7 +72,7 @@ export class ObjectStream {
     return pending;
   }
 
-  /** Handles the return of an operation. `answered` is its call with the answer. */
+  /** Handles the return of an operation. `answered` is its call including the result. */
   complete(pending: Pending, answered: Call): void {
     if (this.#unwatched.delete(pending)) return;
     const since = this.#awaited.get(pending);
@@ -85,22 +85,22 @@ export class ObjectStream {
         return;
       }
     }
-    this.#happen('complete', pending);
+    this.#handleCompletion('complete', pending);
   }
 
   refuse(pending: Pending): void {
     if (this.#unwatched.delete(pending)) return;
     this.#awaited.delete(pending);
-    this.#happen('refuse', pending);
+    this.#handleCompletion('refuse', pending);
   }
 
   leaveOpen(pending: Pending): void {
     if (this.#unwatched.delete(pending)) return;
     this.#awaited.delete(pending);
-    this.#happen('leaveOpen', pending);
+    this.#handleCompletion('leaveOpen', pending);
   }
 
-  #happen(type: Moment['type'], pending: Pending): void {
+  #handleCompletion(type: Moment['type'], pending: Pending): void {
     if (this.state !== 'possible') return;
     if (this.#awaited.size > 0) {
       const { frontier, pending: inProgress } = this.#search;
@@ -127,15 +127,15 @@ export class ObjectStream {
   }
 
   /**
-   * Whether the answer of an operation that began later is awaited. That answer will go back to a moment at which the
-   * search must know what the earlier operation may have seen.
+   * Whether an operation invoked later awaits its response. That response will rewind to a moment at which the search
+   * must know what the earlier operation may have seen.
    */
   #awaitedAfter(since: number): boolean {
     for (const began of this.#awaited.values()) if (began > since) return true;
     return false;
   }
 
-  /** Repeats the moments from `from` on, with the new answer. */
+  /** Replays the moments from index `from`, with the new response. */
   #replay(from: number): boolean {
     const { pending } = this.#search;
     const again = this.#moments.slice(from);
@@ -153,7 +153,7 @@ export class ObjectStream {
   #forget(): void {
     const oldest = this.#awaited.values().next().value ?? this.#first + this.#moments.length;
     const settled = oldest - this.#first;
-    // Removing the first moments costs as much as what remains, so it is done only if they are at least half.
+    // Removing the prefix copies the rest, so it is done only when the prefix is at least half of the array.
     if (settled > 0 && settled * 2 >= this.#moments.length) {
       this.#moments = this.#moments.slice(settled);
       this.#first = oldest;

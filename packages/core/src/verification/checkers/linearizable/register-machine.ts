@@ -6,17 +6,14 @@ import { ValueTable } from './value-table.ts';
 /** Maximum number of values in one search, so that a pair of them fits into one exact number. */
 const MAX_VALUES = 2 ** 26;
 
-/** A machine for registers with and without cas. States and topics are the numbers of values. */
+/** A machine for registers with and without cas. States and topics are value ids. */
 export class RegisterMachine implements Machine {
   readonly initial: number;
   readonly #first: unknown;
   readonly #table = new ValueTable();
   readonly #values: unknown[] = [];
   readonly #actionIds = new Map<number, number>();
-  /**
-   * For each action, the value that it must find, or -1 for any value, and the value that it leaves, or -1 if it
-   * changes nothing.
-   */
+  /** For each action, the value that it expects (-1 for any) and the value that it writes (-1 for none). */
   readonly #finds: number[] = [];
   readonly #leaves: number[] = [];
   readonly #gives: (readonly number[])[] = [];

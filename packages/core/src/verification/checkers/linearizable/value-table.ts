@@ -1,4 +1,4 @@
-import { storedAs, textOf } from '../history.ts';
+import { toStoredValue, stringifyCanonical } from '../history.ts';
 
 /** Numbers JSON values, with the same number for equal values. The first value gets 0. */
 export class ValueTable {
@@ -11,8 +11,8 @@ export class ValueTable {
   }
 
   id(given: unknown): number {
-    const value = storedAs(given);
-    if (typeof value === 'object' && value !== null) return this.#in(this.#structured, textOf(value));
+    const value = toStoredValue(given);
+    if (typeof value === 'object' && value !== null) return this.#in(this.#structured, stringifyCanonical(value));
     return this.#in(this.#plain, value);
   }
 

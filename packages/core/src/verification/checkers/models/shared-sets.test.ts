@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { picker } from '../clients.test-support.ts';
+import { createPicker } from '../clients.test-support.ts';
 import { checkLinearizable, type HistoryEvent } from '../index.ts';
 import { type SharedSet, SharedSets } from './shared-sets.ts';
 
@@ -8,7 +8,7 @@ test('equal sets are the same object, in whatever order and however often elemen
   const objects = new Map<string, SharedSet>();
   const names = new Map<SharedSet, string>();
   for (let seed = 0; seed < 300; seed++) {
-    const pick = picker(seed);
+    const pick = createPicker(seed);
     const few = Array.from({ length: 3 }, () => pick(300));
     const elements = new Set<number>();
     let set = sets.empty;

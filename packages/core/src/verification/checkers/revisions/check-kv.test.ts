@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
-import { type Pick, picker } from '../clients.test-support.ts';
+import { type Pick, createPicker } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
 import { fits, KvState } from './kv-state.ts';
 
@@ -198,7 +198,7 @@ describe('the answer is that of brute force (V2)', () => {
   test('on what concurrent clients of the store saw, some of them timed out (D6)', () => {
     fc.assert(
       fc.property(history, ([requests, seed]) => {
-        const events = clients(picker(seed), requests, 3, 12);
+        const events = clients(createPicker(seed), requests, 3, 12);
         if (!events.some((event) => event.type === 'ok')) return;
         expect(checkKv(events).result, formatHistory(events)).toBe('valid');
         expect(explained(events)).toBe(true);
@@ -211,7 +211,7 @@ describe('the answer is that of brute force (V2)', () => {
     let invalid = 0;
     fc.assert(
       fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], which, how) => {
-        const events = clients(picker(seed), requests, 3, 12);
+        const events = clients(createPicker(seed), requests, 3, 12);
         const answers = events.filter((event) => event.type === 'ok');
         const victim = answers[which % answers.length];
         const other = answers[how % answers.length];
@@ -251,7 +251,7 @@ describe('histories of a store (V3)', () => {
 
   test('a long history with many unknown writes is valid, and one lost write is not', () => {
     const requests = fc.sample(request, { seed: 1, numRuns: 400 });
-    const events = clients(picker(1), requests, 5, 3);
+    const events = clients(createPicker(1), requests, 5, 3);
     expect(events.some((event) => event.type === 'info')).toBe(true);
     const verdict = checkKv(events);
     expect(verdict.reason ?? verdict.violation?.sentence ?? '').toBe('');

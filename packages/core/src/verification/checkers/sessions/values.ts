@@ -1,4 +1,4 @@
-import { componentsOf } from '../graph/components.ts';
+import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from '../graph/digraph.ts';
 import { atKey, describeOperation, formatValue, identityOf, writtenBy } from '../recorded.ts';
@@ -151,12 +151,12 @@ export class ValueOrder {
 
   #findCircles(graph: Digraph): void {
     const every = GUARANTEES.reduce((mask, guarantee) => mask | LABELS[guarantee], 0) | LABELS.given;
-    const all = componentsOf(graph, every);
+    const all = findComponents(graph, every);
     if (all.cyclic.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
     const reported = new Set<number>();
     const look = (start: number, rest: number, lesser: boolean): void => {
-      const { of, cyclic } = componentsOf(graph, start | rest, all.of);
+      const { of, cyclic } = findComponents(graph, start | rest, all.of);
       for (const members of cyclic) {
         if (lesser && members.some((value) => reported.has(value))) continue;
         const circle = search.shortest(members, of, { start, rest: start | rest }, null);

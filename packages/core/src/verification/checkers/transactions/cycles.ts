@@ -1,4 +1,4 @@
-import { componentsOf } from '../graph/components.ts';
+import { findComponents } from '../graph/components.ts';
 import { CycleSearch, type CycleShape } from '../graph/cycles.ts';
 import type { Digraph, Edge } from '../graph/digraph.ts';
 import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
@@ -36,12 +36,12 @@ export function findCycles(
   const inTime = timeOrder === 'none' ? 0 : LABELS[timeOrder];
   /** Adds the rw and ww dependencies that follow only from the order in time. */
   const timed = (labels: number): number => labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
-  const all = componentsOf(graph, inTime === 0 ? ww | wr | rw : timed(ww | wr | rw) | inTime);
+  const all = findComponents(graph, inTime === 0 ? ww | wr | rw : timed(ww | wr | rw) | inTime);
   if (all.cyclic.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
   const reported = new Uint8Array(graph.nodes);
   const look = (shape: CycleShape, lesser: boolean): void => {
-    const { of, cyclic } = componentsOf(graph, shape.start | shape.rest, all.of);
+    const { of, cyclic } = findComponents(graph, shape.start | shape.rest, all.of);
     const levels = cyclic.length === 0 ? null : search.levels(shape);
     for (const members of cyclic) {
       if (lesser && members.some((node) => reported[node] === 1)) continue;
