@@ -1,4 +1,4 @@
-/** Computes what a member's disk holds from the records that became durable on it. */
+/** Returns the disk's contents after this record has become durable. */
 
 import { unreachable } from '../../base/assert.ts';
 import { PolderError } from '../../base/error.ts';
@@ -6,7 +6,7 @@ import { bool, list, record, sortedMap, varint, varintOr } from '../../consensus
 import { entryCodec } from '../../consensus/entry-codec.ts';
 import type { Entry, LogRecord, Recovered } from '../../consensus/replica.ts';
 
-export function written(disk: Recovered, record: LogRecord): Recovered {
+export function applyRecord(disk: Recovered, record: LogRecord): Recovered {
   switch (record.type) {
     case 'vote':
       return { ...disk, term: record.term, votedFor: record.votedFor };
@@ -36,7 +36,7 @@ export function outOfScope(what: string): PolderError {
   return new PolderError('OutOfScope', `exploration does not cover ${what}: use fewer entries, or simulate instead`);
 }
 
-/** What a crash leaves, except what is the same for all members. */
+/** Encodes the state that survives a crash, without the fields that are equal on all members. */
 export const diskCodec = record<Omit<Recovered, 'snapshotIndex' | 'snapshotTerm' | 'snapshotFile' | 'accepted'>>({
   boot: varint,
   term: varint,

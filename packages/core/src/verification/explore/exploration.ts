@@ -7,7 +7,7 @@ import type { Model } from './model.ts';
 
 /** Limits of an exploration. */
 export interface ExplorationBounds {
-  /** Maximum number of actions in a row. Default: until nothing new is found. */
+  /** Maximum number of actions on one path. Default: until nothing new is found. */
   readonly depth?: number;
   /** Maximum number of states. Default: 1,000,000 for participants, none for Raft. */
   readonly maxStates?: number;
@@ -20,7 +20,7 @@ export interface ExplorationBounds {
    * stay in flight forever.
    */
   readonly duplicates?: number;
-  /** What clients request, in this order; each request may go to any member that accepts it. Raft only counts them. */
+  /** The clients' requests, in order; each may go to any member that accepts it. Raft only uses their number. */
   readonly operations?: readonly Intent[];
   /** Called after every few hundred states. Return `false` to stop the exploration, for example after a minute. */
   readonly onProgress?: (progress: ExploreProgress) => boolean | undefined;
@@ -37,7 +37,7 @@ export interface ExplorationReport {
   readonly depth: number;
   /** Whether everything within the bounds was explored. */
   readonly complete: boolean;
-  /** Says what was not explored, in a sentence for each reason. Empty if the exploration is complete. */
+  /** What was not explored, one sentence per reason. Empty if the exploration is complete. */
   readonly leftOut?: readonly string[];
   readonly violation: { readonly rule: string; readonly sentence: string; readonly actions: readonly string[] } | null;
 }
@@ -45,7 +45,7 @@ export interface ExplorationReport {
 /** Number of states between two calls of `onProgress`. */
 const PROGRESS_STATES = 256;
 
-/** Explores a model. `skipped` collects what the model itself leaves out. */
+/** Explores a model. `skipped` collects descriptions of what the model itself omits. */
 export function exploreModel<State, Action>(
   model: Model<State, Action>,
   { depth, maxStates, onProgress }: ExplorationBounds,

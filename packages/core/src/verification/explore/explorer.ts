@@ -19,16 +19,16 @@ export interface ExploreOptions {
   readonly maxDepth?: number;
   /** Whether to compare whole encodings of states instead of 64-bit fingerprints. This needs more memory. */
   readonly exact?: boolean;
-  /** Called now and then. Return `false` to stop the walk. */
+  /** Called periodically. Return `false` to stop the exploration. */
   readonly onProgress?: (progress: ExploreProgress) => boolean | undefined;
 }
 
-/** How far an exploration has come. */
+/** Progress of an exploration. */
 export interface ExploreProgress {
   readonly states: number;
   readonly transitions: number;
   readonly depth: number;
-  /** Number of states that were found and not expanded yet. */
+  /** Number of states discovered but not yet expanded. */
   readonly waiting: number;
 }
 
@@ -90,10 +90,7 @@ export class Explorer<State, Action> {
   readonly #model: Model<State, Action>;
   readonly #options: ExploreOptions;
   readonly #visited: Visited;
-  /**
-   * The states of this level. The first has the number `#levelStart`, the others follow it. Each is released when it is
-   * expanded.
-   */
+  /** The states of the current BFS level, with consecutive ids from `#levelStart`. Each is released once expanded. */
   #level: (State | undefined)[] = [];
   #levelStart = 0;
   #at = 0;
@@ -177,19 +174,19 @@ export class Explorer<State, Action> {
     this.#done = true;
   }
 
-  #expand(state: State, number: number): void {
-    let leads = false;
+  #expand(state: State, stateId: number): void {
+    let hasSuccessor = false;
     for (const action of this.#model.actions(state)) {
       const next = this.#model.next(state, action);
       if (next === null) continue;
       this.#transitions++;
-      if (this.#visit(next, number) !== number) leads = true;
+      if (this.#visit(next, stateId) !== stateId) hasSuccessor = true;
       if (this.#done) return;
     }
-    if (!leads) this.#check(this.#model.atEnd ?? [], state, number);
+    if (!hasSuccessor) this.#check(this.#model.atEnd ?? [], state, stateId);
   }
 
-  /** Returns the number of the state. A new state is checked and queued for the next level. */
+  /** Returns the state's id. A new state is checked and queued for the next level. */
   #visit(state: State, parent: number): number {
     const known = this.#visited.find(this.#encoding(state));
     if (known !== NONE) return known;
@@ -197,32 +194,32 @@ export class Explorer<State, Action> {
       this.#stop('maxStates');
       return NONE;
     }
-    const number = this.#visited.size;
+    const stateId = this.#visited.size;
     this.#visited.append(parent);
     this.#nextLevel.push(state);
-    this.#check(this.#model.always, state, number);
-    this.#noteGoals(state, number);
-    return number;
+    this.#check(this.#model.always, state, stateId);
+    this.#noteGoals(state, stateId);
+    return stateId;
   }
 
-  #check(properties: readonly Property<State>[], state: State, number: number): void {
+  #check(properties: readonly Property<State>[], state: State, stateId: number): void {
     for (const property of properties) {
       if (this.#violated !== null || property.holds(state)) continue;
-      this.#violated = { property, state: number };
+      this.#violated = { property, state: stateId };
       this.#stop('violation');
     }
   }
 
-  #noteGoals(state: State, number: number): void {
+  #noteGoals(state: State, stateId: number): void {
     for (const goal of this.#unreachedGoals) {
       if (!goal.reached(state)) continue;
-      this.#reached.set(goal, number);
+      this.#reached.set(goal, stateId);
       this.#unreachedGoals = this.#unreachedGoals.filter((other) => other !== goal);
     }
   }
 
-  #explain({ name, sentence }: Property<State>, number: number): Violation<State, Action> {
-    const walk = this.#walkTo(number);
+  #explain({ name, sentence }: Property<State>, stateId: number): Violation<State, Action> {
+    const walk = this.#walkTo(stateId);
     return { property: name, sentence: typeof sentence === 'string' ? sentence : sentence(walk.state), ...walk };
   }
 
@@ -234,24 +231,24 @@ export class Explorer<State, Action> {
    * Reconstructs the walk to a state. Only parents are stored, so the actions are found by trying them in the same
    * order as when the state was found.
    */
-  #walkTo(number: number): Walk<State, Action> {
+  #walkTo(stateId: number): Walk<State, Action> {
     const numbers: number[] = [];
-    for (let at = number; at !== NONE; at = this.#visited.parentOf(at)) numbers.unshift(at);
+    for (let at = stateId; at !== NONE; at = this.#visited.parentOf(at)) numbers.unshift(at);
     const is = (state: State, sought: number) => this.#visited.find(this.#encoding(state)) === sought;
     const start = this.#model.initial().find((state) => is(state, numbers[0] ?? NONE));
     let state = defined(start, 'a walk begins in an initial state');
     const actions: Action[] = [];
     for (const sought of numbers.slice(1)) {
-      let led = false;
+      let isFound = false;
       for (const action of this.#model.actions(state)) {
         const next = this.#model.next(state, action);
         if (next === null || !is(next, sought)) continue;
         actions.push(action);
         state = next;
-        led = true;
+        isFound = true;
         break;
       }
-      assert(led, 'a model gives the same actions and states each time it is asked');
+      assert(isFound, 'a model gives the same actions and states each time it is asked');
     }
     return { actions, described: actions.map((action) => this.#model.describe(action)), state };
   }

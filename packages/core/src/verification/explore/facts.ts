@@ -1,4 +1,4 @@
-/** Collects facts about the past from the members' states. Each set of facts is stored once, under a number. */
+/** Collects history facts from the members' states. Each set of facts is interned and referred to by its id. */
 import { unreachable } from '../../base/assert.ts';
 import type { Entry } from '../../consensus/replica.ts';
 import { Interned } from './interned.ts';
@@ -18,15 +18,14 @@ export class Facts {
   }
 
   /**
-   * Returns the set after adding the facts that `view` shows. `local` is the number of that local state. The empty set
-   * has the number 0.
+   * Returns the id of the set extended by the facts in `view`, whose local state id is `local`. The empty set has id 0.
    */
   with(set: number, local: number, view: MemberView): number {
     const key = local * 0x4000000 + set;
     const known = this.#joined.get(key);
     if (known !== undefined) return known;
     const facts = new Map(this.at(set).map((fact) => [this.#key(fact), fact]));
-    for (const fact of factsOf(view)) {
+    for (const fact of extractFacts(view)) {
       const earlier = facts.get(this.#key(fact));
       const first = earlier?.type === 'committed' && fact.type === 'committed' && earlier.term <= fact.term;
       if (!first) facts.set(this.#key(fact), fact);
@@ -44,21 +43,21 @@ export class Facts {
         return `led ${fact.term} ${fact.member}`;
       case 'committed':
       case 'applied':
-        return `${fact.type} ${fact.index} ${this.#numberOf(fact.entry)}`;
+        return `${fact.type} ${fact.index} ${this.#entryId(fact.entry)}`;
       default:
         return unreachable(fact);
     }
   }
 
-  /** Equal entries are the same object. */
-  #numberOf(entry: Entry): number {
+  /** Entries are interned, so identity implies equality and vice versa. */
+  #entryId(entry: Entry): number {
     const known = this.#entries.get(entry) ?? this.#entries.size;
     this.#entries.set(entry, known);
     return known;
   }
 }
 
-function factsOf({ member, status, log, applied }: MemberView): Fact[] {
+function extractFacts({ member, status, log, applied }: MemberView): Fact[] {
   const { role, term, commitIndex } = status;
   const facts: Fact[] = role === 'leader' ? [{ type: 'led', term, member }] : [];
   for (const entry of log)

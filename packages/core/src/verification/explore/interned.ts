@@ -1,6 +1,6 @@
 import { defined } from '../../base/assert.ts';
 
-/** Numbers values from 0 up. Values with the same key get the same number. */
+/** Assigns consecutive ids to values, from 0. Values with the same key get the same id. */
 export class Interned<T> {
   readonly #numbers = new Map<string, number>();
   readonly #values: T[] = [];

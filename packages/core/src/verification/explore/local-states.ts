@@ -10,7 +10,7 @@ import { initialConfiguration } from '../../consensus/configuration.ts';
 import { writeEntry } from '../../consensus/entry-codec.ts';
 import type { Effect, Entry, LogRecord, Mark, Recovered, ReplicaEvent } from '../../consensus/replica.ts';
 import { writeRecord } from '../../log/records.ts';
-import { diskCodec, outOfScope, withEntry, written } from './disk.ts';
+import { diskCodec, outOfScope, withEntry, applyRecord } from './disk.ts';
 import { byteKey, Interned } from './interned.ts';
 import type { ExplorableSystem, MemberView, SystemBounds } from './system.ts';
 
@@ -31,7 +31,7 @@ interface Local {
    */
   readonly pending: readonly { readonly mark: Mark; readonly records: readonly LogRecord[] }[];
   readonly persisted: Mark;
-  /** Messages that wait for a write to become durable, as numbers of their envelopes. */
+  /** Envelope ids of the messages that wait for a write to become durable. */
   readonly sends: readonly { readonly envelope: number; readonly after: Mark }[];
   readonly applies: readonly { readonly entry: Entry; readonly after: Mark }[];
   readonly view: MemberView;
@@ -59,7 +59,7 @@ export class LocalStates<Message> {
   readonly #bounds: SystemBounds;
   readonly #locals = new Interned<Local>();
   readonly #envelopes = new Interned<Envelope<Message>>();
-  /** The receiver's position among the members, by the number of the envelope. */
+  /** The receiver's index in `members`, by envelope id. */
   readonly #receivers: number[] = [];
   readonly #entries = new Interned<Entry>();
   readonly #steps = new Map<number, LocalStep>();
@@ -71,7 +71,7 @@ export class LocalStates<Message> {
     this.#bounds = bounds;
   }
 
-  /** Number of different local states, of all members together. */
+  /** Number of distinct local states over all members. */
   get size(): number {
     return this.#locals.size;
   }
@@ -129,7 +129,7 @@ export class LocalStates<Message> {
         return this.#boot(member, nowUs, { ...view.disk, boot: view.disk.boot + 1 });
       case 'persist': {
         const { mark } = defined(local.pending[0], 'something waits to become durable');
-        return this.#run(durable(local, mark), { type: 'persisted', mark });
+        return this.#run(makeDurable(local, mark), { type: 'persisted', mark });
       }
       case 'timeout':
         return this.#run(local, { type: 'tick' });
@@ -156,7 +156,7 @@ export class LocalStates<Message> {
       configuration: initialConfiguration(this.#system.members),
       configurationIndex: 0,
     } as const;
-    const log = disk.entries.map((entry) => this.#entry(entry));
+    const log = disk.entries.map((entry) => this.#internEntry(entry));
     const view = { member, status, log, disk, applied: [], failure: null };
     const nothing = { pending: [], persisted: 0, sends: [], applies: [] };
     return this.#run(
@@ -171,21 +171,21 @@ export class LocalStates<Message> {
 
   /**
    * Handles one event and the flush that ends its batch. With immediate persists, the records become durable
-   * synchronously and the replica hears of it.
+   * synchronously and the replica is notified.
    */
   #run(from: Local, event: ReplicaEvent<Message>): LocalStep {
     const sends: number[] = [];
-    let local = this.#stepped(from, event, sends);
+    let local = this.#stepReplica(from, event, sends);
     while (this.#bounds.persists === 'immediate' && local.view.failure === null) {
       const mark = local.pending.at(-1)?.mark;
       if (mark === undefined) break;
-      local = this.#stepped(durable(local, mark), { type: 'persisted', mark }, sends);
+      local = this.#stepReplica(makeDurable(local, mark), { type: 'persisted', mark }, sends);
     }
     const settled = local;
     return { local: this.#locals.numberOf(keyOfLocal(settled), () => settled), sends };
   }
 
-  #stepped(from: Local, event: ReplicaEvent<Message>, sends: number[]): Local {
+  #stepReplica(from: Local, event: ReplicaEvent<Message>, sends: number[]): Local {
     const effects: Effect<Message>[] = [];
     const replica = this.#system.create(from.member, { put: (effect) => effects.push(effect) });
     if (event.type !== 'start') replica.load(new ByteReader(from.saved));
@@ -196,7 +196,7 @@ export class LocalStates<Message> {
       for (let next: ReplicaEvent<Message> | null = event; next !== null; ) {
         replica.step(nowUs, next);
         replica.step(nowUs, { type: 'flush' });
-        this.#take(to, effects.splice(0));
+        this.#applyEffects(to, effects.splice(0));
         const index = this.#release(to, sends);
         next = index > 0 ? { type: 'applied', index } : null;
       }
@@ -211,21 +211,21 @@ export class LocalStates<Message> {
     return to;
   }
 
-  #take(local: Mutable<Local>, effects: readonly Effect<Message>[]): void {
+  #applyEffects(local: Mutable<Local>, effects: readonly Effect<Message>[]): void {
     const records: LogRecord[] = [];
     let last: Mark = 0;
     for (const effect of effects) {
       switch (effect.type) {
         case 'send':
           if (this.#system.carries?.(effect.message) === false) break;
-          local.sends = [...local.sends, { envelope: this.#envelopeOf(local.member, effect), after: effect.after }];
+          local.sends = [...local.sends, { envelope: this.#internEnvelope(local.member, effect), after: effect.after }];
           break;
         case 'persist':
           records.push(effect.record);
           last = effect.mark;
           break;
         case 'apply':
-          local.applies = [...local.applies, { entry: this.#entry(effect.entry), after: effect.after }];
+          local.applies = [...local.applies, { entry: this.#internEntry(effect.entry), after: effect.after }];
           break;
         case 'readReady':
         case 'rejected':
@@ -247,7 +247,7 @@ export class LocalStates<Message> {
     if (records.length === 0) return;
     local.pending = [...local.pending, { mark: last, records }];
     let { log } = local.view;
-    for (const record of records) if (record.type === 'entry') log = withEntry(log, this.#entry(record.entry));
+    for (const record of records) if (record.type === 'entry') log = withEntry(log, this.#internEntry(record.entry));
     local.view = { ...local.view, log };
   }
 
@@ -267,7 +267,7 @@ export class LocalStates<Message> {
     return applied.at(-1)?.index ?? 0;
   }
 
-  #envelopeOf(from: number, { to, message }: { readonly to: number; readonly message: Message }): number {
+  #internEnvelope(from: number, { to, message }: { readonly to: number; readonly message: Message }): number {
     const writer = new ByteWriter(64);
     writer.varint(from);
     writer.varint(to);
@@ -277,7 +277,7 @@ export class LocalStates<Message> {
     return number;
   }
 
-  #entry(entry: Entry): Entry {
+  #internEntry(entry: Entry): Entry {
     const writer = new ByteWriter(32);
     writeEntry(writer, entry);
     return this.#entries.at(this.#entries.numberOf(byteKey(writer.finish()), () => entry));
@@ -301,9 +301,9 @@ function eventKey(event: LocalEvent): number {
   }
 }
 
-function durable(local: Local, mark: Mark): Local {
+function makeDurable(local: Local, mark: Mark): Local {
   let { disk } = local.view;
-  for (const group of local.pending) if (group.mark <= mark) disk = group.records.reduce(written, disk);
+  for (const group of local.pending) if (group.mark <= mark) disk = group.records.reduce(applyRecord, disk);
   const pending = local.pending.filter((group) => group.mark > mark);
   return { ...local, persisted: mark, pending, view: { ...local.view, disk } };
 }
@@ -336,7 +336,7 @@ function keyOfLocal(local: Local): string {
   return byteKey(writer.finish());
 }
 
-/** Faster than a table, which matters because every new state gets a key. */
+/** Hand-written because it is faster than a declarative codec, and every new state needs a key. */
 function writeList<T>(writer: ByteWriter, items: readonly T[], write: (writer: ByteWriter, item: T) => void) {
   writer.varint(items.length);
   for (const item of items) write(writer, item);

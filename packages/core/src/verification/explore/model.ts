@@ -1,4 +1,4 @@
-/** What the explorer walks over: initial states, the actions possible in each state, and what must hold. */
+/** The model that the explorer checks: initial states, the actions enabled in each state, and the properties. */
 
 /**
  * A state as a string or as 32-bit integers (a byte array counts, too). Two states have equal encodings exactly if they
@@ -32,10 +32,10 @@ export interface Model<State, Action> {
   next(state: State, action: Action): State | null;
   encode(state: State): Encoding;
   /**
-   * Returns one state that stands for all states which differ from this one only by a renaming, under which the model
-   * and its properties must stay the same. The fewer representatives such a class has, the fewer states are visited.
-   * Any choice within the class is sound, because the walk continues from the states themselves and only recognizes
-   * them by their representatives.
+   * Symmetry reduction: returns a representative of all states that differ from this one only by a renaming that
+   * preserves the model and its properties. The fewer representatives a class has, the fewer states are visited. Any
+   * choice within the class is sound, because the explorer expands the actual states and uses representatives only for
+   * deduplication.
    */
   representative?(state: State): State;
   describe(action: Action): string;

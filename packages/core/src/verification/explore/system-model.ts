@@ -9,14 +9,14 @@ import type { Goal, Model, Property } from './model.ts';
 import type { ExplorableSystem, SystemBounds, SystemView } from './system.ts';
 
 const COUNTED = ['timeouts', 'proposals', 'crashes', 'duplicates', 'drops'] as const;
-/** Not the number of any envelope. */
+/** Sentinel for "no envelope". */
 const NONE = -1;
 
 type Counted = (typeof COUNTED)[number];
 
 /**
- * The state of the whole system. Each number stands for a local state, a set of facts or an envelope; see `LocalStates`
- * and `Facts`.
+ * The state of the whole system. Each number is the id of a local state, a set of facts or an envelope; see
+ * `LocalStates` and `Facts`.
  */
 export interface SystemState {
   /** The local state of each member, in the order of the system's members. */
@@ -73,9 +73,7 @@ export class SystemModel<Message> implements Model<SystemState, SystemAction> {
     }));
   }
 
-  /**
-   * How many different states of single members, and how many different steps between them, have been computed so far.
-   */
+  /** Number of distinct local states and local steps computed so far. */
   get computed(): { readonly locals: number; readonly steps: number } {
     return { locals: this.#locals.size, steps: this.#locals.steps };
   }

@@ -74,7 +74,7 @@ export interface MemberView {
    * All entries that the member has written, durable or not. Equal entries are the same object everywhere in a view.
    */
   readonly log: readonly Entry[];
-  /** What a crash would leave. */
+  /** The state that would survive a crash. */
   readonly disk: Recovered;
   /** Entries applied since the member's last start. */
   readonly applied: readonly Entry[];

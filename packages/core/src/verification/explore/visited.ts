@@ -1,4 +1,4 @@
-/** Remembers the visited states, numbered in the order of their discovery, and from which state each was discovered. */
+/** The visited set: assigns ids in order of discovery, and records each state's parent. */
 import { assert, defined } from '../../base/assert.ts';
 import { Fingerprint } from './fingerprint.ts';
 import type { Encoding } from './model.ts';
@@ -8,18 +8,18 @@ export const NONE = -1;
 export interface Visited {
   readonly size: number;
   readonly memoryBytes: number;
-  /** Returns the number of the state with this encoding, or NONE. */
+  /** Returns the id of the state with this encoding, or NONE. */
   find(encoding: Encoding): number;
   /** Adds the state that the last `find` did not find. */
   append(parent: number): void;
-  /** Returns the number of the state from which this one was discovered, or NONE for an initial state. */
+  /** Returns the id of the state from which this one was discovered, or NONE for an initial state. */
   parentOf(state: number): number;
 }
 
 const PAGE_STATES = 1 << 14;
 const FIELDS = 3;
 const FIRST_SLOTS = 1 << 12;
-/** The number of a state plus 1 must fit into a slot of 32 bits. */
+/** A state's id plus 1 must fit into a 32-bit slot. */
 const STATES_MAX = 0xfffffffe;
 
 /**
@@ -118,7 +118,7 @@ export class VisitedEncodings implements Visited {
   }
 
   find(encoding: Encoding): number {
-    this.#sought = typeof encoding === 'string' ? encoding : asText(encoding);
+    this.#sought = typeof encoding === 'string' ? encoding : packToString(encoding);
     return this.#states.get(this.#sought) ?? NONE;
   }
 
@@ -135,7 +135,7 @@ export class VisitedEncodings implements Visited {
 }
 
 /** Packs each integer into two UTF-16 units. */
-function asText(integers: ArrayLike<number>): string {
+function packToString(integers: ArrayLike<number>): string {
   let text = '';
   for (let i = 0; i < integers.length; i++) {
     const integer = integers[i] as number;

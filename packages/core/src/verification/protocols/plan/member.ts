@@ -9,7 +9,7 @@ import {
   writeRegisterRequest,
 } from '../../../registers/index.ts';
 import type { Environment, Process, Protocol, ProtocolRun } from '../../simulation/protocol.ts';
-import { Hosted } from '../registers/hosted.ts';
+import { HostedProcess } from '../registers/hosted.ts';
 import { lostWith, registers } from '../registers/index.ts';
 
 export interface PlanTypes {
@@ -72,7 +72,7 @@ class PlanRun implements ProtocolRun<PlanTypes> {
   load(): void {}
 }
 
-class PlanProcess extends Hosted implements Process<PlanTypes['status']> {
+class PlanProcess extends HostedProcess implements Process<PlanTypes['status']> {
   readonly host: RegistersHost;
 
   constructor(environment: Environment<RegisterOutcome>, timing: RegisterTiming) {

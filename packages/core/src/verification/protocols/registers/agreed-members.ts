@@ -8,16 +8,16 @@ import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { initialMembership, type Membership, mayAdvanceEpoch } from '../../../consensus/epochs.ts';
 import { json } from '../../simulation/json-codecs.ts';
 
-/** Changes of the members during a run. */
+/** Membership changes during a run. */
 export interface MemberChanges {
-  /** Number of further members that can be added. */
+  /** Number of spare members that can be added. */
   readonly spares: number;
   readonly seed: number;
 }
 
 /** Options of `AgreedMembers`. */
 export interface AgreedMembersOptions extends MemberChanges {
-  /** Number of members at the beginning. */
+  /** Number of initial members. */
   readonly first: number;
   readonly nowUs: () => number;
 }
@@ -27,19 +27,19 @@ interface Decision {
   readonly membership: Membership;
 }
 
-/** With fewer voters, one lost disk could be too many. */
+/** With fewer voters, the cluster might not survive a lost disk. */
 const VOTERS_MIN = 3;
-const PACE_US = 350_000;
-/** Nothing changes after this time, so that the members can come to rest. */
-const LAST_US = 3_000_000;
-/** Most members learn of a decision within the first time, and the others within the second. */
-const [SOON_US, LATE_US] = [40_000, 700_000];
+const CHANGE_INTERVAL_US = 350_000;
+/** No changes happen after this time, so that the cluster can settle. */
+const LAST_CHANGE_US = 3_000_000;
+/** Maximum delay until a member learns of a decision: usually the short one, sometimes the long one. */
+const [SHORT_DELAY_US, LONG_DELAY_US] = [40_000, 700_000];
 
 export class AgreedMembers extends Archived {
   readonly #options: AgreedMembersOptions;
   #decisions: Decision[];
   /**
-   * A cache of the random delays, which members query in every turn. They follow from the seed, so they are not saved.
+   * A cache of the random delays, which members query on every tick. They derive from the seed, so they are not saved.
    */
   readonly #delaysUs: number[][] = [];
   readonly #pacesUs: number[] = [];
@@ -58,7 +58,7 @@ export class AgreedMembers extends Archived {
     return this.#decisions.at(-1) as Decision;
   }
 
-  /** Returns the newest members that a member knows and belongs to, or null if it has never been one. */
+  /** Returns the newest membership that this member knows and belongs to, or null if there is none. */
   knownTo(member: number): Membership | null {
     const nowUs = this.#options.nowUs();
     const known = this.#decisions.findLast(({ atUs, membership: { epoch, members } }) => {
@@ -81,7 +81,7 @@ export class AgreedMembers extends Archived {
     const delaysUs = this.#delaysUs[epoch];
     delaysUs[member] ??= this.#draw(
       `delay ${member} ${epoch}`,
-      this.#draw(`late ${member} ${epoch}`, 4) === 0 ? LATE_US : SOON_US,
+      this.#draw(`late ${member} ${epoch}`, 4) === 0 ? LONG_DELAY_US : SHORT_DELAY_US,
     );
     return delaysUs[member];
   }
@@ -90,12 +90,12 @@ export class AgreedMembers extends Archived {
   get isDue(): boolean {
     const nowUs = this.#options.nowUs();
     const { epoch } = this.latest;
-    this.#pacesUs[epoch] ??= PACE_US / 2 + this.#draw(`pace ${epoch}`, PACE_US);
+    this.#pacesUs[epoch] ??= CHANGE_INTERVAL_US / 2 + this.#draw(`pace ${epoch}`, CHANGE_INTERVAL_US);
     const isTime = nowUs >= this.#last.atUs + this.#pacesUs[epoch];
-    return this.#options.spares > 0 && isTime && nowUs < LAST_US;
+    return this.#options.spares > 0 && isTime && nowUs < LAST_CHANGE_US;
   }
 
-  /** Adds, promotes, demotes, removes or replaces a member. `voting`: those that take part in majorities. */
+  /** Adds, promotes, demotes, removes or replaces a member. `voting` lists the members that count towards quorums. */
   change(voting: readonly number[]): void {
     const { epoch, first, members, voters } = this.latest;
     const learners = members.filter((id) => !voters.includes(id));

@@ -10,40 +10,40 @@ import {
   pairOperations,
 } from '../../checkers/index.ts';
 import { type Check, checkAtEnd, type Judgement } from '../../simulation/search/check.ts';
-import { type Asked, DELETED, SIBLINGS } from './workload.ts';
+import { type InvocationValue, DELETED_PREFIX, SIBLINGS } from './workload.ts';
 
 const VALID: Judgement = { result: 'valid', sentence: '' };
 
-/** Process numbers of invented clients that wrote the initial values. They are above all others. */
-const BEGINNING = 10_000_000;
+/** First process number of the synthetic clients that write the initial values. It is above all real ones. */
+const INITIAL_WRITER = 10_000_000;
 
-/** The values with which the store began, by key. */
+/** The store's initial values, by key. */
 type InitialValues = ReadonlyMap<string, number>;
 
-interface Answered {
+interface ServedOperation {
   readonly operation: Operation;
-  readonly asked: Asked;
+  readonly asked: InvocationValue;
   /** The level at which the operation was served, or null if it was not. */
   readonly level: Level | null;
   /** The value that was written or read. */
   readonly v: unknown;
 }
 
-function answersIn(history: readonly HistoryEvent[]): Answered[] {
+function extractOperations(history: readonly HistoryEvent[]): ServedOperation[] {
   const asked = new Map(history.map((event) => [event.index, event]));
   // Siblings have invariants of their own.
   const ofRegisters = pairOperations(history).filter(({ key }) => !key.startsWith(SIBLINGS));
   const keys = [...new Set(ofRegisters.filter(({ f }) => f !== 'range').map(({ key }) => key))].sort();
   return ofRegisters.flatMap((operation) => {
-    const question = asked.get(operation.invokeIndex)?.value as Asked;
+    const request = asked.get(operation.invokeIndex)?.value as InvocationValue;
     const answer = operation.outcome === 'ok' ? (operation.value as { level: Level; v: unknown }) : null;
     const level = answer?.level ?? null;
     if (operation.f === 'range') {
-      const reads = answer === null ? [] : readsOf(operation.key, keys, operation.value as RangeAnswer);
-      return reads.map(([key, v]) => ({ operation: { ...operation, f: 'read', key }, asked: question, level, v }));
+      const reads = answer === null ? [] : expandRange(operation.key, keys, operation.value as RangeAnswer);
+      return reads.map(([key, v]) => ({ operation: { ...operation, f: 'read', key }, asked: request, level, v }));
     }
-    const v = operation.f === 'write' ? question.v : (answer?.v ?? null);
-    return [{ operation, asked: question, level, v }];
+    const v = operation.f === 'write' ? request.v : (answer?.v ?? null);
+    return [{ operation, asked: request, level, v }];
   });
 }
 
@@ -53,7 +53,7 @@ interface RangeAnswer {
 }
 
 /** Treats a range as a read of each of its keys, including those that it did not find. */
-function readsOf(prefix: string, keys: readonly string[], { v, more }: RangeAnswer): [string, unknown][] {
+function expandRange(prefix: string, keys: readonly string[], { v, more }: RangeAnswer): [string, unknown][] {
   const found = new Map(v);
   const last = v.at(-1)?.[0] ?? '';
   const within = keys.filter((key) => key.startsWith(prefix) && (!more || key <= last));
@@ -66,14 +66,14 @@ function readsOf(prefix: string, keys: readonly string[], { v, more }: RangeAnsw
  */
 export function strongLinearizable(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Linearizability of strong operations', (history) => {
-    const operations = answersIn(history);
+    const operations = extractOperations(history);
     const seen = new Set(
       operations
         .filter(({ operation, level }) => operation.f === 'read' && level === 'strong')
-        .map(({ operation, v }) => nameOf(operation.key, v)),
+        .map(({ operation, v }) => keyValueId(operation.key, v)),
     );
     const events: (HistoryEvent & { at: number })[] = [...initial].flatMap(([key, value]) => {
-      const write = { index: 0, process: BEGINNING, f: 'write', key, value, time: 0, at: -1 } as const;
+      const write = { index: 0, process: INITIAL_WRITER, f: 'write', key, value, time: 0, at: -1 } as const;
       return [
         { ...write, type: 'invoke' as const },
         { ...write, type: 'ok' as const },
@@ -84,7 +84,7 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
       if (outcome === 'fail' || (f === 'read' && level !== 'strong')) continue;
       const returns = level === 'strong';
       // A write that never returns and was never read may not have happened.
-      if (!returns && !seen.has(nameOf(key, v))) continue;
+      if (!returns && !seen.has(keyValueId(key, v))) continue;
       const event = { index: 0, process, f, key, value: f === 'read' ? null : v, time: 0 } as const;
       events.push({ ...event, type: 'invoke', at: invokedAt });
       if (returns) events.push({ ...event, type: 'ok', value: v, at: completedAt });
@@ -111,8 +111,8 @@ export function strongLinearizable(initial: InitialValues = new Map()): Check {
  */
 export function causalSessions(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Causal consistency', (history) => {
-    const recorded = answersIn(history)
-      .filter(({ operation }) => !operation.key.startsWith(DELETED))
+    const recorded = extractOperations(history)
+      .filter(({ operation }) => !operation.key.startsWith(DELETED_PREFIX))
       .flatMap(({ operation, asked, level, v }, i) => {
         const { f, key, outcome, invokedAt, completedAt, process } = operation;
         if (outcome === 'fail') return [];
@@ -123,9 +123,9 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
         return [{ process: 1_000_000 + i, f, key, value: v, outcome: 'info' as const, invokedAt, completedAt: late }];
       });
     for (const [i, [key, value]] of [...initial].entries()) {
-      if (key.startsWith(DELETED) || key.startsWith(SIBLINGS)) continue;
+      if (key.startsWith(DELETED_PREFIX) || key.startsWith(SIBLINGS)) continue;
       const write = {
-        process: BEGINNING + i,
+        process: INITIAL_WRITER + i,
         f: 'write',
         key,
         value,
@@ -147,9 +147,9 @@ export function causalSessions(initial: InitialValues = new Map()): Check {
 /** Checks that keys from the initial data which nobody deletes always have a value, at every level. */
 export function beginsWith(initial: InitialValues): Check {
   return checkAtEnd('Initial data', (history) => {
-    const kept = (key: string) => initial.has(key) && !key.startsWith(DELETED);
-    const missed = answersIn(history).find(
-      ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && kept(key) && v === null,
+    const isPermanent = (key: string) => initial.has(key) && !key.startsWith(DELETED_PREFIX);
+    const missed = extractOperations(history).find(
+      ({ operation: { f, key, outcome }, v }) => f === 'read' && outcome === 'ok' && isPermanent(key) && v === null,
     );
     if (missed === undefined) return VALID;
     return invalid(`a ${missed.level} read found nothing at ${missed.operation.key}, which the store began with`);
@@ -157,25 +157,24 @@ export function beginsWith(initial: InitialValues): Check {
 }
 
 /**
- * Checks that every answer has at least the level that its client accepts, and that reads return only values that
- * someone has written.
+ * Checks that every response has at least the level that its client accepts, and that reads return only written values.
  */
 export function honestAnswers(initial: InitialValues = new Map()): Check {
   return checkAtEnd('Honest answers', (history) => {
-    const operations = answersIn(history);
-    const begun = new Map([...initial].map(([key, value]) => [nameOf(key, value), Number.NEGATIVE_INFINITY]));
+    const operations = extractOperations(history);
+    const writeStarts = new Map([...initial].map(([key, value]) => [keyValueId(key, value), Number.NEGATIVE_INFINITY]));
     for (const { operation, v } of operations) {
       const { f, key, outcome, invokedAt } = operation;
-      if (f === 'write' && outcome !== 'fail') begun.set(nameOf(key, v), invokedAt);
+      if (f === 'write' && outcome !== 'fail') writeStarts.set(keyValueId(key, v), invokedAt);
     }
     for (const { operation, asked, level, v } of operations) {
       const { f, key, completedAt } = operation;
       if (level === null) continue;
-      const least = asked.degradeTo ?? asked.level;
-      if (LEVELS.indexOf(level) < LEVELS.indexOf(least)) {
-        return invalid(`a ${f} of ${key} was served at ${level}, where its client accepts ${least}`);
+      const minLevel = asked.degradeTo ?? asked.level;
+      if (LEVELS.indexOf(level) < LEVELS.indexOf(minLevel)) {
+        return invalid(`a ${f} of ${key} was served at ${level}, where its client accepts ${minLevel}`);
       }
-      const isWritten = v === null || (begun.get(nameOf(key, v)) ?? Number.POSITIVE_INFINITY) < completedAt;
+      const isWritten = v === null || (writeStarts.get(keyValueId(key, v)) ?? Number.POSITIVE_INFINITY) < completedAt;
       if (!isWritten)
         return invalid(`a ${level} read found ${JSON.stringify(v)} at ${key}, which nobody had written there`);
     }
@@ -187,6 +186,6 @@ function invalid(sentence: string): Judgement {
   return { result: 'invalid', sentence };
 }
 
-function nameOf(key: string, v: unknown): string {
+function keyValueId(key: string, v: unknown): string {
   return JSON.stringify([key, v]);
 }

@@ -1,9 +1,9 @@
-/** Converts tokens and contexts to text for histories, and back. */
+/** Hex encoding of tokens and contexts, for histories. */
 import { text, utf8 } from '../../../base/bytes.ts';
 
 const DIGITS = utf8('0123456789abcdef');
 
-export function hexOf(bytes: Uint8Array): string {
+export function toHex(bytes: Uint8Array): string {
   const hex = new Uint8Array(2 * bytes.length);
   for (let i = 0; i < bytes.length; i++) {
     const byte = bytes[i] as number;
@@ -13,7 +13,7 @@ export function hexOf(bytes: Uint8Array): string {
   return text(hex);
 }
 
-export function bytesOf(hex: string): Uint8Array {
+export function fromHex(hex: string): Uint8Array {
   const bytes = new Uint8Array(hex.length / 2);
   for (let i = 0; i < bytes.length; i++) {
     bytes[i] = 16 * digitAt(hex, 2 * i) + digitAt(hex, 2 * i + 1);

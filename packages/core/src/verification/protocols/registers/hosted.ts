@@ -3,7 +3,7 @@ import type { RegistersHost } from '../../../registers/index.ts';
 import type { DiskResult } from '../../../world/world.ts';
 
 /** Passes the events of a member to the production host. */
-export abstract class Hosted extends Archived {
+export abstract class HostedProcess extends Archived {
   abstract readonly host: RegistersHost;
 
   start(): void {

@@ -1,4 +1,4 @@
-/** Checks that acknowledged writes survive, and counts what happened. */
+/** Checks that acknowledged writes survive, and counts events for coverage. */
 import { readVectorClock, writeVectorClock } from '../../../clocks/index.ts';
 import { type Archive, Archived, bool, map, record, varint } from '../../../consensus/codecs.ts';
 import {
@@ -11,7 +11,7 @@ import {
 } from '../../../registers/index.ts';
 import { includes, laterTag } from '../../../registers/version.ts';
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
-import { hexOf } from './hexadecimal.ts';
+import { toHex } from './hexadecimal.ts';
 
 const COUNTED = [
   'unknown',
@@ -34,9 +34,9 @@ const COUNTED = [
   'weak',
 ] as const;
 
-export type Counted = (typeof COUNTED)[number];
+export type CounterName = (typeof COUNTED)[number];
 
-interface Promised {
+interface AcknowledgedTag {
   readonly key: string;
   readonly tag: Tag;
   /** The only member that certainly holds the version, or null if a majority holds it. */
@@ -53,13 +53,13 @@ const MEMORY = record<Memory>({
 export class RegistersInvariants extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
   readonly #siblings: SiblingInvariants;
-  #counts = new Map<Counted, number>(COUNTED.map((name) => [name, 0]));
+  #counts = new Map<CounterName, number>(COUNTED.map((name) => [name, 0]));
   /** The highest acknowledged tag of each key, separately for each member and for majorities. */
-  #promised = new Map<string, Promised>();
-  /** What each member's current incarnation has counted. */
-  #incarnationCounts = new Map<number, Partial<Record<Counted, number>>>();
+  #acknowledgedTags = new Map<string, AcknowledgedTag>();
+  /** The last counter values of each member's current incarnation. */
+  #incarnationCounts = new Map<number, Partial<Record<CounterName, number>>>();
 
-  /** What each member knew when it died. It must still know this after a restart. */
+  /** Each member's state when it crashed. It must still have that state after the restart. */
   #memories = new Map<number, Memory>();
 
   constructor(violated: (rule: string, sentence: string) => void) {
@@ -68,8 +68,8 @@ export class RegistersInvariants extends Archived {
     this.#siblings = new SiblingInvariants(violated);
   }
 
-  counts(): Record<Counted, number> {
-    return Object.fromEntries(this.#counts) as Record<Counted, number>;
+  counts(): Record<CounterName, number> {
+    return Object.fromEntries(this.#counts) as Record<CounterName, number>;
   }
 
   onAsked(request: RegisterRequest): void {
@@ -88,7 +88,7 @@ export class RegistersInvariants extends Archived {
         return this.#count('contended', outcome.code === 'Contended' ? 1 : 0);
       case 'written':
         this.#count(outcome.level, 1);
-        if (request.type === 'write' && outcome.level !== 'weak') this.#promise(member, request.key, outcome);
+        if (request.type === 'write' && outcome.level !== 'weak') this.#recordAcknowledged(member, request.key, outcome);
         return;
       case 'read':
       case 'siblings':
@@ -99,12 +99,12 @@ export class RegistersInvariants extends Archived {
     }
   }
 
-  #promise(member: number, key: string, { level, tag }: Extract<RegisterOutcome, { type: 'written' }>): void {
+  #recordAcknowledged(member: number, key: string, { level, tag }: Extract<RegisterOutcome, { type: 'written' }>): void {
     const holder = level === 'strong' ? null : member;
     const name = `${holder ?? 0} ${key}`;
-    const before = this.#promised.get(name);
+    const before = this.#acknowledgedTags.get(name);
     if (before === undefined || compareTags(before.tag, tag) < 0)
-      this.#promised.set(name, { key, tag, member: holder });
+      this.#acknowledgedTags.set(name, { key, tag, member: holder });
   }
 
   onStatus(member: number, { counters, collected, superseded, checkpoints }: HostStatus): void {
@@ -133,17 +133,17 @@ export class RegistersInvariants extends Archived {
   }
 
   /** Called when a member has read its log after a start. */
-  onStarted(member: number, knows: Memory): void {
-    const knew = this.#memories.get(member);
+  onStarted(member: number, after: Memory): void {
+    const beforeCrash = this.#memories.get(member);
     this.#memories.delete(member);
-    if (knew === undefined) return;
-    const forgets = (what: string) =>
+    if (beforeCrash === undefined) return;
+    const reportForgotten = (what: string) =>
       this.#violated('Memory', `member ${member} starts again, and has forgotten ${what}`);
-    if (!includes(knows.vector, knew.vector)) forgets(`that it had seen ${knew.vector}: it says ${knows.vector}`);
-    if (knew.joined && !knows.joined) forgets('that it takes part in majorities');
-    for (const [key, tag] of knew.tags) {
-      if (compareTags(laterTag(knows.tags.get(key) ?? null, knows.collectedThrough), tag) < 0)
-        forgets(`what it had of ${key}`);
+    if (!includes(after.vector, beforeCrash.vector)) reportForgotten(`that it had seen ${beforeCrash.vector}: it says ${after.vector}`);
+    if (beforeCrash.joined && !after.joined) reportForgotten('that it takes part in majorities');
+    for (const [key, tag] of beforeCrash.tags) {
+      if (compareTags(laterTag(after.tags.get(key) ?? null, after.collectedThrough), tag) < 0)
+        reportForgotten(`what it had of ${key}`);
     }
   }
 
@@ -151,13 +151,13 @@ export class RegistersInvariants extends Archived {
   onDamaged(member: number): void {
     this.#memories.delete(member);
     this.#siblings.onDamaged(member);
-    for (const [name, promise] of this.#promised) if (promise.member === member) this.#promised.delete(name);
+    for (const [name, promise] of this.#acknowledgedTags) if (promise.member === member) this.#acknowledgedTags.delete(name);
   }
 
   /** Checks the acknowledged writes. Called when every running member is idle. */
-  judge(members: readonly (KeeperOfSiblings & { readonly tagOf: (key: string) => Tag | null })[]): void {
+  judge(members: readonly (SiblingHolder & { readonly tagOf: (key: string) => Tag | null })[]): void {
     this.#siblings.judge(members);
-    for (const { key, tag, member: holder } of this.#promised.values()) {
+    for (const { key, tag, member: holder } of this.#acknowledgedTags.values()) {
       for (const { member, tagOf } of members) {
         if (compareTags(tagOf(key), tag) >= 0) continue;
         const who = holder === null ? 'a majority' : `member ${holder}`;
@@ -166,7 +166,7 @@ export class RegistersInvariants extends Archived {
     }
   }
 
-  #count(name: Counted, more: number): void {
+  #count(name: CounterName, more: number): void {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + Math.max(0, more));
   }
 
@@ -175,7 +175,7 @@ export class RegistersInvariants extends Archived {
     this.#counts = field(jsonMap(), this.#counts);
     this.#incarnationCounts = field(jsonMap(), this.#incarnationCounts);
     this.#memories = field(map(varint, MEMORY), this.#memories);
-    this.#promised = field(jsonMap(), this.#promised);
+    this.#acknowledgedTags = field(jsonMap(), this.#acknowledgedTags);
   }
 }
 
@@ -184,7 +184,7 @@ export class RegistersInvariants extends Archived {
  * never returns.
  */
 
-interface Acknowledged {
+interface AcknowledgedSibling {
   readonly key: string;
   /** The value's name, or null for a deletion. */
   readonly value: string | null;
@@ -194,23 +194,22 @@ interface Acknowledged {
   readonly member: number;
 }
 
-export interface KeeperOfSiblings {
+export interface SiblingHolder {
   readonly member: number;
   readonly siblingsOf: (key: string) => readonly Tag[];
 }
 
 export class SiblingInvariants extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
-  /** The values that answers showed, by the context that came with them. */
-  #shown = new Map<string, string[]>();
+  /** The sibling values that responses returned, by the context returned with them. */
+  #valuesByContext = new Map<string, string[]>();
   /** Values that some write meant to replace, even if it was not acknowledged. */
-  #mayBeGone = new Set<string>();
-  #acknowledged: Acknowledged[] = [];
+  #maybeReplaced = new Set<string>();
+  #acknowledged: AcknowledgedSibling[] = [];
   /**
-   * Keys that were written with a context which no answer contained. This happens when a trace is shrunk; these keys
-   * are not checked.
+   * Keys written with a context that no response contained, which happens when a trace is shrunk. They are not checked.
    */
-  #beyondJudging = new Set<string>();
+  #uncheckedKeys = new Set<string>();
 
   constructor(violated: (rule: string, sentence: string) => void) {
     super();
@@ -219,18 +218,18 @@ export class SiblingInvariants extends Archived {
 
   onAsked(request: RegisterRequest): void {
     if (request.type !== 'writeSibling') return;
-    const wasGiven = request.context.length === 0 || this.#shown.has(hexOf(request.context));
-    if (!wasGiven) this.#beyondJudging.add(request.key);
-    for (const value of this.#seenBy(request.context)) this.#mayBeGone.add(value);
+    const wasGiven = request.context.length === 0 || this.#valuesByContext.has(toHex(request.context));
+    if (!wasGiven) this.#uncheckedKeys.add(request.key);
+    for (const value of this.#seenBy(request.context)) this.#maybeReplaced.add(value);
   }
 
   onAnswer(member: number, request: RegisterRequest, outcome: RegisterOutcome): void {
     if (outcome.type === 'siblings') {
-      const name = hexOf(outcome.context);
-      const values = new Set([...(this.#shown.get(name) ?? []), ...outcome.siblings.map(({ tag }) => nameOf(tag))]);
-      this.#shown.set(name, [...values]);
+      const name = toHex(outcome.context);
+      const values = new Set([...(this.#valuesByContext.get(name) ?? []), ...outcome.siblings.map(({ tag }) => tagToString(tag))]);
+      this.#valuesByContext.set(name, [...values]);
     } else if (outcome.type === 'written' && request.type === 'writeSibling') {
-      const value = request.value === null ? null : nameOf(outcome.tag);
+      const value = request.value === null ? null : tagToString(outcome.tag);
       this.#acknowledged.push({ key: request.key, value, replaced: this.#seenBy(request.context), member });
     }
   }
@@ -241,20 +240,20 @@ export class SiblingInvariants extends Archived {
   }
 
   /** Checks all siblings. Called when every running member is idle. */
-  judge(members: readonly KeeperOfSiblings[]): void {
+  judge(members: readonly SiblingHolder[]): void {
     for (const { member, siblingsOf } of members) {
       const names = new Map<string, ReadonlySet<string>>();
       for (const { key, value, replaced, member: holder } of this.#acknowledged) {
-        if (this.#beyondJudging.has(key)) continue;
-        const standing = names.get(key) ?? new Set(siblingsOf(key).map(nameOf));
-        names.set(key, standing);
-        if (value !== null && !standing.has(value) && !this.#mayBeGone.has(value)) {
+        if (this.#uncheckedKeys.has(key)) continue;
+        const currentSiblings = names.get(key) ?? new Set(siblingsOf(key).map(tagToString));
+        names.set(key, currentSiblings);
+        if (value !== null && !currentSiblings.has(value) && !this.#maybeReplaced.has(value)) {
           this.#violated(
             'Siblings',
             `a value of ${key} that member ${holder} acknowledged, and nobody had seen, is lost`,
           );
         }
-        if (replaced.some((each) => standing.has(each))) {
+        if (replaced.some((each) => currentSiblings.has(each))) {
           this.#violated(
             'Siblings',
             `a value of ${key} that was replaced at member ${holder} stands at ${member} again`,
@@ -265,17 +264,17 @@ export class SiblingInvariants extends Archived {
   }
 
   #seenBy(context: Uint8Array): readonly string[] {
-    return this.#shown.get(hexOf(context)) ?? [];
+    return this.#valuesByContext.get(toHex(context)) ?? [];
   }
 
   archive(field: Archive): void {
-    this.#shown = field(jsonMap(), this.#shown);
-    this.#mayBeGone = field(jsonSet(), this.#mayBeGone);
+    this.#valuesByContext = field(jsonMap(), this.#valuesByContext);
+    this.#maybeReplaced = field(jsonSet(), this.#maybeReplaced);
     this.#acknowledged = field(json(), this.#acknowledged);
-    this.#beyondJudging = field(jsonSet(), this.#beyondJudging);
+    this.#uncheckedKeys = field(jsonSet(), this.#uncheckedKeys);
   }
 }
 
-function nameOf({ time, member, incarnation, boot }: Tag): string {
+function tagToString({ time, member, incarnation, boot }: Tag): string {
   return `${time.physicalMs}.${time.logical}.${member}.${incarnation}.${boot}`;
 }

@@ -1,6 +1,4 @@
-/**
- * Lets a test control register replicas step by step: each message, disk and clock moves only when the test says so.
- */
+/** Lets a test drive register replicas step by step: messages, disks and clocks advance only on request. */
 
 import { ByteReader, ByteWriter, text, utf8 } from '../../../base/bytes.ts';
 import { initialMembership, type Membership } from '../../../consensus/epochs.ts';
@@ -17,14 +15,14 @@ export const MS = 1_000;
 
 type Send = Extract<RegisterEffect, { type: 'send' }>;
 
-interface Flight {
+interface InFlightMessage {
   readonly from: number;
   readonly directory: number;
   readonly send: Send;
   readonly sentUs: number;
 }
 
-/** Watches a cluster. It must change nothing. */
+/** Observes a cluster. It must have no side effects on it. */
 export interface RegistersTracer {
   /** Must call `step`, which lets the member handle the event. `sentUs`: when a received message was sent. */
   onStep(member: number, event: Parameters<Registers['step']>[1], sentUs: number, step: () => void): void;
@@ -50,7 +48,7 @@ class Member {
   }
 }
 
-interface Moving {
+interface MoveOptions {
   readonly learners?: readonly number[];
   readonly told?: readonly number[];
 }
@@ -71,20 +69,20 @@ export interface ClusterSettings extends Partial<Omit<RegistersOptions, 'rules'>
 export class RegistersCluster {
   readonly answers = new Map<number, RegisterOutcome>();
   readonly members = new Map<number, Member>();
-  /** Return true to lose a message. */
+  /** Return true to drop a message. */
   cut: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
   /** Return true to hold a message in `kept` until the test releases it. */
   keep: (from: number, to: number, message: RegisterMessage) => boolean = () => false;
-  kept: Flight[] = [];
+  kept: InFlightMessage[] = [];
   /** Members whose disks do not complete any write. */
   readonly slow = new Set<number>();
   nowUs = 0;
   tracer: RegistersTracer | null = null;
   /** Settings for members that are started from now on. */
   settings: ClusterSettings;
-  #flights: Flight[] = [];
+  #inFlight: InFlightMessage[] = [];
   #lastId = 0;
-  /** The newest members, which some may not know yet. */
+  /** The latest membership, which some members may not know yet. */
   #membership: Membership;
 
   constructor(size: number, settings: ClusterSettings = {}) {
@@ -95,13 +93,13 @@ export class RegistersCluster {
     this.run(2_000 * MS);
   }
 
-  /** All members that there have ever been. */
+  /** IDs of all current and former members. */
   get ids(): readonly number[] {
     return [...this.members.keys()];
   }
 
-  /** Changes the members, and starts new ones. Tells all members of it, or only those in `told`. */
-  move(voters: readonly number[], { learners = [], told }: Moving = {}): void {
+  /** Changes the membership and starts new members. Notifies all members, or only those in `told`. */
+  move(voters: readonly number[], { learners = [], told }: MoveOptions = {}): void {
     const { epoch, first, voters: before } = this.#membership;
     const members = [...voters, ...learners].sort((a, b) => a - b);
     this.#membership = { epoch: epoch + 1, first, members, voters, before };
@@ -114,7 +112,7 @@ export class RegistersCluster {
     for (const id of told ?? members) this.tell(id);
   }
 
-  /** Tells a member who the members are. */
+  /** Notifies a member of the latest membership. */
   tell(id: number): void {
     if (this.member(id).alive) this.step(id, { type: 'move', membership: this.#membership });
   }
@@ -176,11 +174,11 @@ export class RegistersCluster {
 
   write(id: number, key: string, value: string | null, level: Level, more: Partial<RegisterRequest> = {}): number {
     const bytes = value === null ? null : utf8(value);
-    return this.ask(id, { type: 'write', key, value: bytes, tag: null, ...terms(level), ...more } as RegisterRequest);
+    return this.ask(id, { type: 'write', key, value: bytes, tag: null, ...requestDefaults(level), ...more } as RegisterRequest);
   }
 
   read(id: number, key: string, level: Level, more: Partial<RegisterRequest> = {}): number {
-    return this.ask(id, { type: 'read', key, ...terms(level), ...more } as RegisterRequest);
+    return this.ask(id, { type: 'read', key, ...requestDefaults(level), ...more } as RegisterRequest);
   }
 
   /** Writes to a key that keeps siblings. `context` says what the client has seen. */
@@ -198,7 +196,7 @@ export class RegistersCluster {
     return { values: outcome.siblings.map(({ value }) => text(value)), context: outcome.context };
   }
 
-  /** Returns the answer to a request as text, or null if there is none yet. */
+  /** Returns the response to a request as a string, or null if there is none yet. */
   told(request: number): string | null {
     const outcome = this.answers.get(request);
     if (outcome === undefined) return null;
@@ -209,7 +207,7 @@ export class RegistersCluster {
     return outcome.value === null ? 'absent' : text(outcome.value);
   }
 
-  /** Lets time pass, then returns the answer to a request as text. */
+  /** Advances time, then returns the response to a request as a string. */
   later(request: number, us = 400 * MS): string | null {
     this.run(us);
     return this.told(request);
@@ -221,19 +219,19 @@ export class RegistersCluster {
       this.deliver();
       const next = Math.min(...this.#alive().map((id) => this.replica(id).deadlineUs()));
       if (next > untilUs) break;
-      this.#pass(Math.max(next, this.nowUs + 1) - this.nowUs);
+      this.#advanceClocks(Math.max(next, this.nowUs + 1) - this.nowUs);
       for (const id of this.#alive()) {
         if (this.replica(id).deadlineUs() <= this.nowUs) this.step(id, { type: 'tick' });
       }
     }
-    if (untilUs > this.nowUs) this.#pass(untilUs - this.nowUs);
+    if (untilUs > this.nowUs) this.#advanceClocks(untilUs - this.nowUs);
   }
 
   /** Delivers every message in flight, and those that follow from them. Disks complete their writes. */
   deliver(): void {
-    while (this.#flights.length > 0 || this.#sync()) {
-      const flights = this.#flights;
-      this.#flights = [];
+    while (this.#inFlight.length > 0 || this.#sync()) {
+      const flights = this.#inFlight;
+      this.#inFlight = [];
       for (const flight of flights) this.#arrive(flight, false);
     }
   }
@@ -268,7 +266,7 @@ export class RegistersCluster {
     return this.ids.filter((id) => this.member(id).alive);
   }
 
-  #pass(us: number): void {
+  #advanceClocks(us: number): void {
     this.nowUs += us;
     for (const member of this.members.values()) member.wallMs += us / MS;
   }
@@ -285,7 +283,7 @@ export class RegistersCluster {
     switch (effect.type) {
       case 'send':
         if (effect.after > member.persisted) member.held.push(effect);
-        else this.#flights.push({ from: id, directory: member.directory, send: effect, sentUs: this.nowUs });
+        else this.#inFlight.push({ from: id, directory: member.directory, send: effect, sentUs: this.nowUs });
         return;
       case 'persist':
         member.unsynced.push({ mark: effect.mark, record: effect.record });
@@ -309,14 +307,14 @@ export class RegistersCluster {
       member.unsynced = [];
       member.persisted = last.mark;
       for (const send of member.held)
-        this.#flights.push({ from: id, directory: member.directory, send, sentUs: this.nowUs });
+        this.#inFlight.push({ from: id, directory: member.directory, send, sentUs: this.nowUs });
       member.held = [];
       this.step(id, { type: 'persisted', mark: last.mark });
     }
     return any;
   }
 
-  #arrive(flight: Flight, released: boolean): void {
+  #arrive(flight: InFlightMessage, released: boolean): void {
     const { from, directory, send } = flight;
     const { to, addressee, epoch } = send;
     const writer = new ByteWriter();
@@ -329,7 +327,7 @@ export class RegistersCluster {
   }
 }
 
-function terms(level: Level) {
+function requestDefaults(level: Level) {
   return { level, degradeTo: null, timeoutUs: 300 * MS, token: null };
 }
 
@@ -337,13 +335,13 @@ function terms(level: Level) {
  * Member 1 writes something that member 3 does not receive from anyone. Returns the token of a session that has seen
  * it.
  */
-export function causeBeyondReach(three: RegistersCluster): Uint8Array | null {
-  three.cut = (from, to, message) => {
+export function causeBeyondReach(cluster: RegistersCluster): Uint8Array | null {
+  cluster.cut = (from, to, message) => {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (from === 1 || key === 'cause' || message.type === 'delta' || message.type === 'repair');
   };
-  const cause = three.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
-  three.run(MS);
-  const outcome = three.answers.get(cause);
+  const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
+  cluster.run(MS);
+  const outcome = cluster.answers.get(cause);
   return outcome?.type === 'written' ? outcome.token : null;
 }

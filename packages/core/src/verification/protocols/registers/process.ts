@@ -13,38 +13,38 @@ import { REGISTER_RULES } from '../../../registers/rules.ts';
 import { omitUndefined } from '../../simulation/optional-fields.ts';
 import type { Environment, Process } from '../../simulation/protocol.ts';
 import type { AgreedMembers } from './agreed-members.ts';
-import { Hosted } from './hosted.ts';
+import { HostedProcess } from './hosted.ts';
 import type { RegistersInvariants } from './invariants.ts';
 import {
   type AskedOfRegisters,
   QUICK_REGISTERS,
   type RegistersSimulationOptions,
-  type RegistersStatusOfMember,
+  type RegistersMemberStatus,
   SMALL_CHECKPOINTS,
 } from './types.ts';
 
-interface Asked {
+interface PendingRequest {
   readonly id: number;
   readonly request: RegisterRequest;
   readonly repeats: boolean;
 }
 
 const requestCodec: Codec<RegisterRequest> = { encode: writeRegisterRequest, decode: readRegisterRequest };
-const ASKED = record<Asked>({ id: varint, request: requestCodec, repeats: bool });
+const PENDING_REQUEST = record<PendingRequest>({ id: varint, request: requestCodec, repeats: bool });
 
 /** How often a process polls whether it has become a member. */
 const POLL_US = 20_000;
 
 /** One incarnation of a member, with the replica, host and log that real members run. */
-export class RegistersProcess extends Hosted implements Process<RegistersStatusOfMember> {
+export class RegistersProcess extends HostedProcess implements Process<RegistersMemberStatus> {
   readonly #environment: Environment<RegisterOutcome>;
   readonly #invariants: RegistersInvariants;
   readonly #agreed: AgreedMembers;
-  /** Called when it is time for the members to change, with those that vote now, as far as this one knows. */
+  /** Called when a membership change is due, with the members that this one believes to be voting. */
   readonly #onDue: (voting: readonly number[]) => void;
   readonly host: RegistersHost;
-  /** Requests of clients, by the host's ID. */
-  #asked = new Map<number, Asked>();
+  /** Pending client requests, by the host's request ID. */
+  #pending = new Map<number, PendingRequest>();
   #lastId = 0;
   #started = false;
   /** Whether the host runs. A process that is not a member yet only waits. */
@@ -80,11 +80,11 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
   }
 
   override start(): void {
-    this.#follow();
+    this.#syncMembership();
   }
 
-  /** Starts the host when this process becomes a member, and tells it about other members. */
-  #follow(): void {
+  /** Starts the host once this process is a member, and passes it membership changes. */
+  #syncMembership(): void {
     const known = this.#agreed.knownTo(this.#environment.member);
     if (known === null) {
       const { clock } = this.#environment.world;
@@ -108,13 +108,13 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
   }
 
   onRequest(id: number, bytes: Uint8Array): void {
-    const { request, repeats } = decodeAsked(bytes);
+    const { request, repeats } = decodeClientRequest(bytes);
     if (!this.#isMember || this.#hasLeft) return this.#environment.answer(id, refused(request, 'Failed'));
-    this.#ask({ id, request, repeats });
+    this.#submit({ id, request, repeats });
   }
 
   override turn(): void {
-    this.#follow();
+    this.#syncMembership();
     if (!this.#isMember) return;
     this.host.turn();
     // A response may have triggered a retry, which belongs to the same instant.
@@ -129,7 +129,7 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
     if (this.#agreed.isDue && this.host.epoch === this.#agreed.latest.epoch) this.#onDue(this.host.status().voting);
   }
 
-  status(): RegistersStatusOfMember {
+  status(): RegistersMemberStatus {
     const status = this.host.status();
     const { member } = this.#environment;
     const isMember = this.#agreed.latest.members.includes(member);
@@ -142,39 +142,39 @@ export class RegistersProcess extends Hosted implements Process<RegistersStatusO
     this.#lastId = field(varint, this.#lastId);
     this.#started = field(bool, this.#started);
     this.#isMember = field(bool, this.#isMember);
-    this.#asked = field(map(varint, ASKED), this.#asked);
+    this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
   }
 
-  #ask(asked: Asked): void {
-    this.#invariants.onAsked(asked.request);
-    this.#asked.set(++this.#lastId, asked);
-    this.host.request(this.#lastId, asked.request);
+  #submit(pending: PendingRequest): void {
+    this.#invariants.onAsked(pending.request);
+    this.#pending.set(++this.#lastId, pending);
+    this.host.request(this.#lastId, pending.request);
   }
 
   #onAnswer(hostId: number, outcome: RegisterOutcome): void {
-    const asked = this.#asked.get(hostId);
-    if (asked === undefined) return;
-    this.#asked.delete(hostId);
-    const { id, request, repeats } = asked;
+    const pending = this.#pending.get(hostId);
+    if (pending === undefined) return;
+    this.#pending.delete(hostId);
+    const { id, request, repeats } = pending;
     if (repeats && request.type === 'write' && outcome.type === 'Unknown' && outcome.tag !== null) {
-      return this.#ask({ id, request: { ...request, tag: outcome.tag }, repeats: false });
+      return this.#submit({ id, request: { ...request, tag: outcome.tag }, repeats: false });
     }
     const { member } = this.#environment;
     this.#invariants.onAnswer(member, request, outcome);
-    // What only a removed member has is lost.
+    // Data held only by a removed member is lost.
     if (!this.#agreed.latest.members.includes(member)) this.#invariants.onDamaged(member);
     this.#environment.answer(id, outcome);
   }
 }
 
-export function encodeAsked({ request, repeats }: AskedOfRegisters): Uint8Array {
+export function encodeClientRequest({ request, repeats }: AskedOfRegisters): Uint8Array {
   return encoded((writer) => {
     writer.bool(repeats);
     writeRegisterRequest(writer, request);
   });
 }
 
-export function decodeAsked(bytes: Uint8Array): AskedOfRegisters {
+export function decodeClientRequest(bytes: Uint8Array): AskedOfRegisters {
   const reader = new ByteReader(bytes);
   const repeats = reader.bool();
   return { repeats, request: readRegisterRequest(reader) };

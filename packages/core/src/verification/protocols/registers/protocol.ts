@@ -22,23 +22,23 @@ import type {
   RunContext,
 } from '../../simulation/protocol.ts';
 import { AgreedMembers } from './agreed-members.ts';
-import { hexOf } from './hexadecimal.ts';
+import { toHex } from './hexadecimal.ts';
 import { RegistersInvariants } from './invariants.ts';
-import { decodeAsked, encodeAsked, RegistersProcess } from './process.ts';
-import type { RegistersSimulationOptions, RegistersStatusOfMember, RegistersTypes } from './types.ts';
+import { decodeClientRequest, encodeClientRequest, RegistersProcess } from './process.ts';
+import type { RegistersSimulationOptions, RegistersMemberStatus, RegistersTypes } from './types.ts';
 
-/** Returns the leaderless registers as a protocol for `scenario`, with `members` at the beginning. */
+/** Returns the leaderless registers as a protocol for `scenario`, with `members` initial members. */
 export function registers(members: number, options: RegistersSimulationOptions = {}): Protocol<RegistersTypes> {
   checkProtocolArguments('registers', members, options);
   return {
     name: 'registers',
     members: members + (options.changes?.spares ?? 0),
-    // Later there may be only three voters.
+    // Membership changes may leave only three voters.
     ...(options.changes === undefined ? {} : { damagedMembers: 1 }),
     frameKinds: REGISTER_MESSAGE_TYPES,
-    kindOf: (frame) => readerOf(frame).u8(),
-    encodeRequest: encodeAsked,
-    answerOf,
+    kindOf: (frame) => skipFrameHeader(frame).u8(),
+    encodeRequest: encodeClientRequest,
+    answerOf: toAnswer,
     readable: readableRegisters,
     begin: (context) => new RegistersRun(members, options, context),
   };
@@ -55,7 +55,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
   readonly #options: RegistersSimulationOptions;
   readonly #agreed: AgreedMembers;
   readonly #processes = new Map<number, RegistersProcess>();
-  /** Members whose disk was damaged, and that have not been seen to take part again. */
+  /** Members whose disk was wiped and that have not yet been seen to rejoin. */
   #recovering = new Set<number>();
 
   constructor(members: number, options: RegistersSimulationOptions, context: RunContext) {
@@ -65,7 +65,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     this.#invariants = new RegistersInvariants(context.violated);
   }
 
-  createProcess(environment: Environment<RegisterOutcome>): Process<RegistersStatusOfMember> {
+  createProcess(environment: Environment<RegisterOutcome>): Process<RegistersMemberStatus> {
     const process = new RegistersProcess(environment, this.#options, this.#invariants, this.#agreed, (voting) =>
       this.#changeMembers(voting),
     );
@@ -73,7 +73,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return process;
   }
 
-  /** Changes the members. A voter that still recovers from the loss of its disk does not take part in majorities. */
+  /** Changes the membership. A voter that is still recovering from a lost disk does not count towards quorums. */
   #changeMembers(voting: readonly number[]): void {
     const { epoch, members } = this.#agreed.latest;
     for (const [id, { host }] of this.#processes) {
@@ -81,12 +81,12 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
       if (joined && membership.epoch === epoch) this.#recovering.delete(id);
     }
     this.#agreed.change(voting.filter((id) => !this.#recovering.has(id)));
-    // What only a removed member has is lost.
+    // Data held only by a removed member is lost.
     for (const id of members) if (!this.#agreed.latest.members.includes(id)) this.#invariants.onDamaged(id);
   }
 
   lost(request: Uint8Array): RegisterOutcome {
-    return lostWith(decodeAsked(request).request);
+    return lostWith(decodeClientRequest(request).request);
   }
 
   onAnswered(): void {}
@@ -105,7 +105,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     this.#invariants.onDamaged(member);
   }
 
-  /** A member with a failed disk has lost what only it had. */
+  /** A member with a failed disk has lost the data that only it held. */
   mayStop(member: number): boolean {
     this.#invariants.onDamaged(member);
     return false;
@@ -116,13 +116,13 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return { ...this.#invariants.counts(), moves: this.#agreed.latest.epoch };
   }
 
-  suffices(running: readonly RegistersStatusOfMember[]): string | null {
+  suffices(running: readonly RegistersMemberStatus[]): string | null {
     const { voters } = this.#agreed.latest;
     const votes = running.filter(({ member }) => voters.includes(member)).length;
     return votes * 2 > voters.length ? null : `only ${votes} of ${voters.length} voters run`;
   }
 
-  settled(processes: readonly RegistersStatusOfMember[], stateOf: (id: number) => Uint8Array | null): string | null {
+  settled(processes: readonly RegistersMemberStatus[], stateOf: (id: number) => Uint8Array | null): string | null {
     const { epoch, members } = this.#agreed.latest;
     const running = processes.filter(({ member }) => members.includes(member));
     for (const { member, membership, joined, bound, hintBacklog, underway } of running) {
@@ -158,7 +158,7 @@ class RegistersRun implements ProtocolRun<RegistersTypes> {
     return this.#processes.get(member)?.host.highestTag(key) ?? null;
   }
 
-  stateOf(process: Process<RegistersStatusOfMember>): Uint8Array | null {
+  stateOf(process: Process<RegistersMemberStatus>): Uint8Array | null {
     assert(process instanceof RegistersProcess, 'a process of this run');
     return process.host.digest();
   }
@@ -182,29 +182,29 @@ function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a !== null && b !== null && equalBytes(a, b);
 }
 
-/** What clients of the simulation hear: the value as a number, and the session in hexadecimal. */
-function answerOf(outcome: RegisterOutcome): Answer {
+/** Converts an outcome for simulated clients: the value as a number, and the session token in hex. */
+function toAnswer(outcome: RegisterOutcome): Answer {
   switch (outcome.type) {
     case 'Unknown':
       return { completion: 'info', value: outcome.code };
     case 'NotApplied':
       return { completion: 'fail', value: outcome.code };
     case 'written':
-      return { completion: 'ok', value: { level: outcome.level, token: tokenOf(outcome.token), v: null } };
+      return { completion: 'ok', value: { level: outcome.level, token: encodeToken(outcome.token), v: null } };
     case 'read': {
       const v = outcome.value === null ? null : Number(text(outcome.value));
-      return { completion: 'ok', value: { level: outcome.level, token: tokenOf(outcome.token), v } };
+      return { completion: 'ok', value: { level: outcome.level, token: encodeToken(outcome.token), v } };
     }
     case 'siblings': {
       const v = outcome.siblings.map(({ value }) => Number(text(value)));
-      const context = hexOf(outcome.context);
-      return { completion: 'ok', value: { level: outcome.level, token: tokenOf(outcome.token), v, context } };
+      const context = toHex(outcome.context);
+      return { completion: 'ok', value: { level: outcome.level, token: encodeToken(outcome.token), v, context } };
     }
     case 'range': {
       const v = outcome.entries.map(({ key, value }) => [key, Number(text(value))]);
       return {
         completion: 'ok',
-        value: { level: outcome.level, token: tokenOf(outcome.token), v, more: outcome.more },
+        value: { level: outcome.level, token: encodeToken(outcome.token), v, more: outcome.more },
       };
     }
     default:
@@ -212,12 +212,12 @@ function answerOf(outcome: RegisterOutcome): Answer {
   }
 }
 
-function tokenOf(token: Uint8Array | null): string | null {
-  return token === null ? null : hexOf(token);
+function encodeToken(token: Uint8Array | null): string | null {
+  return token === null ? null : toHex(token);
 }
 
-export const readableRegisters: Readable<RegistersStatusOfMember> = {
-  message: (frame) => contentOf(readRegisterMessage(readerOf(frame))),
+export const readableRegisters: Readable<RegistersMemberStatus> = {
+  message: (frame) => contentOf(readRegisterMessage(skipFrameHeader(frame))),
   state: stateOf,
 };
 
@@ -225,17 +225,17 @@ export function stateOf({
   joined,
   records,
   vector,
-}: Pick<RegistersStatusOfMember, 'joined' | 'records' | 'vector'>): Json {
+}: Pick<RegistersMemberStatus, 'joined' | 'records' | 'vector'>): Json {
   return {
     joined,
     keys: records,
-    // Without the directories, which only matter after a disk was lost.
+    // Omits the directory ids, which matter only after a disk was lost.
     seen: Object.fromEntries(vector.entries().map(([origin, count]) => [origin.replace(/#.*/, ''), count])),
   };
 }
 
-/** Returns a reader behind the configuration and the two directories with which a frame begins. */
-export function readerOf(frame: Uint8Array): ByteReader {
+/** Returns a reader positioned after the frame header: the configuration and two directory ids. */
+export function skipFrameHeader(frame: Uint8Array): ByteReader {
   const reader = new ByteReader(frame);
   reader.u32();
   reader.varint();
@@ -248,16 +248,16 @@ export function contentOf(message: RegisterMessage): Json {
     case 'query':
       return { key: message.key };
     case 'queried':
-      return message.version === null ? null : versionOf(message.version);
+      return message.version === null ? null : summarizeVersion(message.version);
     case 'store':
     case 'push':
     case 'weak':
-      return versionOf(message.version);
+      return summarizeVersion(message.version);
     case 'stored':
-      return message.newer === null ? null : { newer: versionOf(message.newer) };
+      return message.newer === null ? null : { newer: summarizeVersion(message.newer) };
     case 'delta':
     case 'repair':
-      return message.versions.length === 0 ? null : message.versions.map(versionOf);
+      return message.versions.length === 0 ? null : message.versions.map(summarizeVersion);
     case 'list':
       return { prefix: message.prefix };
     default:
@@ -268,7 +268,7 @@ export function contentOf(message: RegisterMessage): Json {
 const DAY_MS = 86_400_000;
 
 /** Versions are ordered by time, then by member. The clocks of simulated members start at midnight. */
-function versionOf({ key, tag, value }: Version): Json {
+function summarizeVersion({ key, tag, value }: Version): Json {
   const { physicalMs, logical } = tag.time;
   return { [key]: value === null ? null : text(value), at: `${physicalMs % DAY_MS}.${logical}`, by: tag.member };
 }

@@ -17,7 +17,7 @@ const SMALL: RegistersSimulationOptions = {
   initial: new Map([...INITIAL].map(([key, v]) => [key, utf8(JSON.stringify(v))])),
 };
 
-/** Members that can be added in the seeds whose members change. */
+/** Number of spare members in seeds with membership changes. */
 const SPARES = 2;
 
 /** Returns the registers' general campaign, which `polder hunt` runs. */
@@ -29,7 +29,7 @@ export function generalRegisters(
     name: 'registers',
     replicas: (seed, members) => {
       const first = seed % 2 === 0 ? 3 : 5;
-      // A trace counts the spare members too. With another number of members it has none.
+      // A trace's member count includes the spares. Any other member count means a cluster without spares.
       const hasSpares = seed % 4 < 2 && (members === undefined || members === first + SPARES);
       if (hasSpares) return registers(first, { ...SMALL, changes: { spares: SPARES, seed }, ...options });
       return registers(members ?? first, { ...SMALL, ...options });
@@ -76,9 +76,9 @@ export function generalRegisters(
 }
 
 /**
- * Returns a campaign of races. Three members with different wall clocks serve many strong operations and eventual
- * writes of one key. Frames take long, and members seldom exchange what they missed. This finds bugs that need an
- * old answer, a slow clock and a weaker write at the same moment.
+ * Returns a campaign that provokes races. Three members with skewed wall clocks serve many strong operations and
+ * eventual writes on one key. Latency is high and anti-entropy is rare. This finds bugs that need a stale response, a
+ * slow clock and a weaker write at the same time.
  */
 export function registersRaces(
   options: RegistersSimulationOptions = {},

@@ -17,7 +17,7 @@ export interface RegistersSimulationOptions {
   readonly checkpoint?: CheckpointOptions;
   readonly buckets?: RegistersOptions['buckets'];
   readonly initial?: RegistersOptions['initial'];
-  /** Default: the members stay the same. */
+  /** Membership changes. Default: the members stay the same. */
   readonly changes?: MemberChanges;
 }
 
@@ -27,19 +27,19 @@ export interface AskedOfRegisters {
   readonly repeats: boolean;
 }
 
-export type RegistersStatusOfMember = HostStatus & { readonly member: number; readonly ready: boolean };
+export type RegistersMemberStatus = HostStatus & { readonly member: number; readonly ready: boolean };
 
 /** The types of requests, outcomes and status in simulated registers. */
 export interface RegistersTypes {
   readonly request: AskedOfRegisters;
   readonly outcome: RegisterOutcome;
-  readonly status: RegistersStatusOfMember;
+  readonly status: RegistersMemberStatus;
 }
 
-/** A log is rewritten every few dozen writes, in pieces of a few versions. */
+/** Checkpoints the log every few dozen writes, in chunks of a few versions. */
 export const SMALL_CHECKPOINTS: CheckpointOptions = { growthBytesMin: 8_000, pieceBytes: 250 };
 
-/** Short times, so that everything happens within a second or two of virtual time. */
+/** Short intervals, so that everything happens within a second or two of virtual time. */
 export const QUICK_REGISTERS: RegisterTiming = {
   exchangeUs: 60_000,
   retryUs: 40_000,

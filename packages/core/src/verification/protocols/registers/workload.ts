@@ -1,23 +1,25 @@
-/** Clients that use a few keys at different consistency levels. Their sessions go with them from member to member. */
+/**
+ * Clients that use a few keys at different consistency levels. They carry their session tokens from member to member.
+ */
 import { utf8 } from '../../../base/bytes.ts';
 import type { Level, RegisterRequest } from '../../../registers/index.ts';
 import type { Json } from '../../simulation/protocol.ts';
 import { type Choice, done, type Intent, type Workload } from '../../simulation/workloads/workload.ts';
-import { bytesOf } from './hexadecimal.ts';
+import { fromHex } from './hexadecimal.ts';
 import type { AskedOfRegisters } from './types.ts';
 
-/** What a client asked for. In the history, this is the value of the invocation. */
-export interface Asked {
+/** A client's request, as recorded in the value of the invocation. */
+export interface InvocationValue {
   readonly level: Level;
   readonly v: Json;
-  /** The client's session so far, in hexadecimal. Empty if it has seen nothing. */
+  /** The client's session token, in hex. Empty if the client has seen nothing. */
   readonly token: string;
   /** Whether the operation is part of the client's session. Otherwise the client only keeps the token. */
   readonly session: boolean;
   readonly degradeTo: Level | null;
   /** Maximum number of keys that a range returns. */
   readonly limit?: number;
-  /** What the client has seen of a key with siblings, in hexadecimal. */
+  /** The client's causal context for a key with siblings, in hex. */
   readonly context?: string;
 }
 
@@ -37,20 +39,20 @@ export interface LevelsOptions {
 const MIXED: Readonly<Record<Level, number>> = { strong: 45, causal: 30, eventual: 17, weak: 8 };
 
 /** Prefix of keys that clients also delete. */
-export const DELETED = 'deleted/';
+export const DELETED_PREFIX = 'deleted/';
 /** Prefix of keys that keep concurrent values. */
 export const SIBLINGS = 'siblings/';
 /** A key that clients only delete and read. Its only value is an initial one. */
-const ONCE = `${DELETED}once`;
+const DELETE_ONLY_KEY = `${DELETED_PREFIX}once`;
 /** The initial data: a key that is never deleted, one that is, and one with siblings. */
 export const INITIAL: ReadonlyMap<string, number> = new Map([
   ['k0', -1],
-  [ONCE, -2],
+  [DELETE_ONLY_KEY, -2],
   [`${SIBLINGS}0`, -3],
 ]);
-/** One of this many operations uses a key with siblings. */
+/** One in this many operations uses a key with siblings. */
 const SIBLINGS_ONE_IN = 4;
-/** One of this many other operations reads all keys with a certain prefix. */
+/** One in this many of the remaining operations is a prefix scan. */
 const RANGES_ONE_IN = 8;
 
 /** Returns a workload for `registers` in which clients mix consistency levels. */
@@ -70,18 +72,18 @@ export function levels({
       return begin(choice, weights, keys);
     },
     next: (intent, answers) => {
-      if (answers.length > 0) return done(carrying(intent, answers[0] ?? null));
-      return { type: 'ask', request: askedOf(intent, timeoutUs), changes: intent.f === 'write' };
+      if (answers.length > 0) return done(withSessionToken(intent, answers[0] ?? null));
+      return { type: 'ask', request: buildRequest(intent, timeoutUs), changes: intent.f === 'write' };
     },
   };
 }
 
 function begin({ draw, fresh, last }: Choice, weights: Readonly<Record<Level, number>>, keys: number): Intent {
   const at = draw(keys + 1);
-  const key = at < keys ? `k${at}` : draw(4) === 0 ? ONCE : `${DELETED}x`;
-  const level = levelOf(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
+  const key = at < keys ? `k${at}` : draw(4) === 0 ? DELETE_ONLY_KEY : `${DELETED_PREFIX}x`;
+  const level = pickLevel(draw(weights.strong + weights.causal + weights.eventual + weights.weak), weights);
   const write = draw(2) === 0;
-  const deletes = key === ONCE || (at === keys && draw(3) === 0);
+  const deletes = key === DELETE_ONLY_KEY || (at === keys && draw(3) === 0);
   const value = write && !deletes ? fresh() : null;
   const session = level === 'causal' || draw(3) === 0;
   const degradeTo = level === 'strong' && draw(8) === 0 ? (draw(2) === 0 ? 'eventual' : 'causal') : null;
@@ -91,7 +93,7 @@ function begin({ draw, fresh, last }: Choice, weights: Readonly<Record<Level, nu
 }
 
 function beginRange({ draw, last }: Choice): Intent {
-  const key = draw(2) === 0 ? 'k' : DELETED;
+  const key = draw(2) === 0 ? 'k' : DELETED_PREFIX;
   const level = draw(4) === 0 ? 'eventual' : 'strong';
   const degradeTo = level === 'strong' && draw(8) === 0 ? 'eventual' : null;
   const token = tokenOf(last()?.value ?? null);
@@ -115,31 +117,31 @@ function beginSibling({ draw, fresh, last, known }: Choice): Intent {
   return { f: write ? 'write' : 'read', key, value: asked };
 }
 
-function levelOf(drawn: number, weights: Readonly<Record<Level, number>>): Level {
+function pickLevel(drawn: number, weights: Readonly<Record<Level, number>>): Level {
   if (drawn < weights.strong) return 'strong';
   if (drawn < weights.strong + weights.causal) return 'causal';
   return drawn < weights.strong + weights.causal + weights.eventual ? 'eventual' : 'weak';
 }
 
-/** Returns the client's session so far. An empty one begins a new session. */
+/** Returns the session token in a response. An empty token starts a new session. */
 function tokenOf(answer: Json): string {
   const token = (answer as { token?: string | null } | null)?.token;
   return token ?? '';
 }
 
-function carrying({ value }: Intent, answer: Json): Json {
-  const { token } = value as unknown as Asked;
+function withSessionToken({ value }: Intent, answer: Json): Json {
+  const { token } = value as unknown as InvocationValue;
   const answered = answer as { readonly token: string | null };
   return { ...answered, token: answered.token ?? token };
 }
 
-function askedOf({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters {
-  const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as Asked;
+function buildRequest({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters {
+  const { level, v, token, session, degradeTo, context, limit = 1 } = value as unknown as InvocationValue;
   const terms = {
     level,
     degradeTo: degradeTo === 'strong' ? null : degradeTo,
     timeoutUs,
-    token: session ? bytesOf(token) : null,
+    token: session ? fromHex(token) : null,
   };
   const bytes = v === null ? null : utf8(JSON.stringify(v));
   if (key.startsWith(SIBLINGS)) {
@@ -147,7 +149,7 @@ function askedOf({ f, key, value }: Intent, timeoutUs: number): AskedOfRegisters
     const request: RegisterRequest =
       f === 'read'
         ? { type: 'readSiblings', ...sibling }
-        : { type: 'writeSibling', ...sibling, value: bytes, context: bytesOf(context ?? '') };
+        : { type: 'writeSibling', ...sibling, value: bytes, context: fromHex(context ?? '') };
     return { request, repeats: false };
   }
   if (f === 'range') return { request: { type: 'range', ...terms, prefix: key, limit }, repeats: false };

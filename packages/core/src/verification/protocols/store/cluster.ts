@@ -69,7 +69,7 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
   readonly #codec: Codec<Message>;
   /** Outcomes that this process received. Not part of the saved state. */
   readonly #outcomes = new Map<number, Outcome>();
-  #refused = 0;
+  #lastRejectedId = 0;
 
   constructor(options: SimulationOptions<StoreTypes>, codec: Codec<Message>) {
     super(options);
@@ -82,15 +82,15 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
     });
   }
 
-  /** Decides about each message when it is sent; null delivers all. Not part of the saved state. */
+  /** Decides each message's fate when it is sent; null delivers all. Not part of the saved state. */
   set filter(filter: ((from: number, to: number, message: Message) => FrameVerdict) | null) {
     this.network.filter =
       filter === null ? null : (from, to, frame) => filter(from, to, decodeFrame(this.#codec, frame).message);
   }
 
   /**
-   * Returns the running leader with the highest term, or 0. It may be cut off; if that matters, use `runUntil` until
-   * others agree.
+   * Returns the running leader with the highest term, or 0. It may be partitioned away; if that matters, use `runUntil`
+   * until others agree.
    */
   leader(): number {
     let leader = { id: 0, term: -1 };
@@ -102,12 +102,12 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
 
   /** Sends a write. Returns the ID for `outcome`. */
   propose(member: number, request: KvRequest): number {
-    return this.#ask(member, 'propose', request);
+    return this.#submit(member, 'propose', request);
   }
 
   /** Sends a linearizable read. */
   read(member: number, request: KvRequest): number {
-    return this.#ask(member, 'read', request);
+    return this.#submit(member, 'read', request);
   }
 
   /** Returns the outcome of a request so far. */
@@ -142,12 +142,12 @@ export class StoreCluster<Message> extends Simulation<StoreTypes> {
     return this.network.releaseHeld(this.nowUs, times);
   }
 
-  #ask(member: number, kind: 'propose' | 'read', request: KvRequest): number {
+  #submit(member: number, kind: 'propose' | 'read', request: KvRequest): number {
     checkArgument(REQUEST, request, 'request', "cluster.propose(1, { type: 'put', key: utf8('x'), value: utf8('1') })");
     const id = this.ask(member, { kind, request });
     if (id !== 0) return id;
-    this.#outcomes.set(--this.#refused, { type: 'rejected', reason: 'NoLeader' });
-    return this.#refused;
+    this.#outcomes.set(--this.#lastRejectedId, { type: 'rejected', reason: 'NoLeader' });
+    return this.#lastRejectedId;
   }
 }
 
@@ -161,7 +161,7 @@ export interface ClusterOptions<Message, Rules> extends StoreOptions<Message, Ru
   readonly mayStop?: boolean;
 }
 
-/** A simulated store whose members are watched by the invariants of its protocol. */
+/** A simulated store whose members are checked against the invariants of its protocol. */
 export class CheckedCluster<
   Message extends object,
   Rules,

@@ -24,14 +24,14 @@ import { DiskQueue } from '../../../log/disk-queue.ts';
 import type { DiskOperation, DiskResult } from '../../../world/world.ts';
 import { RottingEngine, StoreRot } from './store-rot.ts';
 
-/** Tokens from here on belong to this storage. No driver counts this far. */
+/** Disk tokens from this value up belong to this storage. A driver's tokens never get this high. */
 const FIRST_TOKEN = 2 ** 40;
 /** A transaction's header: magic number, checksum, offset and length. */
 const HEADER_BYTES = 16;
 const MAGIC = 0x504f5354;
 const GOALS = ['idle', 'list', 'size', 'read', 'repair', 'make', 'commit', 'setAside'] as const;
 
-interface Opened {
+interface OpenFile {
   readonly engine: MemoryEngine;
   /** Size of the complete and durable transactions. */
   sizeBytes: number;
@@ -41,7 +41,7 @@ interface Opened {
   dirty: boolean;
 }
 
-const SIZES = record<Pick<Opened, 'sizeBytes' | 'isNew' | 'dirty'>>({ sizeBytes: varint, isNew: bool, dirty: bool });
+const SIZES = record<Pick<OpenFile, 'sizeBytes' | 'isNew' | 'dirty'>>({ sizeBytes: varint, isNew: bool, dirty: bool });
 
 export interface FileStorageOptions {
   readonly submit: (token: number, operation: DiskOperation) => void;
@@ -55,12 +55,12 @@ export class FileStorage extends Archived implements Storage {
   readonly #options: FileStorageOptions;
   readonly #main: DiskQueue;
   readonly #removal: DiskQueue;
-  readonly #opened = new Map<string, Opened>();
+  readonly #openFiles = new Map<string, OpenFile>();
   #goal: (typeof GOALS)[number] = 'idle';
   /** The file that the main queue works on, and the token of the request that started the work. */
   #name = '';
   #token = 0;
-  #added = 0;
+  #addedBytes = 0;
   #nextToken = FIRST_TOKEN;
   /** Files that exist but are not open. */
   #strays: string[] = [];
@@ -77,7 +77,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   engine(name: string): Engine {
-    return this.#of(name).engine;
+    return this.#openFile(name).engine;
   }
 
   open(token: number, name: string): void {
@@ -96,7 +96,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   setAside(token: number, name: string, keeps: boolean): void {
-    this.#opened.delete(name);
+    this.#openFiles.delete(name);
     const move: DiskOperation = keeps
       ? { type: 'rename', file: name, to: 'damaged-store' }
       : { type: 'remove', file: name };
@@ -104,8 +104,8 @@ export class FileStorage extends Archived implements Storage {
   }
 
   keepOnly(name: string): void {
-    for (const other of [...this.#opened.keys()].filter((open) => open !== name)) {
-      this.#opened.delete(other);
+    for (const other of [...this.#openFiles.keys()].filter((open) => open !== name)) {
+      this.#openFiles.delete(other);
       this.#strays.push(other);
     }
     this.#removeStrays();
@@ -131,7 +131,7 @@ export class FileStorage extends Archived implements Storage {
   }
 
   #onFailed(error: Extract<DiskResult, { type: 'error' }>): void {
-    if (this.#goal === 'commit') this.#of(this.#name).dirty = true;
+    if (this.#goal === 'commit') this.#openFile(this.#name).dirty = true;
     this.#end(this.#goal === 'setAside' && error.code === 'ENOENT' ? { type: 'done' } : error);
   }
 
@@ -150,8 +150,8 @@ export class FileStorage extends Archived implements Storage {
         assert(result.type === 'bytes', 'a read gives bytes');
         return this.#onRead(result.bytes);
       case 'commit': {
-        const opened = this.#of(this.#name);
-        opened.sizeBytes += this.#added;
+        const opened = this.#openFile(this.#name);
+        opened.sizeBytes += this.#addedBytes;
         opened.isNew = false;
         opened.dirty = false;
         return this.#end({ type: 'done' });
@@ -179,14 +179,14 @@ export class FileStorage extends Archived implements Storage {
   #onRead(bytes: Uint8Array): void {
     const opened = this.#add(this.#name, true);
     for (;;) {
-      const length = transactionAt(bytes, opened.sizeBytes);
+      const length = transactionLengthAt(bytes, opened.sizeBytes);
       if (length === 0) break;
       const payload = bytes.subarray(opened.sizeBytes + HEADER_BYTES, opened.sizeBytes + length);
       opened.engine.restore(readTransaction(new ByteReader(payload)));
       opened.sizeBytes += length;
     }
     for (let at = opened.sizeBytes; at < bytes.length; at++) {
-      if (transactionAt(bytes, at) === 0) continue;
+      if (transactionLengthAt(bytes, at) === 0) continue;
       const message = `${this.#name} is damaged at byte ${opened.sizeBytes}, before what was written at ${at}`;
       return this.#end({ type: 'error', code: 'CorruptStore', message });
     }
@@ -198,22 +198,22 @@ export class FileStorage extends Archived implements Storage {
     ]);
   }
 
-  #add(name: string, isNew: boolean): Opened {
+  #add(name: string, isNew: boolean): OpenFile {
     const engine = new RottingEngine(this.rot, (token, transaction) => this.#commit(name, token, transaction));
-    const opened: Opened = { engine, sizeBytes: 0, isNew, dirty: false };
-    this.#opened.set(name, opened);
+    const opened: OpenFile = { engine, sizeBytes: 0, isNew, dirty: false };
+    this.#openFiles.set(name, opened);
     return opened;
   }
 
   #commit(name: string, token: number, transaction: Transaction): void {
-    const { sizeBytes, isNew, dirty } = this.#of(name);
+    const { sizeBytes, isNew, dirty } = this.#openFile(name);
     const { transactionsOf = (whole: Transaction) => [whole] } = this.#options;
     const parts: Uint8Array[] = [];
-    this.#added = 0;
+    this.#addedBytes = 0;
     for (const part of transactionsOf(transaction)) {
-      const bytes = sealed(part, sizeBytes + this.#added);
+      const bytes = encodeWithHeader(part, sizeBytes + this.#addedBytes);
       parts.push(bytes);
-      this.#added += bytes.length;
+      this.#addedBytes += bytes.length;
     }
     this.#begin('commit', token, name, [
       ...(dirty ? [{ type: 'truncate', file: name, length: sizeBytes } as const] : []),
@@ -245,8 +245,8 @@ export class FileStorage extends Archived implements Storage {
     if (name !== undefined) this.#removal.start([{ type: 'remove', file: name }]);
   }
 
-  #of(name: string): Opened {
-    return defined(this.#opened.get(name), 'the engine is open');
+  #openFile(name: string): OpenFile {
+    return defined(this.#openFiles.get(name), 'the engine is open');
   }
 
   archive(field: Archive): void {
@@ -256,11 +256,11 @@ export class FileStorage extends Archived implements Storage {
     this.#goal = field(oneOf(GOALS), this.#goal);
     this.#name = field(string, this.#name);
     this.#token = field(varint, this.#token);
-    this.#added = field(varint, this.#added);
+    this.#addedBytes = field(varint, this.#addedBytes);
     this.#nextToken = field(varint, this.#nextToken);
     this.#strays = field(list(string), this.#strays);
-    for (const name of field(list(string), [...this.#opened.keys()])) {
-      const opened = this.#opened.get(name) ?? this.#add(name, true);
+    for (const name of field(list(string), [...this.#openFiles.keys()])) {
+      const opened = this.#openFiles.get(name) ?? this.#add(name, true);
       Object.assign(opened, field(SIZES, opened));
       archivePart(field, opened.engine);
     }
@@ -268,7 +268,7 @@ export class FileStorage extends Archived implements Storage {
 }
 
 /** Encodes a transaction with its offset, so that a write which landed at the wrong place is detected. */
-function sealed(transaction: Transaction, offset: number): Uint8Array {
+function encodeWithHeader(transaction: Transaction, offset: number): Uint8Array {
   const payload = new ByteWriter();
   writeTransaction(payload, transaction);
   const bytes = payload.finish();
@@ -282,7 +282,7 @@ function sealed(transaction: Transaction, offset: number): Uint8Array {
 }
 
 /** Returns the length of the transaction at `offset`, with its header, or 0 if there is no complete one. */
-function transactionAt(bytes: Uint8Array, offset: number): number {
+function transactionLengthAt(bytes: Uint8Array, offset: number): number {
   if (bytes.length - offset < HEADER_BYTES) return 0;
   const reader = new ByteReader(bytes.subarray(offset, offset + HEADER_BYTES));
   if (reader.u32() !== MAGIC) return 0;

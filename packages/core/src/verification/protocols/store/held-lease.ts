@@ -1,4 +1,4 @@
-/** Liveness of leases: a lease whose holder keeps renewing it survives as long as a majority is healthy. */
+/** Lease liveness: a lease that its holder keeps renewing survives as long as a majority is healthy. */
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
 import { votingSets } from '../../../consensus/configuration.ts';
 import type { Configuration } from '../../../consensus/replica.ts';
@@ -14,10 +14,10 @@ import type { StoreOutcome } from './types.ts';
 export const HELD_LEASE = 7n;
 const TTL_SECONDS = 1;
 const RENEW_EVERY_US = 200_000;
-/** How long a majority must have been healthy before an expiry counts: the TTL, and the last interval of renewal. */
+/** How long a majority must have been healthy for an expiry to be a violation: the TTL plus one renewal interval. */
 const HEALTHY_US = TTL_SECONDS * 1_000_000 + RENEW_EVERY_US;
-/** Stands for all members. */
-const EVERYBODY = 0;
+/** Member ID for faults that affect all members. */
+const ALL_MEMBERS = 0;
 
 type Requests = Pick<Driver<unknown, KvResult, KvRequest, KvResult>, 'read' | 'propose' | 'status'>;
 
@@ -36,14 +36,14 @@ export class LeaseHolder extends Archived {
     this.#lessor = lessor;
   }
 
-  /** Called before each turn of the driver. */
+  /** Called before each driver iteration. */
   onTurn(nowUs: number, driver: Requests): void {
     if (nowUs < this.#dueUs) return;
     this.#dueUs = nowUs + RENEW_EVERY_US;
     if (driver.status().role === 'leader') this.#renewals.add(driver.read({ type: 'leaseGet', id: HELD_LEASE }));
   }
 
-  /** Called with the outcome of every read. Renews the lease, or asks for it if it does not exist. */
+  /** Called with the outcome of every read. Renews the lease, or requests it if it does not exist. */
   onRead(nowUs: number, id: number, outcome: StoreOutcome, driver: Requests): void {
     if (!this.#renewals.delete(id) || outcome.type !== 'answer') return;
     if (outcome.answer.type === 'ok') this.#lessor.renew(nowUs, HELD_LEASE);
@@ -56,15 +56,15 @@ export class LeaseHolder extends Archived {
   }
 }
 
-/** Checks each expiry of the held lease against the faults before it. In doubt, a member counts as unhealthy. */
+/** Checks each expiry of the held lease against the preceding faults. When in doubt, a member counts as unhealthy. */
 export class LeaseLiveness extends Archived {
   readonly #context: RunContext;
-  /** For each member, the kinds of repairs that its ongoing faults wait for. Damage waits forever. */
+  /** For each member, the repair types that would end its ongoing faults. Permanent damage is listed as `never`. */
   #ongoing = new Map<number, readonly string[]>();
   /** When a fault of each member last began or ended. */
   #disturbedUs = new Map<number, number>();
-  /** The log index of the newest grant whose expiry was judged. Every member applies that expiry. */
-  #judgedGrant = 0;
+  /** The log index of the newest grant whose expiry was checked, so that each expiry is checked only once. */
+  #checkedGrant = 0;
 
   constructor(context: RunContext) {
     super();
@@ -77,7 +77,7 @@ export class LeaseLiveness extends Archived {
       for (const member of this.#ongoing.keys()) this.#end(member, (awaited) => awaited !== 'never');
       return;
     }
-    const member = 'member' in fault && fault.type !== 'control' ? fault.member : EVERYBODY;
+    const member = 'member' in fault && fault.type !== 'control' ? fault.member : ALL_MEMBERS;
     if (isRepair(fault)) return this.#end(member, (awaited) => awaited === fault.type);
     const { costs, until } = FAULTS[fault.type];
     const awaited = costs === 'damage' ? 'never' : until;
@@ -89,12 +89,12 @@ export class LeaseLiveness extends Archived {
   onApplied(result: KvResult, configuration: Configuration): void {
     if (result.type === 'error' || result.response.type !== 'leaseRevoke') return;
     const { id, grantedAt } = result.response.lease;
-    if (id !== HELD_LEASE || grantedAt <= this.#judgedGrant) return;
-    this.#judgedGrant = grantedAt;
+    if (id !== HELD_LEASE || grantedAt <= this.#checkedGrant) return;
+    this.#checkedGrant = grantedAt;
     const isHealthy = (voter: number): boolean =>
       configuration.members.some((each) => each.id === voter && this.#isHealthy(addressOf(each)));
     const hasMajority = (voters: readonly number[]): boolean => voters.filter(isHealthy).length * 2 > voters.length;
-    if (!this.#isHealthy(EVERYBODY) || !votingSets(configuration).every(hasMajority)) return;
+    if (!this.#isHealthy(ALL_MEMBERS) || !votingSets(configuration).every(hasMajority)) return;
     this.#context.violated(
       'Lease Liveness',
       'a lease expired although its holder kept renewing it at a healthy majority',
@@ -104,7 +104,7 @@ export class LeaseLiveness extends Archived {
   archive(field: Archive): void {
     this.#ongoing = field(jsonMap(), this.#ongoing);
     this.#disturbedUs = field(jsonMap(), this.#disturbedUs);
-    this.#judgedGrant = field(varint, this.#judgedGrant);
+    this.#checkedGrant = field(varint, this.#checkedGrant);
   }
 
   #end(member: number, isOver: (awaited: string) => boolean): void {

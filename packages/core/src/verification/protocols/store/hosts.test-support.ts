@@ -27,15 +27,15 @@ interface HostsOptions extends Pick<StoreOptions<never, never>, 'durable' | 'sna
 }
 
 /**
- * Hosts on which members are started with any list of members, so that there can be several clusters. The invariants of
- * the simulator expect a single one, so these members are not watched. What tests compare is the data.
+ * Hosts whose members can start with any member list, so that several clusters can form. The simulator's invariants
+ * expect a single cluster, so they are disabled here. Tests compare the data instead.
  */
 export class Hosts {
   readonly made: StoreCluster<RaftMessage> | StoreCluster<PaxosMessage>;
   readonly ids: readonly number[];
-  /** What each member has told its operator: the codes of warnings, or `waits`. */
+  /** What each member has reported to its operator: warning codes, or `waits`. */
   readonly said = new Map<number, string[]>();
-  /** The list with which each member is started next. */
+  /** The member list for each member's next start. */
   readonly #lists = new Map<number, readonly number[]>();
   #writes = 0;
 
@@ -43,16 +43,16 @@ export class Hosts {
     const startedWith = (member: number): readonly number[] => this.#lists.get(member) ?? [member];
     const options = { ...others, initial: hosts, trailingEntries: 5, startedWith };
     const clusters = {
-      raft: () => this.#unwatched(seed, hosts, RAFT_DEFINITION, options),
-      paxos: () => this.#unwatched(seed, hosts, PAXOS_DEFINITION, options),
+      raft: () => this.#createUncheckedCluster(seed, hosts, RAFT_DEFINITION, options),
+      paxos: () => this.#createUncheckedCluster(seed, hosts, PAXOS_DEFINITION, options),
     };
     this.made = clusters[name]();
     this.ids = this.made.ids;
-    // All members have started by themselves.
+    // The simulation has auto-started all members, so reset them.
     for (const id of this.ids) this.made.wipe(id);
   }
 
-  #unwatched<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
+  #createUncheckedCluster<Message extends object, Rules, Invariants extends StoreInvariants<Message>>(
     seed: number,
     hosts: number,
     definition: StoreProtocolDefinition<Message, Rules, Invariants>,
@@ -91,9 +91,9 @@ export class Hosts {
       watches: new WatchHistory(nothing),
       onStart: nothing,
       onEffect: (member, effect) => {
-        const said = effect.type === 'warning' ? effect.code : effect.type;
-        if (said === effect.type && said !== 'waits') return;
-        this.said.set(member, [...(this.said.get(member) ?? []), said]);
+        const report = effect.type === 'warning' ? effect.code : effect.type;
+        if (report === effect.type && report !== 'waits') return;
+        this.said.set(member, [...(this.said.get(member) ?? []), report]);
       },
       onPersisted: nothing,
       onStatus: nothing,

@@ -1,6 +1,6 @@
 /**
- * Which member runs on which simulated host. A host keeps its address, but a member that replaces itself gets a new
- * number (consensus/raft/SPEC.md, "Replacement").
+ * Maps members to simulated hosts. A host keeps its address, but a member that replaces itself gets a new ID
+ * (consensus/raft/SPEC.md, "Replacement").
  */
 import { type Archive, Archived } from '../../../consensus/codecs.ts';
 import { type ReplacementNotice, withReplacementStage } from '../../../consensus/replacement.ts';
@@ -10,20 +10,20 @@ import { jsonMap } from '../../simulation/json-codecs.ts';
 /** What a host's data directory records about its member. */
 export interface Identity {
   readonly directory: number;
-  /** The member's number. An applicant still has its former one, and uses it for nothing. */
+  /** The member's ID. An applicant still has its former ID, but does not use it. */
   readonly member: number;
-  /** `founder`: as the command line describes it. `applicant`: it waits for a number. `newcomer`: it has got one. */
+  /** `founder`: configured by the command line. `applicant`: waits for a new ID. `newcomer`: has received one. */
   readonly role: 'founder' | 'applicant' | 'newcomer';
 }
 
-/** Stands for the directory that a host is about to create. */
+/** Placeholder for the directory that a host is about to create. */
 const NEXT_DIRECTORY = 0;
 
 export class Identities extends Archived {
   #byHost = new Map<number, Identity>();
-  /** The number under which each directory last ran, for frames that outlive their sender. */
+  /** The member ID under which each directory last ran, for frames that outlive their sender. */
   #byDirectory = new Map<number, number>();
-  /** The latest notice of any leader that each host has not read yet. */
+  /** Each host's latest unread replacement notice, from any leader. */
   #notices = new Map<number, ReplacementNotice>();
 
   /** Returns the identity with which a host starts on this directory. */
@@ -40,7 +40,7 @@ export class Identities extends Archived {
     return this.#byHost.get(host) ?? { directory: NEXT_DIRECTORY, member: host, role: 'founder' };
   }
 
-  /** Returns the host on which a member takes part now, or 0. */
+  /** Returns the host on which a member currently runs, or 0. */
   hostOf(member: number): number {
     for (const [host, identity] of this.#byHost)
       if (identity.member === member && identity.role !== 'applicant') return host;
@@ -51,7 +51,7 @@ export class Identities extends Archived {
     return this.#byDirectory.get(directory);
   }
 
-  /** The host has set its files aside, and applies with its next directory. */
+  /** The host has set its files aside, and will apply for a new ID with its next directory. */
   onSetAside(host: number): void {
     this.#byHost.set(host, { ...this.of(host), directory: NEXT_DIRECTORY, role: 'applicant' });
   }
@@ -78,7 +78,7 @@ export class Identities extends Archived {
   }
 }
 
-/** Returns a member's address. An added member has it as its context. */
+/** Returns a member's address. An added member stores it in its context. */
 export function addressOf({ id, context }: ConfiguredMember): number {
   return withReplacementStage(context, null)[0] ?? id;
 }

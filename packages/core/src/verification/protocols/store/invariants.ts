@@ -8,7 +8,7 @@ import { RollingHash } from '../../simulation/world/rolling-hash.ts';
 import type { Observer } from './observed.ts';
 import { WatchHistory } from './watched.ts';
 
-/** The checks that all protocols that replicate the store have in common. They see every member. */
+/** The checks shared by all protocols that replicate the store. They observe every member. */
 export abstract class StoreInvariants<Message> extends Archived implements Observer<Message> {
   /** Checks what watching clients receive. */
   readonly watches: WatchHistory;
@@ -44,10 +44,10 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   /** Rechecks all retained state. What held at each step must also hold for the whole run. */
   abstract sweep(): void;
 
-  /** Whether a member that has applied everything up to `index` has nothing more in its log that could still count. */
+  /** Whether a member that has applied everything up to `index` has no further log entry that could still commit. */
   abstract restsAt(index: number, status: ReplicaStatus): boolean;
 
-  /** Counts what only this protocol does. */
+  /** Returns protocol-specific counters. */
   counts(): Readonly<Record<string, number>> {
     return {};
   }
@@ -61,7 +61,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     return this.#onlyVoters;
   }
 
-  /** Notes the voters of a configuration that may decide alone. */
+  /** Records the voter of a single-voter configuration. */
   protected noteVoters(voters: readonly number[]): void {
     if (voters.length === 1) this.#onlyVoters.add(voters[0] as number);
   }
@@ -79,7 +79,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
     this.#repairs++;
   }
 
-  /** Number of repairs of a damaged state that were begun. */
+  /** Number of state repairs started. */
   get repairs(): number {
     return this.#repairs;
   }
@@ -147,7 +147,7 @@ export abstract class StoreInvariants<Message> extends Archived implements Obser
   protected onFirstApplied(_entry: Entry, _fingerprint: number): void {}
 }
 
-/** Returns a number that identifies an entry. Different entries have different numbers with near certainty. */
+/** Returns a hash of an entry. Collisions are negligible. */
 export function fingerprintOf(entry: Entry): number {
   const hash = new RollingHash();
   hash.add(entry.index);

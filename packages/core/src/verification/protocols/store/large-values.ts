@@ -1,4 +1,4 @@
-/** Lets clients write values that a store on disk keeps in a tree of their own, and compact the history. */
+/** Lets clients compact the history, and write values large enough for a durable store to keep in a separate tree. */
 import { text, utf8 } from '../../../base/bytes.ts';
 import { LARGE_VALUE_BYTES } from '../../../kv/large-values.ts';
 import { done, type Workload } from '../../simulation/workloads/index.ts';

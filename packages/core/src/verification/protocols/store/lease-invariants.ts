@@ -1,6 +1,6 @@
 /**
  * Checks lease safety against the simulation's true time, which no member knows: a lease lasts at least its TTL,
- * counted from when its holder sent the last grant or keep-alive that was answered.
+ * counted from when its holder sent the last acknowledged grant or keep-alive.
  */
 import { type Archive, Archived, varint } from '../../../consensus/codecs.ts';
 import type { KvRequest, KvResult, Lease } from '../../../kv/index.ts';
@@ -8,11 +8,11 @@ import { jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 import type { RunContext } from '../../simulation/protocol.ts';
 import { HELD_LEASE } from './held-lease.ts';
 
-/** How much a leader's clock may gain, as a fraction. The simulated faults make clocks gain less (zoo rule R10). */
+/** Maximum clock drift of a leader, as a fraction. Simulated faults stay below it (zoo rule R10). */
 const DRIFT = 0.001;
 
-interface Promised {
-  /** The earliest time at which the lease may expire, as promised to its holder; 0 before the first answer. */
+interface LeaseRecord {
+  /** The earliest time at which the lease may expire, as promised to its holder; 0 before the first response. */
   untilUs: number;
   /** When the lease expired; 0 while it has not. */
   ranOutUs: number;
@@ -23,10 +23,10 @@ interface Promised {
 export class LeaseSafety extends Archived {
   readonly #context: RunContext;
   /** Keyed by lease ID, in decimal. */
-  #promised = new Map<string, Promised>();
+  #records = new Map<string, LeaseRecord>();
   /** IDs of the leases that exist in the replicated state. */
-  #living = new Set<string>();
-  #keptAlive = 0;
+  #liveLeases = new Set<string>();
+  #keepAliveCount = 0;
 
   constructor(context: RunContext) {
     super();
@@ -38,31 +38,31 @@ export class LeaseSafety extends Archived {
   }
 
   get living(): number {
-    return this.#living.size;
+    return this.#liveLeases.size;
   }
 
   get ranOut(): number {
-    return [...this.#promised.values()].filter(({ ranOutUs }) => ranOutUs > 0).length;
+    return [...this.#records.values()].filter(({ ranOutUs }) => ranOutUs > 0).length;
   }
 
   get keptAlive(): number {
-    return this.#keptAlive;
+    return this.#keepAliveCount;
   }
 
   onAsked(request: KvRequest): void {
-    if (request.type === 'leaseRevoke') this.#of(request.id).isGivenUp = true;
+    if (request.type === 'leaseRevoke') this.#recordFor(request.id).isGivenUp = true;
   }
 
-  /** Called when the holder receives the answer to the request that it sent at `askedUs`. */
+  /** Called when the holder receives the response to the request that it sent at `askedUs`. */
   onAnswered(result: KvResult, askedUs: number): void {
     if (result.type === 'error') return;
     const { response } = result;
     if (response.type !== 'leaseGrant' && response.type !== 'leaseGet') return;
     const { id, ttlSeconds } = response.lease;
-    if (response.type === 'leaseGet') this.#keptAlive++;
-    const promised = this.#of(id);
-    promised.untilUs = Math.max(promised.untilUs, askedUs + ttlSeconds * 1_000_000 * (1 - DRIFT));
-    this.#check(id, promised);
+    if (response.type === 'leaseGet') this.#keepAliveCount++;
+    const record = this.#recordFor(id);
+    record.untilUs = Math.max(record.untilUs, askedUs + ttlSeconds * 1_000_000 * (1 - DRIFT));
+    this.#check(id, record);
   }
 
   /** Called for every entry that any member applies. */
@@ -70,38 +70,38 @@ export class LeaseSafety extends Archived {
     if (result.type === 'error') return;
     const { response } = result;
     if (response.type === 'leaseGrant' && response.lease.id === HELD_LEASE) return;
-    if (response.type === 'leaseGrant' && !this.#promised.has(String(response.lease.id))) {
-      this.#of(response.lease.id);
-      this.#living.add(String(response.lease.id));
+    if (response.type === 'leaseGrant' && !this.#records.has(String(response.lease.id))) {
+      this.#recordFor(response.lease.id);
+      this.#liveLeases.add(String(response.lease.id));
     }
-    if (response.type === 'leaseRevoke' && this.#living.delete(String(response.lease.id)))
+    if (response.type === 'leaseRevoke' && this.#liveLeases.delete(String(response.lease.id)))
       this.#onEnded(response.lease);
   }
 
   archive(field: Archive): void {
-    this.#promised = field(jsonMap(), this.#promised);
-    this.#living = field(jsonSet(), this.#living);
-    this.#keptAlive = field(varint, this.#keptAlive);
+    this.#records = field(jsonMap(), this.#records);
+    this.#liveLeases = field(jsonSet(), this.#liveLeases);
+    this.#keepAliveCount = field(varint, this.#keepAliveCount);
   }
 
   #onEnded({ id }: Lease): void {
-    const promised = this.#of(id);
-    if (promised.isGivenUp) return;
-    promised.ranOutUs = this.nowUs;
-    this.#check(id, promised);
+    const record = this.#recordFor(id);
+    if (record.isGivenUp) return;
+    record.ranOutUs = this.nowUs;
+    this.#check(id, record);
   }
 
-  #check(id: bigint, { untilUs, ranOutUs }: Promised): void {
+  #check(id: bigint, { untilUs, ranOutUs }: LeaseRecord): void {
     if (ranOutUs === 0 || ranOutUs >= untilUs) return;
     const earlyMs = Math.ceil((untilUs - ranOutUs) / 1_000);
     this.#context.violated('Lease', `lease ${id} ran out ${earlyMs} ms before the time that its holder was promised`);
   }
 
-  #of(id: bigint): Promised {
-    const found = this.#promised.get(String(id));
+  #recordFor(id: bigint): LeaseRecord {
+    const found = this.#records.get(String(id));
     if (found !== undefined) return found;
-    const promised = { untilUs: 0, ranOutUs: 0, isGivenUp: false };
-    this.#promised.set(String(id), promised);
-    return promised;
+    const record = { untilUs: 0, ranOutUs: 0, isGivenUp: false };
+    this.#records.set(String(id), record);
+    return record;
   }
 }

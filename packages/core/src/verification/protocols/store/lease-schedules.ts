@@ -1,6 +1,6 @@
 /**
- * Schedules against read leases, for any protocol with a leader: the next one acknowledges a write while the old one
- * still believes that it leads. Each throws a `Violation` if the old leader then answers a read with an old value.
+ * Schedules that test read leases, for any leader-based protocol: the new leader acknowledges a write while the old one
+ * still believes that it leads. Each throws a `Violation` if the old leader then serves a stale read.
  */
 
 import { text, utf8 } from '../../../base/bytes.ts';
@@ -9,18 +9,18 @@ import type { Recording } from '../zoo/recording.ts';
 import { recorded } from '../zoo/store-recording.ts';
 import type { StoreCluster } from './cluster.ts';
 
-/** Members wait at least this long for their leader; see QUICK. */
+/** The minimum election timeout; see QUICK. */
 const ELECTION_US = 100_000;
 const KEY = utf8('k');
 
-export interface Campaigns<Message extends { readonly type: string }, Sabotage> {
-  /** Returns three members whose leaders hold read leases. */
+export interface LeaseScheduleOptions<Message extends { readonly type: string }, Sabotage> {
+  /** Returns a three-member cluster with lease reads enabled. */
   readonly newCluster: (sabotage: Sabotage, seed: number) => StoreCluster<Message>;
-  /** The message with which a member asks the others to follow it. */
+  /** The message type that requests a vote or promise. */
   readonly request: Message['type'];
   /** Whether this message is the first one of a campaign. Default: every request. */
   readonly begins?: (message: Message) => boolean;
-  /** How a member answers its leader's messages. */
+  /** The message type with which a follower responds to its leader. */
   readonly answer: Message['type'];
 }
 
@@ -31,9 +31,9 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
   request,
   begins = ({ type }) => type === request,
   answer,
-}: Campaigns<Message, Sabotage>) {
+}: LeaseScheduleOptions<Message, Sabotage>) {
   /** Returns a cluster in which member 1 leads, holds a read lease and has written "old". */
-  const leased = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
+  const startWithLease = (sabotage: Sabotage, seed: number, recording?: Recording): StoreCluster<Message> => {
     const cluster = recorded(newCluster(sabotage, seed), recording);
     cluster.runUntil(() => cluster.status().every((status) => status?.registered === true), 3_000_000);
     cluster.filter = (from, _, { type }) => (type === request && from !== 1 ? 'drop' : 'deliver');
@@ -46,7 +46,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
 
   /** Member 3 restarts just after hearing leader 1. Member 2, which is cut off from the leader, asks for its vote. */
   const restart: Schedule<Sabotage> = (sabotage, seed, recording) => {
-    const cluster = leased(sabotage, seed, recording);
+    const cluster = startWithLease(sabotage, seed, recording);
     cluster.partition([1], [2]);
     let held = false;
     cluster.filter = (from, to, message) => {
@@ -66,7 +66,7 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
 
   /** Leader 1 asks member 2 to take over, and is cut off before it hears of the campaign. */
   const handOver: Schedule<Sabotage> = (sabotage, seed, recording) => {
-    const cluster = leased(sabotage, seed, recording);
+    const cluster = startWithLease(sabotage, seed, recording);
     cluster.filter = (_, to, { type }) => (type === request && to === 1 ? 'drop' : 'deliver');
     cluster.transferLeadership(1, 2);
     cluster.runUntil(() => cluster.member(2).status()?.role === 'candidate', ELECTION_US / 4);
@@ -74,9 +74,9 @@ export function leaseSchedules<Message extends { readonly type: string }, Sabota
     readAfterWrite(cluster);
   };
 
-  /** Member 3's last response to leader 1 is delayed until member 3 no longer waits for its leader. */
+  /** Member 3's last response to leader 1 is delayed until about member 3's election timeout. */
   const lateAnswer: Schedule<Sabotage> = (sabotage, seed, recording) => {
-    const cluster = leased(sabotage, seed, recording);
+    const cluster = startWithLease(sabotage, seed, recording);
     cluster.partition([1], [2]);
     cluster.run(10_000);
     cluster.filter = (from, to, { type }) => (from === 3 && to === 1 && type === answer ? 'hold' : 'deliver');

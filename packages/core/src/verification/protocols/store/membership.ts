@@ -45,29 +45,29 @@ function control(step: MembershipStep, pick: number): Control {
   return { type: 'changeMembership', step, pick };
 }
 
-/** Returns the changes for a step, or none if the step makes no sense for these members. */
+/** Returns the changes for a step, or none if the step does not apply to this configuration. */
 export function changesFor(configuration: Configuration, command: Control, spares: Spares): MembershipChange[] {
   const step = command['step'] as MembershipStep;
   const pick = Number(command['pick']);
   switch (step) {
     case 'grow':
-      return grown(configuration, spares);
+      return planGrow(configuration, spares);
     case 'learn':
-      return added(configuration, spares);
+      return planAdd(configuration, spares);
     case 'join':
-      return joined(configuration, spares);
+      return planJoin(configuration, spares);
     case 'exchange':
-      return exchanged(configuration, pick, spares);
+      return planExchange(configuration, pick, spares);
     case 'shrink':
-      return shrunk(configuration, pick);
+      return planShrink(configuration, pick);
     case 'demote':
-      return demoted(configuration, pick);
+      return planDemote(configuration, pick);
     case 'exactly':
       return String(command['changes'])
         .split(',')
-        .map((change) => parsed(change.trim(), spares));
+        .map((change) => parseChange(change.trim(), spares));
     case 'walk':
-      return walked(configuration, spares);
+      return planWalk(configuration, spares);
     default:
       return unreachable(step);
   }
@@ -78,7 +78,7 @@ export function exactly(...changes: readonly string[]): Control {
   return { type: 'changeMembership', step: 'exactly', changes: changes.join(', ') };
 }
 
-function parsed(change: string, { directoryOf }: Spares): MembershipChange {
+function parseChange(change: string, { directoryOf }: Spares): MembershipChange {
   const [verb, number] = change.split(' ');
   const id = Number(number);
   switch (verb) {
@@ -108,18 +108,18 @@ function learners({ members }: Configuration): number[] {
 }
 
 /** Promotes a learner, or adds one if there is none. */
-function grown(configuration: Configuration, spares: Spares): MembershipChange[] {
+function planGrow(configuration: Configuration, spares: Spares): MembershipChange[] {
   const [learner] = learners(configuration);
-  return learner === undefined ? added(configuration, spares) : [{ type: 'promote', id: learner }];
+  return learner === undefined ? planAdd(configuration, spares) : [{ type: 'promote', id: learner }];
 }
 
-function added({ nextMember: id }: Configuration, { lastId, directoryOf }: Spares): MembershipChange[] {
+function planAdd({ nextMember: id }: Configuration, { lastId, directoryOf }: Spares): MembershipChange[] {
   if (id > lastId) return [];
   return [{ type: 'addLearner', id, directory: directoryOf(id), context: Uint8Array.of(id) }];
 }
 
 /** Advances a joining member by one step: reserves its slot, gives it the slot, or makes it a voter. */
-function joined(configuration: Configuration, { lastId, directoryOf }: Spares): MembershipChange[] {
+function planJoin(configuration: Configuration, { lastId, directoryOf }: Spares): MembershipChange[] {
   const { members, nextMember } = configuration;
   const joiner = members.find(({ votes }) => !votes);
   if (joiner !== undefined && !isUnclaimed(joiner)) return [{ type: 'promote', id: joiner.id }];
@@ -131,9 +131,9 @@ function joined(configuration: Configuration, { lastId, directoryOf }: Spares): 
 }
 
 /** Promotes every learner and removes as many voters, in one step. */
-function exchanged(configuration: Configuration, pick: number, spares: Spares): MembershipChange[] {
+function planExchange(configuration: Configuration, pick: number, spares: Spares): MembershipChange[] {
   const [incoming, ids] = [learners(configuration), voters(configuration)];
-  if (incoming.length === 0) return added(configuration, spares);
+  if (incoming.length === 0) return planAdd(configuration, spares);
   const first = pick % ids.length;
   const outgoing = [...ids.slice(first), ...ids.slice(0, first)].slice(0, incoming.length);
   return [
@@ -142,38 +142,36 @@ function exchanged(configuration: Configuration, pick: number, spares: Spares): 
   ];
 }
 
-function shrunk(configuration: Configuration, pick: number): MembershipChange[] {
-  return voters(configuration).length > 1 ? removedOne(voters(configuration), pick) : [];
+function planShrink(configuration: Configuration, pick: number): MembershipChange[] {
+  return voters(configuration).length > 1 ? planRemove(voters(configuration), pick) : [];
 }
 
-function demoted(configuration: Configuration, pick: number): MembershipChange[] {
+function planDemote(configuration: Configuration, pick: number): MembershipChange[] {
   const ids = voters(configuration);
   const id = ids[pick % ids.length];
   return ids.length > 1 && id !== undefined ? [{ type: 'demote', id }] : [];
 }
 
-function removedOne(ids: readonly number[], pick: number): MembershipChange[] {
+function planRemove(ids: readonly number[], pick: number): MembershipChange[] {
   const id = ids[pick % ids.length];
   assert(id !== undefined, 'there is a voter to remove');
   return [{ type: 'remove', id }];
 }
 
-function walked(configuration: Configuration, spares: Spares): MembershipChange[] {
+function planWalk(configuration: Configuration, spares: Spares): MembershipChange[] {
   const ids = voters(configuration);
   const first = ids.filter((id) => id <= WALK_VOTERS);
   const grows = first.length > 0 && configuration.nextMember <= WALK_VOTERS;
   const [learner] = learners(configuration);
-  if (grows || (first.length === ids.length && ids.length < WALK_VOTERS)) return grown(configuration, spares);
+  if (grows || (first.length === ids.length && ids.length < WALK_VOTERS)) return planGrow(configuration, spares);
   if (first.length > 0) {
-    if (learner === undefined) return added(configuration, spares);
-    return [{ type: 'promote', id: learner }, ...removedOne(first, 0)];
+    if (learner === undefined) return planAdd(configuration, spares);
+    return [{ type: 'promote', id: learner }, ...planRemove(first, 0)];
   }
-  return shrunk(configuration, 0);
+  return planShrink(configuration, 0);
 }
 
-/**
- * Whether the walk is complete: one member is left, and it is none of those with which the cluster began or first grew.
- */
+/** Whether the walk is complete: one member is left, and it is not one of the first five. */
 export function hasWalked(configuration: Configuration): boolean {
   const ids = voters(configuration);
   return ids.length === 1 && configuration.members.length === 1 && (ids[0] ?? 0) > WALK_VOTERS;

@@ -11,7 +11,7 @@ export function intercept<Message>(
   step: (event: ReplicaEvent<Message>, pass: (event: ReplicaEvent<Message>) => void) => void,
 ): Replica<Message> {
   const before = replica.step.bind(replica);
-  // Every event of a search comes through here, so all of them share one `pass`. It must be called within `step`.
+  // Every event of a search comes through here, so one `pass` closure is reused. It must be called within `step`.
   let stepUs = 0;
   const pass = (event: ReplicaEvent<Message>): void => before(stepUs, event);
   replica.step = (nowUs, event) => {
@@ -159,7 +159,7 @@ export class ObservedDurableKv extends DurableKvStateMachine {
     this.#observer = observer;
   }
 
-  /** Only the opening of a store changes the applied index here. */
+  /** The applied index changes here only when a store is opened. */
   override settle(outcome: 'done' | 'error'): void {
     const before = this.appliedIndex();
     super.settle(outcome);

@@ -52,7 +52,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #directoryOf: (member: number) => number;
   readonly #sabotage: Sabotage<Message, Rules>;
   readonly #invariants: Observer<Message>;
-  readonly #judges: Checkers<Message>;
+  readonly #checkers: Checkers<Message>;
   readonly #holder: LeaseHolder | null;
   readonly #lessor: Lessor;
   readonly #machine: StateMachine<KvResult, KvRequest, KvResult>;
@@ -63,7 +63,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   readonly #driver: Driver<Message, KvResult, KvRequest, KvResult>;
   readonly #watchReaders: WatchReaders;
   readonly #requests: StoreRequests;
-  /** The last proposal, for the bug of proposing it again later. */
+  /** The last proposal, for the injected bug that proposes it again later. */
   #previous: Uint8Array | null = null;
   #maintainUs = 0;
 
@@ -72,18 +72,18 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     environment: Environment<StoreOutcome>,
     protocol: LogProtocol<Message, Rules>,
     options: StoreOptions<Message, Rules>,
-    judges: Checkers<Message>,
+    checkers: Checkers<Message>,
     directoryOf: (member: number) => number,
   ) {
     super();
-    const { invariants, promises } = judges;
+    const { invariants, promises } = checkers;
     this.#protocol = protocol;
     this.#directoryOf = directoryOf;
     this.#environment = environment;
     this.#options = options;
     this.#sabotage = options.sabotage ?? noSabotage();
     this.#invariants = invariants;
-    this.#judges = judges;
+    this.#checkers = checkers;
     this.#lessor = this.#sabotage.lessor(environment.world.clock);
     this.#holder = options.holdsLease === true ? new LeaseHolder(this.#lessor) : null;
     const { lessor, sabotage } = { lessor: this.#lessor, sabotage: this.#sabotage };
@@ -143,7 +143,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
   }
 
   #rot(pick: number): void {
-    // Data that an older program wrote has no checksums until the backfill has passed it, and nothing can protect it.
+    // Data written by an older binary has no checksums until the backfill reaches it, so rot there is undetectable.
     if (this.#durable?.openStore?.checksums.state !== 'complete') return;
     this.#storage?.rot.plan(pick);
     this.#invariants.watches.rotten.add(this.#environment.member);
@@ -172,7 +172,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
     if (wasRead === null) this.#watchReaders.reconnect();
   }
 
-  /** Reads the state outside the driver. Returns null if it is damaged, which the driver learns from the store. */
+  /** Reads the state outside the driver. Returns null if the state is corrupt; the store reports that to the driver. */
   #readState<Value>(read: () => Value): Value | null {
     if (this.#options.repairs !== true) return read();
     if (this.#driver.status().isRepairing || (this.#durable?.damage ?? null) !== null) return null;
@@ -269,7 +269,7 @@ export class StoreProcess<Message, Rules> extends Archived implements Process<St
       queryCodec: requestCodec,
       createReplica: (outbox) => this.#newReplica(outbox),
       stateMachine: new ObservedStateMachine(member, this.#invariants, this.#machine, (result) =>
-        this.#judges.onResult(result),
+        this.#checkers.onResult(result),
       ),
       timekeeper: this.#timekeeper(),
       ...(this.#durable === null ? {} : { durable: this.#durable }),

@@ -81,7 +81,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   readonly #options: StoreOptions<Message, Rules>;
   readonly #violated: RunContext['violated'];
   /** The configuration with which the cluster starts. */
-  readonly #first: Configuration;
+  readonly #initialConfiguration: Configuration;
   /** ID of each member's current data directory. */
   #directories = new Map<number, number>();
   readonly #identities = new Identities();
@@ -100,16 +100,16 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     this.#protocol = protocol;
     this.#options = options;
     this.#violated = context.violated;
-    this.#first = initialConfiguration(Array.from({ length: initial }, (_, i) => i + 1));
+    this.#initialConfiguration = initialConfiguration(Array.from({ length: initial }, (_, i) => i + 1));
   }
 
   /** The newest configuration that was committed anywhere. */
   get #configuration(): Configuration {
-    return this.invariants.configuration ?? this.#first;
+    return this.invariants.configuration ?? this.#initialConfiguration;
   }
 
   get #replacements(): number {
-    return this.#configuration.nextMember - this.#first.nextMember;
+    return this.#configuration.nextMember - this.#initialConfiguration.nextMember;
   }
 
   createProcess(environment: Environment<StoreOutcome>): Process<StoreStatus> {
@@ -151,7 +151,7 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   onCrashed(host: number): void {
-    // An applicant that was just admitted has its new number already, and had no part under either.
+    // A just-admitted applicant already has its new ID, and has not participated under either ID.
     this.invariants.onCrash(this.#identities.of(host).member);
   }
 
@@ -199,9 +199,9 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
   }
 
   /**
-   * Excludes two cases that no protocol can survive. A member that was once the only voter and forgets that others have
-   * joined elects itself. And replaced voters that have not heard of their removal elect a leader together with a
-   * member that forgets it.
+   * Whether the member may lose the tail of its log. Excludes two cases that no protocol survives. A former sole voter
+   * that forgets that others have joined elects itself. And replaced voters unaware of their removal elect a leader
+   * together with a member that forgets the removal.
    */
   mayLoseEnd(member: number): boolean {
     const { members, nextMember } = this.#configuration;
@@ -213,8 +213,8 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     const last = invariants.appliedIndex;
     const configuration = this.#configuration;
     if (configuration.joint) return 'the membership is still changing';
-    const weakness = this.#options.autoReplace === true ? this.#weakness(running) : null;
-    if (weakness !== null) return weakness;
+    const missingVoters = this.#options.autoReplace === true ? this.#describeMissingVoters(running) : null;
+    if (missingVoters !== null) return missingVoters;
     const members = running.filter(({ member }) => takesPart(configuration, member));
     const behind = members.find((status) => status.appliedIndex !== last || !invariants.restsAt(last, status));
     if (behind !== undefined) {
@@ -238,9 +238,11 @@ export class StoreRun<Message extends object, Rules, Invariants extends StoreInv
     return null;
   }
 
-  /** Full strength: as many voters as at the start, and all of them run. Returns what is missing, or null. */
-  #weakness(running: readonly StoreStatus[]): string | null {
-    const wanted = this.#first.members.length;
+  /**
+   * Describes why the cluster has fewer running voters than at the start, or returns null if it is at full strength.
+   */
+  #describeMissingVoters(running: readonly StoreStatus[]): string | null {
+    const wanted = this.#initialConfiguration.members.length;
     const up = voters(this.#configuration).filter((id) => running.some(({ member, ready }) => member === id && ready));
     return up.length === wanted
       ? null
@@ -285,13 +287,10 @@ function kindOf(frame: Uint8Array): number {
 }
 
 const MAX_ENTRIES = 3;
-/** Of longer values, reports show only the size. */
+/** Reports show only the size of longer values. */
 const MAX_VALUE_BYTES = 100;
 
-/**
- * Short forms of messages and states, for people. `fields` are the parts of a message that are shown, besides its
- * entries.
- */
+/** Human-readable summaries of messages and states. `fields` lists the message fields to show besides the entries. */
 function readableStore<Message extends object>(
   codec: Codec<Message>,
   fields: readonly string[],
@@ -301,7 +300,7 @@ function readableStore<Message extends object>(
       const { message } = decodeFrame(codec, frame);
       const short = summarizeMessage(message, fields);
       const entries = 'entries' in message ? (message.entries as readonly Entry[]) : [];
-      return entries.length === 0 ? short : { entries: entriesOf(entries), ...(short as object) };
+      return entries.length === 0 ? short : { entries: describeEntries(entries), ...(short as object) };
     },
     state: ({ role, term, lastIndex, commitIndex }) => ({
       role,
@@ -312,29 +311,29 @@ function readableStore<Message extends object>(
   };
 }
 
-function entriesOf(entries: readonly Entry[]): Json {
-  const shown = entries.slice(0, MAX_ENTRIES).map((entry) => `${entry.index}: ${commandOf(entry)}`);
+function describeEntries(entries: readonly Entry[]): Json {
+  const shown = entries.slice(0, MAX_ENTRIES).map((entry) => `${entry.index}: ${describeCommand(entry)}`);
   return entries.length > MAX_ENTRIES ? [...shown, `${entries.length - MAX_ENTRIES} more`] : shown;
 }
 
-function commandOf({ origin, command }: Entry): string {
+function describeCommand({ origin, command }: Entry): string {
   if (origin === null) return command.length === 0 ? 'no-op' : 'configuration';
-  return requestOf(decodeKvRequest(command));
+  return describeRequest(decodeKvRequest(command));
 }
 
-function valueOf(value: Uint8Array): string {
+function describeValue(value: Uint8Array): string {
   return value.length > MAX_VALUE_BYTES ? `(${value.length} bytes)` : text(value);
 }
 
-function requestOf(request: KvRequest | RequestOp): string {
+function describeRequest(request: KvRequest | RequestOp): string {
   switch (request.type) {
     case 'put':
-      return `put ${text(request.key)} ${valueOf(request.value ?? new Uint8Array())}`;
+      return `put ${text(request.key)} ${describeValue(request.value ?? new Uint8Array())}`;
     case 'deleteRange':
     case 'range':
       return `${request.type === 'range' ? 'get' : 'delete'} ${text(request.key)}`;
     case 'txn':
-      return `if ${request.compare.length} conditions hold: ${request.success.map(requestOf).join(', ')}`;
+      return `if ${request.compare.length} conditions hold: ${request.success.map(describeRequest).join(', ')}`;
     default:
       return request.type;
   }

@@ -1,4 +1,6 @@
-/** A member that may replace itself: what a real host does around its driver, with the same decisions. */
+/**
+ * A member that may replace itself. Simulates what a real host does around its driver, with the same decision logic.
+ */
 import { ByteReader, type ByteWriter } from '../../../base/bytes.ts';
 import { LOG_DAMAGE } from '../../../base/damage-codes.ts';
 import { PolderError } from '../../../base/error.ts';
@@ -10,21 +12,23 @@ import type { Control, Environment, Process } from '../../simulation/protocol.ts
 import { addressOf, type Identities, type Identity } from './identities.ts';
 import type { StoreOutcome, StoreStatus } from './types.ts';
 
-/** Numbers stay below this limit, because the invariants of Paxos have one bit for each. */
+/** Member IDs stay below this limit, because the Paxos invariants use one bit per member. */
 export const MAX_MEMBER = 30;
-/** Stands for the hour between two replacements of a member. A run has too few of them to reach `MAX_MEMBER`. */
+/**
+ * Replaces the real one-hour interval between two replacements of a member. A run is too short to reach `MAX_MEMBER`.
+ */
 const INTERVAL_US = 500_000;
 const CHECK_EVERY_US = 25_000;
 
 /**
- * Errors after which a directory can never take part again. An empty one starts under its first number, which may be
- * removed.
+ * Errors that make a directory permanently unusable. An empty directory starts under the host's original member ID,
+ * which may have been removed.
  */
 const UNUSABLE = [...LOG_DAMAGE, 'DirectoryReplaced', 'Removed'];
 /** Errors after which the host, or its service manager, starts the member again on its directory. */
 const RESTARTS = ['Admitted', 'CorruptSnapshot', 'ReusedBoot'];
 
-/** Returns how a host goes on by itself after its member has stopped with this error, or null if it stays down. */
+/** Returns how a host recovers after its member has stopped with this error, or null if it stays down. */
 export function recoveryAfter(error: Error): 'restart' | 'wipe' | null {
   if (!(error instanceof PolderError)) return null;
   if (RESTARTS.includes(error.code)) return 'restart';
@@ -41,7 +45,7 @@ export interface ReplacingOptions {
   readonly environment: Environment<StoreOutcome>;
   readonly identities: Identities;
   readonly rules: Partial<ReplacementRules>;
-  /** Creates the member, which sees numbers of members where the simulation has hosts. */
+  /** Creates the member. Its environment uses member IDs where the simulation uses hosts. */
   readonly create: (environment: Environment<StoreOutcome>, joins: boolean) => Replaceable;
 }
 
@@ -137,7 +141,7 @@ export class ReplacingProcess implements Process<StoreStatus> {
       const host = this.#isApplicant ? 0 : this.#identities.hostOf(member);
       if (host !== 0 && host !== this.#environment.member) network.send(host, frame);
     };
-    // An applicant hears nobody, so only its own timer lets it look for a notice.
+    // An applicant receives no frames, so only its own timer makes it poll for a notice.
     const wakeAt = (atUs: number): void => clock.wakeAt(this.#isApplicant ? Math.min(atUs, this.#checkUs) : atUs);
     return { clock: { ...clock, wakeAt }, disk, network: { send }, random };
   }

@@ -12,7 +12,7 @@ export function answerOf(outcome: StoreOutcome): Answer {
   }
   const result = outcome.type === 'applied' ? outcome.result : outcome.answer;
   if (result.type === 'error') return { completion: 'fail', value: result.code };
-  return { completion: 'ok', value: valueOf(result.response) };
+  return { completion: 'ok', value: toKvAnswer(result.response) };
 }
 
 /** A response in the form in which workloads read it. */
@@ -22,7 +22,7 @@ export interface KvAnswer {
   readonly succeeded: boolean;
 }
 
-function valueOf(response: KvResponse): KvAnswer {
+function toKvAnswer(response: KvResponse): KvAnswer {
   switch (response.type) {
     case 'range':
       return {
@@ -30,7 +30,7 @@ function valueOf(response: KvResponse): KvAnswer {
         succeeded: true,
       };
     case 'txn': {
-      const ranges = response.responses.map((inner) => valueOf(inner));
+      const ranges = response.responses.map((inner) => toKvAnswer(inner));
       return { kvs: ranges.flatMap((range) => range.kvs), succeeded: response.succeeded };
     }
     default:
@@ -51,13 +51,13 @@ export function lost(request: Uint8Array): StoreOutcome {
   return { type: 'rejected', reason: isRead ? 'NotApplied' : 'Unknown' };
 }
 
-interface Asked {
+interface PendingRequest {
   /** The simulation's ID of the request. */
   readonly id: number;
   readonly atUs: number;
 }
 
-const ASKED = record<Asked>({ id: varint, atUs: varint });
+const PENDING_REQUEST = record<PendingRequest>({ id: varint, atUs: varint });
 
 export interface StoreRequestsOptions {
   readonly environment: Environment<StoreOutcome>;
@@ -69,8 +69,8 @@ export interface StoreRequestsOptions {
 
 export class StoreRequests extends Archived {
   readonly #options: StoreRequestsOptions;
-  /** By the driver's ID. Proposals and reads are counted together. */
-  #asked = new Map<number, Asked>();
+  /** Pending requests by the driver's ID. Proposals and reads share one ID sequence. */
+  #pending = new Map<number, PendingRequest>();
 
   constructor(options: StoreRequestsOptions) {
     super();
@@ -81,26 +81,26 @@ export class StoreRequests extends Archived {
   ask(id: number, request: KvRequest, send: () => number): void {
     const { promises } = this.#options;
     promises.onAsked(request);
-    this.#asked.set(send(), { id, atUs: promises.nowUs });
+    this.#pending.set(send(), { id, atUs: promises.nowUs });
   }
 
   answer(driverId: number, outcome: StoreOutcome): void {
     const { environment, promises, outcome: changed = (same) => same } = this.#options;
-    const asked = this.#asked.get(driverId);
+    const pending = this.#pending.get(driverId);
     // A proposal whose outcome was reported as unknown may still be applied.
-    if (asked === undefined) return;
-    this.#asked.delete(driverId);
-    const answer = changed(this.#keptAlive(outcome));
-    if (answer.type === 'applied') promises.onAnswered(answer.result, asked.atUs);
-    if (answer.type === 'answer') promises.onAnswered(answer.answer, asked.atUs);
-    environment.answer(asked.id, answer);
+    if (pending === undefined) return;
+    this.#pending.delete(driverId);
+    const answer = changed(this.#renewIfKeepAlive(outcome));
+    if (answer.type === 'applied') promises.onAnswered(answer.result, pending.atUs);
+    if (answer.type === 'answer') promises.onAnswered(answer.answer, pending.atUs);
+    environment.answer(pending.id, answer);
   }
 
   /**
-   * A client that reads a lease wants to keep it alive. As on a real member, this takes a linearizable read and then
-   * the consent of the lessor.
+   * Treats a lease read as a keep-alive. As on a real member, that takes a linearizable read followed by a renewal at
+   * the lessor.
    */
-  #keptAlive(outcome: StoreOutcome): StoreOutcome {
+  #renewIfKeepAlive(outcome: StoreOutcome): StoreOutcome {
     if (outcome.type !== 'answer' || outcome.answer.type === 'error') return outcome;
     const { response } = outcome.answer;
     if (response.type !== 'leaseGet') return outcome;
@@ -110,6 +110,6 @@ export class StoreRequests extends Archived {
   }
 
   archive(field: Archive): void {
-    this.#asked = field(map(varint, ASKED), this.#asked);
+    this.#pending = field(map(varint, PENDING_REQUEST), this.#pending);
   }
 }

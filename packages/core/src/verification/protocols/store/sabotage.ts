@@ -49,7 +49,7 @@ export interface Sabotage<Message, Rules> {
   /** Replaces a transaction of the durable store. */
   readonly transactionsOf: (transaction: Transaction) => readonly Transaction[];
   readonly watchRules: Partial<WatchRules>;
-  /** Whether clients are served before the member has what was committed when it started. */
+  /** Whether the member serves clients before it has caught up with what was committed when it started. */
   readonly servesAtOnce: boolean;
   readonly disk: (path: DiskPath) => DiskPath;
   readonly outcome: (outcome: StoreOutcome) => StoreOutcome;

@@ -32,23 +32,23 @@ import { withLeases } from './workloads/leases.ts';
 const SPARES = 6;
 
 /**
- * The general search's edition. The second one added the newest rules, large values, compactions, a held lease, stalled
+ * Version of the general search. Edition 2 added the newest rules, large values, compactions, a held lease, stalled
  * disks, rot in the store and self-replacement.
  */
 const EDITION = 2;
-/** The zoo's figures were measured with this edition. */
+/** The zoo's detection statistics were measured with this edition. */
 export const ZOO_SEARCH = { edition: 1 } as const;
 
-type Drawn = Pick<
+type SeededOptions = Pick<
   StoreOptions<never, never>,
   'initial' | 'leaseReads' | 'durable' | 'supportedRules' | 'largeValues' | 'holdsLease' | 'repairs' | 'autoReplace'
 >;
 
-/** What the newest program does. */
-const NEWEST: Drawn = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
+/** Options that match the newest release. */
+const NEWEST: SeededOptions = { supportedRules: () => KV_RULES, largeValues: true, repairs: true };
 
 /** Creates members of one protocol. */
-export type Create = (members: number, drawn: Drawn) => Protocol<StoreTypes>;
+export type Create = (members: number, drawn: SeededOptions) => Protocol<StoreTypes>;
 
 /** Returns the general search of a protocol, with all faults. */
 export function generalSearch(
@@ -60,7 +60,7 @@ export function generalSearch(
   const workload = withLeases(kv.registers({ keys: 3 }));
   return scenario<StoreTypes>({
     name,
-    replicas: (seed, members, recorded = edition) => drawnCluster(create, seed, members, recorded),
+    replicas: (seed, members, recorded = edition) => clusterForSeed(create, seed, members, recorded),
     clients: 5,
     ...settings,
     edition,
@@ -82,12 +82,12 @@ export function generalSearch(
 }
 
 /**
- * Chooses the cluster for a seed. In half of the seeds, three or five members stay the same. In the others, one to five
- * members start, and more may be added. In one of three seeds, leaders hold read leases. In half of the seeds, the
- * store is durable; in the others, it is in memory. In half of the seeds, members upgrade to the newest rules and
- * clients write large values, and members that stay the same replace themselves; in the others, the first rules stay.
+ * Chooses the cluster for a seed. Half of the seeds have a fixed membership of three or five; the others start with one
+ * to five members and may add more. A third use lease reads. Half use a durable store, the rest an in-memory one. Half
+ * upgrade to the newest rules, write large values and, with a fixed membership, enable self-replacement; the rest keep
+ * the original rules.
  */
-function drawnCluster(
+function clusterForSeed(
   create: Create,
   seed: number,
   members: number | undefined,
@@ -95,7 +95,7 @@ function drawnCluster(
 ): Protocol<StoreTypes> {
   const kind = seed % 4;
   const isNewest = edition > 1 && (seed >> 3) % 2 === 1;
-  const drawn: Drawn = {
+  const drawn: SeededOptions = {
     leaseReads: (seed >> 2) % 3 === 0,
     durable: Math.floor(seed / 3) % 2 === 1,
     holdsLease: edition > 1,
@@ -108,8 +108,8 @@ function drawnCluster(
 }
 
 /**
- * Returns a campaign in which members join and leave all the time, several at a time, while leaders die and are cut
- * off.
+ * Returns a campaign in which members constantly join and leave, several at a time, while leaders crash and are
+ * partitioned away.
  */
 export function membershipStorm(name: string, create: Create): Scenario<StoreTypes> {
   const replicas = (_: number, members = 11): Protocol<StoreTypes> => create(members, { initial: 3 });
@@ -137,8 +137,8 @@ export function membershipReplaced(name: string, create: Create): Scenario<Store
 }
 
 /**
- * Returns a campaign in which all members end at the same moment and start again, and new members join meanwhile.
- * Clients must not be shown an older state than before.
+ * Returns a campaign in which all members stop simultaneously and restart while new members join. Clients must never
+ * see the state go backwards.
  */
 export function restarts(name: string, create: Create): Scenario<StoreTypes> {
   const replicas = (seed: number, members = 6): Protocol<StoreTypes> =>

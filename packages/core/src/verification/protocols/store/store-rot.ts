@@ -5,16 +5,16 @@ import type { Change, Engine, NewTransaction, Transaction } from '../../../kv/en
 import { MemoryEngine } from '../../../kv/memory-engine.ts';
 import { flipBit } from '../../simulation/world/flip-bit.ts';
 
-/** Waits for the next transaction, and adds the damage to it. So the damage is durable, as on a real disk. */
+/** Corrupts the next transaction, so that the damage is durable, as on a real disk. */
 export class StoreRot extends Archived {
-  /** Chooses the record and the bit; null: no rot is planned. */
+  /** Random value that selects the record and the bit, or null if no rot is planned. */
   #pick: number | null = null;
 
   plan(pick: number): void {
     this.#pick = pick;
   }
 
-  /** Returns the transaction that the engine commits instead. It is the same one unless rot is planned. */
+  /** Returns the transaction to commit, which is unchanged unless rot is planned. */
   damage(engine: Pick<Engine, 'tree'>, transaction: NewTransaction): NewTransaction {
     const pick = this.#pick;
     if (pick === null) return transaction;

@@ -68,8 +68,8 @@ export interface StoreOptions<Message, Rules> {
   /** Whether a client renews one lease all the time, which must then survive the faults of a minority. Default: no. */
   readonly holdsLease?: boolean;
   /**
-   * Whether a member that has lost its log replaces itself, under a new number on the same simulated host. The cluster
-   * must then return to full strength. It excludes `initial`. Default: no.
+   * Whether a member that has lost its log replaces itself, under a new ID on the same simulated host. The cluster must
+   * then return to full strength. Mutually exclusive with `initial`. Default: no.
    */
   readonly autoReplace?: boolean;
   /** Creates an observer for each incarnation of a member. It may read that member's clock. */

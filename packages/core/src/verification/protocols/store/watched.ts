@@ -23,16 +23,16 @@ import { type ToldChange, ToldRevisions, type ToldState } from '../../checkers/i
 import { json, jsonMap, jsonSet } from '../../simulation/json-codecs.ts';
 
 /**
- * The keen client reads immediately. The slow one waits until the store has moved on, so that its missed changes must
- * be looked up in the history.
+ * The `keen` client reads immediately. The `slow` one lags, so that its missed changes must be looked up in the
+ * history.
  */
 const READERS = ['keen', 'slow'] as const;
-/** The new client asks for what comes next, and the others for what follows the last revision that they have. */
+/** The `new` client watches from the current revision; the others resume after the last revision that they received. */
 type Reader = (typeof READERS)[number] | 'new';
 const SLOW_REVISIONS = 40;
-/** After how many revisions the client with a new watch begins another one. */
+/** Interval, in revisions, at which the `new` client reopens its watch. */
 const NEW_WATCH_REVISIONS = 16;
-/** After how many revisions the client reads an old one, and how old it may be. */
+/** Interval and maximum age, in revisions, of historical reads. */
 const PAST_EVERY = 4;
 const PAST_REVISIONS = 50;
 
@@ -54,23 +54,25 @@ const LOG = 'log';
 export class WatchHistory extends Archived {
   readonly #violated: (rule: string, sentence: string) => void;
   #machine = new KvStateMachine();
-  /** The newest version of each existing key. Versions never change, so another object shows a change of the key. */
+  /**
+   * The newest version of each existing key. Versions are immutable, so a different object means that the key changed.
+   */
   #versions: readonly Version[] = [];
-  #told: ToldRevisions;
-  /** For each member: the newest revision that anybody had when it started. */
-  #before = new Map<number, number>();
+  #reported: ToldRevisions;
+  /** For each member, the newest revision known anywhere when it started. */
+  #revisionAtStart = new Map<number, number>();
   #events = 0;
   /**
-   * Members whose store may have rot that they have not found yet. Their watching clients pause: these are not part of
-   * a saved run, so they must not decide when the rot is found.
+   * Members whose store may have undetected rot. Their watch clients pause: they are not part of a saved run, so they
+   * must not affect when the rot is detected.
    */
   rotten = new Set<number>();
 
   constructor(violated: (rule: string, sentence: string) => void) {
     super();
     this.#violated = violated;
-    this.#told = new ToldRevisions(violated);
-    this.#told.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
+    this.#reported = new ToldRevisions(violated);
+    this.#reported.add({ type: 'watch', watch: LOG, member: 'the log', atLeast: 0, from: null, revision: 1 });
   }
 
   /** Number of changes that watches have received. */
@@ -79,7 +81,7 @@ export class WatchHistory extends Archived {
   }
 
   get told(): ToldRevisions {
-    return this.#told;
+    return this.#reported;
   }
 
   /** Called once for each index, in order. */
@@ -90,42 +92,42 @@ export class WatchHistory extends Archived {
     if (revision === before) return;
     const versions = this.#read();
     const changes = changesBetween(this.#versions, versions, revision);
-    this.#told.add({ type: 'changes', watch: LOG, changes, through: revision });
+    this.#reported.add({ type: 'changes', watch: LOG, changes, through: revision });
     this.#versions = versions;
   }
 
   onStart(member: number): void {
-    this.#before.set(member, this.#told.known);
+    this.#revisionAtStart.set(member, this.#reported.known);
   }
 
   /**
-   * Whether the member serves clients at this revision: it must first have what was committed when it started. Real
-   * members find that out by asking a majority.
+   * Whether the member may serve clients at this revision: it must first catch up with what was committed when it
+   * started. Real members learn that from a quorum.
    */
   serves(member: number, revision: number): boolean {
-    return revision >= (this.#before.get(member) ?? 0);
+    return revision >= (this.#revisionAtStart.get(member) ?? 0);
   }
 
   /** Returns the last revision that the watch has received. */
   notifiedThrough(watch: string): number {
-    return this.#told.next(watch) - 1;
+    return this.#reported.next(watch) - 1;
   }
 
   onTold(member: number, watch: string, news: WatchNews): void {
-    if (news.type === 'compacted') return this.#told.add({ type: 'compacted', watch, from: news.from });
+    if (news.type === 'compacted') return this.#reported.add({ type: 'compacted', watch, from: news.from });
     const changes = news.events.map((event) => {
       const { revision, key } = event;
-      return { revision, key: nameOf(key), value: event.type === 'put' ? valueOf(event.kv.value) : null };
+      return { revision, key: keyToString(key), value: event.type === 'put' ? hashValue(event.kv.value) : null };
     });
-    const invented = changes.find(({ revision }) => revision > this.#told.known);
-    if (invented !== undefined)
-      this.#violated('Watch', `member ${member} tells a watch of revision ${invented.revision}, which does not exist`);
-    // After a run was saved and loaded, new watches begin at other moments.
+    const nonexistent = changes.find(({ revision }) => revision > this.#reported.known);
+    if (nonexistent !== undefined)
+      this.#violated('Watch', `member ${member} tells a watch of revision ${nonexistent.revision}, which does not exist`);
+    // Not counted for `new` watches, which start at different moments after a run is saved and loaded.
     if (watch !== namesOf(member).new) this.#events += changes.length;
-    this.#told.add({ type: 'changes', watch, changes, through: news.through });
+    this.#reported.add({ type: 'changes', watch, changes, through: news.through });
   }
 
-  /** No client sees damaged data: each pair in an answer is one that the log has written. */
+  /** Checks that no client sees corrupt data: each key-value pair in a response must have been written by the log. */
   onShown(answer: KvResult): void {
     if (answer.type === 'error' || answer.response.type !== 'range') return;
     const { versions } = this.#machine;
@@ -135,7 +137,7 @@ export class WatchHistory extends Archived {
       if (found?.modRevision === modRevision && equalBytes(found.value ?? EMPTY_BYTES, value)) continue;
       this.#violated(
         'Integrity',
-        `a client got a value of "${nameOf(key)}" that was not written at revision ${modRevision}`,
+        `a client got a value of "${keyToString(key)}" that was not written at revision ${modRevision}`,
       );
     }
   }
@@ -143,8 +145,8 @@ export class WatchHistory extends Archived {
   /** Called when all members are idle. */
   onSettled(member: number): void {
     const notified = this.notifiedThrough(namesOf(member).keen);
-    if (notified >= this.#told.known || this.rotten.has(member)) return;
-    this.#violated('Watch', `member ${member} is silent after revision ${notified} of ${this.#told.known}`);
+    if (notified >= this.#reported.known || this.rotten.has(member)) return;
+    this.#violated('Watch', `member ${member} is silent after revision ${notified} of ${this.#reported.known}`);
   }
 
   archive(field: Archive): void {
@@ -156,10 +158,10 @@ export class WatchHistory extends Archived {
       this.#machine = machine;
       this.#versions = this.#read();
     }
-    const { state } = this.#told;
+    const { state } = this.#reported;
     const told = field(json<ToldState>(), state);
-    if (told !== state) this.#told = new ToldRevisions(this.#violated, told);
-    this.#before = field(jsonMap(), this.#before);
+    if (told !== state) this.#reported = new ToldRevisions(this.#violated, told);
+    this.#revisionAtStart = field(jsonMap(), this.#revisionAtStart);
     this.rotten = field(jsonSet(), this.rotten);
     this.#events = field(varint, this.#events);
   }
@@ -179,22 +181,22 @@ function changesBetween(before: readonly Version[], after: readonly Version[], r
     const order = old === now ? 0 : old === undefined ? 1 : now === undefined ? -1 : compareBytes(old.key, now.key);
     if (order <= 0) i++;
     if (order >= 0) j++;
-    if (order < 0) changes.push({ revision, key: nameOf((old as Version).key), value: null });
+    if (order < 0) changes.push({ revision, key: keyToString((old as Version).key), value: null });
     else if (now !== old && now?.modRevision === revision)
-      changes.push({ revision, key: nameOf(now.key), value: valueOf(now.value) });
+      changes.push({ revision, key: keyToString(now.key), value: hashValue(now.value) });
   }
   return changes;
 }
 
-/** The clients of one member in one incarnation. They read when the store calls them. */
+/** The watch clients of one incarnation of a member. They read when the store wakes them. */
 export class WatchReaders {
   readonly #member: number;
   readonly #machine: Watchable;
   readonly #history: WatchHistory;
   readonly #watches: Watches;
   readonly #open = new Map<Reader, Watch>();
-  readonly #called = new Set<Reader>();
-  /** The store and the revision at which the readers have read all that they want. null if one of them must connect. */
+  readonly #woken = new Set<Reader>();
+  /** The store and revision up to which the readers are caught up, or null if one of them must connect. */
   #seen: { readonly store: VersionedStore; readonly revision: number } | null = null;
 
   constructor(member: number, machine: Watchable, history: WatchHistory, rules: WatchRules) {
@@ -204,35 +206,35 @@ export class WatchReaders {
     this.#watches = new Watches(machine, LIMITS, rules);
   }
 
-  /** Called after each turn of the member. */
+  /** Called after each tick of the member. */
   readNews(): void {
     this.#readOnce();
-    // A reader whose revision was compacted connects again now, because the run may end before the member's next turn.
+    // A reader whose revision was compacted reconnects now, because the run may end before the member's next tick.
     if (this.#seen === null) this.#readOnce();
   }
 
   #readOnce(): void {
     const store = this.#machine.versions;
     const { revision } = store;
-    const isOld = this.#seen?.revision === revision && this.#seen.store === store;
+    const isUnchanged = this.#seen?.revision === revision && this.#seen.store === store;
     // A store that is not open yet is empty.
-    if (revision === 1 || isOld || this.#history.rotten.has(this.#member)) return;
+    if (revision === 1 || isUnchanged || this.#history.rotten.has(this.#member)) return;
     this.#seen = { store, revision };
     this.#watches.observe();
     for (const reader of READERS) {
       const next = this.#history.told.next(namesOf(this.#member)[reader]);
       const watch = this.#open.get(reader) ?? this.#connect(reader, next);
-      const isWorthIt = reader === 'keen' || next + SLOW_REVISIONS <= revision;
-      if (isWorthIt && this.#called.delete(reader)) this.#read(reader, watch);
+      const shouldRead = reader === 'keen' || next + SLOW_REVISIONS <= revision;
+      if (shouldRead && this.#woken.delete(reader)) this.#read(reader, watch);
     }
-    if (this.#history.serves(this.#member, revision)) this.#ask(store);
+    if (this.#history.serves(this.#member, revision)) this.#issueReads(store);
   }
 
   /** Closes all watches, as if the clients had connected again. */
   reconnect(): void {
     for (const watch of this.#open.values()) watch.close();
     this.#open.clear();
-    this.#called.clear();
+    this.#woken.clear();
     this.#seen = null;
   }
 
@@ -242,9 +244,9 @@ export class WatchReaders {
     const { member } = namesOf(this.#member);
     const atLeast = told.newest(member);
     told.add({ type: 'watch', watch: namesOf(this.#member)[reader], member, atLeast, from, revision });
-    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#called.add(reader));
+    const watch = this.#watches.open({ keys: ALL_KEYS, fromRevision: from ?? 0 }, () => this.#woken.add(reader));
     this.#open.set(reader, watch);
-    this.#called.add(reader);
+    this.#woken.add(reader);
     return watch;
   }
 
@@ -259,15 +261,15 @@ export class WatchReaders {
     }
   }
 
-  /** Reads the newest change, and sometimes an earlier one as it was then. */
-  #ask(store: VersionedStore): void {
+  /** Reads the most recently changed key, and sometimes an earlier one at its historical revision. */
+  #issueReads(store: VersionedStore): void {
     const { revision } = store;
     if (revision % NEW_WATCH_REVISIONS === 0) {
       this.#open.get('new')?.close();
       this.#open.delete('new');
     }
     const watch = this.#open.get('new') ?? this.#connect('new', null);
-    if (this.#called.delete('new')) this.#read('new', watch);
+    if (this.#woken.delete('new')) this.#read('new', watch);
     this.#readKey(store, revision);
     if (revision % PAST_EVERY === 0) this.#readKey(store, revision - ((revision * 7) % PAST_REVISIONS));
   }
@@ -276,15 +278,18 @@ export class WatchReaders {
     const { told } = this.#history;
     const key = told.keyChangedAt(revision);
     if (key === null || revision < store.compacted) return;
-    const { versions } = store.range(bytesOf(key, 0), bytesOf(key, 1), revision, 0);
-    const kvs = versions.map(({ modRevision, value }) => ({ key, value: valueOf(value), modRevision }));
+    const { versions } = store.range(stringToKey(key, 0), stringToKey(key, 1), revision, 0);
+    const kvs = versions.map(({ modRevision, value }) => ({ key, value: hashValue(value), modRevision }));
     const { member } = namesOf(this.#member);
     const answer = { revision: store.revision, kvs };
     told.add({ type: 'read', member, atLeast: told.newest(member), asked: { key, revision }, answer });
   }
 }
 
-/** The names of each member and its watches. They are keys of maps, which find a new string much more slowly. */
+/**
+ * Cached names of each member and its watches. They are map keys, and a lookup with a freshly built string is much
+ * slower.
+ */
 const NAMES: Readonly<Record<Reader | 'member', string>>[] = [];
 
 function namesOf(member: number): (typeof NAMES)[number] {
@@ -298,21 +303,21 @@ function namesOf(member: number): (typeof NAMES)[number] {
 }
 
 /** Returns the key with one character for each byte, because keys in accepted but damaged frames need not be text. */
-function nameOf(key: Uint8Array): string {
+function keyToString(key: Uint8Array): string {
   let name = '';
   for (let i = 0; i < key.length; i++) name += String.fromCharCode(key[i] as number);
   return name;
 }
 
-/** Reverses `nameOf`, and appends this number of zeros. */
-function bytesOf(name: string, zeros: number): Uint8Array {
+/** Inverts `keyToString`, and appends `zeros` zero bytes. */
+function stringToKey(name: string, zeros: number): Uint8Array {
   const bytes = new Uint8Array(name.length + zeros);
   for (let i = 0; i < name.length; i++) bytes[i] = name.charCodeAt(i);
   return bytes;
 }
 
 /** Returns the checksum in base 36. V8 converts numbers below 2^31 much faster, so the last digit is separate. */
-function valueOf(value: Uint8Array | null): string {
+function hashValue(value: Uint8Array | null): string {
   const sum = crc32c(value ?? EMPTY_BYTES);
   return Math.floor(sum / 36).toString(36) + ((sum % 36) | 0).toString(36);
 }

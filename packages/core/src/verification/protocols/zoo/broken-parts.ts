@@ -21,7 +21,7 @@ export function halfIsEnough<Purpose>(
 }
 
 /** Returns functions that change what a member receives or sends, for one protocol's messages. */
-export function wrappersOf<Message extends { readonly type: string }>() {
+export function createWrappers<Message extends { readonly type: string }>() {
   type Parts = StoreSabotage<Message, never>;
   type OneOf<T extends Message['type']> = Extract<Message, { type: T }>;
   type Send = Extract<Effect<Message>, { type: 'send' }>;
@@ -74,7 +74,7 @@ export function wrappersOf<Message extends { readonly type: string }>() {
   return { effects, sent, withoutMark, events, received };
 }
 
-export const { effects, sent, withoutMark, events, received } = wrappersOf<RaftMessage>();
+export const { effects, sent, withoutMark, events, received } = createWrappers<RaftMessage>();
 
 export type Rewrite = (
   event: ReplicaEvent<RaftMessage>,
@@ -90,7 +90,7 @@ export function skipping(isSkipped: (operation: DiskOperation) => boolean): Raft
       world: withDisk(world, (token, operation) => {
         const skips = isSkipped(operation);
         if (skips) skipped.add(token);
-        // A list changes nothing and takes as long.
+        // A `list` has no effect and takes just as long.
         world.disk.submit(token, skips ? { type: 'list' } : operation);
       }),
       onResult: (token, result) => (skipped.delete(token) ? { type: 'done' } : onResult(token, result)),
@@ -119,7 +119,7 @@ function withDisk(world: World, submit: World['disk']['submit']): World {
   return { clock: world.clock, network: world.network, random: world.random, disk: { submit } };
 }
 
-/** A state machine that receives changed entries. */
+/** A state machine that rewrites each entry before applying it. */
 export class RewrittenStateMachine extends WrappedStateMachine<KvResult, KvRequest, KvResult> {
   readonly #rewrite: (entry: Entry) => Entry;
 

@@ -24,10 +24,10 @@ export interface Bug {
     | {
         readonly type: 'general';
         readonly seeds: SeedRunner;
-        /** What the bug changes in members that run Raft, so that it can be switched on in other scenarios. */
+        /** The bug's changes to Raft members, so that it can be injected into other scenarios. */
         readonly raft?: Partial<RaftSabotage>;
       }
-    /** A scenario written for this bug. `why` says why random faults seldom find it. */
+    /** A scenario written for this bug. `why` explains why random faults seldom find it. */
     | {
         readonly type: 'directed';
         readonly why: string;
@@ -40,7 +40,7 @@ export interface Bug {
      * campaign cannot find it.
      */
     | { readonly type: 'seed'; readonly seeds: SeedRunner };
-  /** What `caughtBy.seeds` runs, for telling the story of a failing seed. */
+  /** What `caughtBy.seeds` runs, used to produce the story of a failing seed. */
   readonly reproduction?: Reproduction;
 }
 
@@ -66,7 +66,10 @@ export interface BugDefinition<Change, Broken, Types extends ProtocolTypes> exte
   readonly also?: readonly string[];
   /** What the bug changes in every member. */
   readonly change: Change;
-  /** What shows the bug, if random faults seldom do. `why` says why. A schedule throws a `Violation`. */
+  /**
+   * The schedule or search that exposes the bug, if random faults seldom do, and the reason. A schedule throws a
+   * `Violation`.
+   */
   readonly needs?: { readonly why: string } & (
     | { readonly schedule: (broken: Broken, seed: number, recording?: Recording) => void }
     | { readonly search: (broken: Broken) => Scenario<Types> }
@@ -82,8 +85,8 @@ export function defineBugs<Change, Broken, Types extends ProtocolTypes>(
     const broken = breakWith(change);
     const { seeds, reproduction } =
       needs !== undefined && 'schedule' in needs
-        ? bySchedule((seed, recording) => needs.schedule(broken, seed, recording))
-        : bySearch((needs?.search ?? search)(broken));
+        ? scheduleRunner((seed, recording) => needs.schedule(broken, seed, recording))
+        : searchRunner((needs?.search ?? search)(broken));
     const caughtBy: Bug['caughtBy'] =
       needs === undefined ? { type: 'general', seeds } : { type: 'directed', why: needs.why, seeds };
     return { id, pitfalls: pitfallsOf(id, also), breaks, source, change, caughtBy, reproduction };
@@ -100,14 +103,14 @@ interface Runner {
   readonly reproduction: Reproduction;
 }
 
-function bySearch<Types extends ProtocolTypes>(scenario: Scenario<Types>): Runner {
+function searchRunner<Types extends ProtocolTypes>(scenario: Scenario<Types>): Runner {
   return {
     seeds: (seed) => runOnce(scenario.spec, seed).violation,
     reproduction: { type: 'search', scenario: scenario as unknown as Scenario<ProtocolTypes> },
   };
 }
 
-function bySchedule(play: (seed: number, recording?: Recording) => void): Runner {
+function scheduleRunner(play: (seed: number, recording?: Recording) => void): Runner {
   const violationOf = (seed: number, recording?: Recording): TracedViolation | null => {
     try {
       play(seed, recording);

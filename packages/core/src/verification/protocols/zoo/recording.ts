@@ -7,7 +7,7 @@ import { diffStates, type StoryEvent, type StoryMessage, type StoryStep } from '
 /** The steps of one run of a schedule. Clusters without a `Simulation` add them one by one. */
 export class Recording {
   steps: StoryStep[] = [];
-  /** Adds what the cluster did in the event that a violation has interrupted. */
+  /** Records the effects of the event that a violation interrupted. */
   flush: () => void = () => {};
   /** The last state of each member, in its readable form. */
   readonly #states = new Map<number, Json>();
@@ -32,13 +32,13 @@ export class Recording {
   finish({ rule, sentence, atUs }: TracedViolation): readonly StoryStep[] {
     this.flush();
     this.add(Math.max(atUs, this.steps.at(-1)?.atUs ?? 0), 0, { type: 'violation', rule, sentence });
-    return milestonesOf(this.steps);
+    return selectMilestones(this.steps);
   }
 }
 
 /** A message that takes longer was held back or queued. The normal latency is below a millisecond. */
 const LATE_US = 5_000;
-/** The last deliveries before a violation are kept, because a schedule may judge by messages alone. */
+/** Number of final deliveries to keep before a violation, because a schedule may detect it from messages alone. */
 const LAST_DELIVERIES = 2;
 
 /**
@@ -46,7 +46,7 @@ const LAST_DELIVERIES = 2;
  * change of state, and drops the routine messages instead. A message stays if it changes a state or completes a
  * request, or if it is the first of its shape to be lost or late since the last fault, request or election.
  */
-function milestonesOf(steps: readonly StoryStep[]): readonly StoryStep[] {
+function selectMilestones(steps: readonly StoryStep[]): readonly StoryStep[] {
   const kept = new Set<number>();
   const shapes = new Set<string>();
   const isFirst = (from: number, to: number, message: StoryMessage, fate: 'lost' | 'late'): boolean => {

@@ -12,7 +12,7 @@ import type { Recording } from './recording.ts';
 
 type Cluster = Simulation<StoreTypes>;
 
-/** Returns the cluster, which must not have run yet. With a recording, all that happens in it is added to that. */
+/** Returns the cluster, which must not have run yet. If `recording` is given, it records everything that happens. */
 export function recorded<C extends Cluster>(cluster: C, recording: Recording | undefined): C {
   if (recording === undefined) return cluster;
   const faultTimes: { atUs: number; fault: Fault }[] = [];
@@ -52,9 +52,9 @@ function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after
     Object.assign(target, { [name]: intercepted });
   }
   // The simulation also crashes a member that has stopped by itself, which is no fault.
-  const runs = (member: number): boolean => cluster.member(member).alive && !cluster.stopped.has(member);
-  intercept(cluster, 'crash', (member, power = true) => (runs(member) ? { type: 'crash', member, power } : null));
-  intercept(cluster, 'restart', (member) => (runs(member) ? null : { type: 'restart', member }));
+  const isRunning = (member: number): boolean => cluster.member(member).alive && !cluster.stopped.has(member);
+  intercept(cluster, 'crash', (member, power = true) => (isRunning(member) ? { type: 'crash', member, power } : null));
+  intercept(cluster, 'restart', (member) => (isRunning(member) ? null : { type: 'restart', member }));
   intercept(cluster, 'wipe', (member) => ({ type: 'wipe', member }));
   intercept(cluster, 'pause', (member) => ({ type: 'pause', member }));
   intercept(cluster, 'resume', (member) => ({ type: 'resume', member }));
@@ -72,7 +72,7 @@ function interceptFaults(cluster: Cluster, before: (fault: Fault) => void, after
   }
 }
 
-/** The history of a schedule's requests. Each request belongs to the lowest client that has none in flight. */
+/** The history of a schedule's requests. Each request is assigned to the lowest-numbered idle client. */
 class ScheduleClients {
   readonly history: HistoryEvent[] = [];
   readonly #cluster: Cluster;
@@ -97,7 +97,7 @@ class ScheduleClients {
     const busy = new Set([...this.#inFlight.values()].map(({ process }) => process));
     let process = 0;
     while (busy.has(process)) process++;
-    const intent = intentOf(request);
+    const intent = toIntent(request);
     this.#members[process] = member;
     this.#add('invoke', process, intent);
     if (id === 0) this.#add('fail', process, intent);
@@ -122,7 +122,7 @@ class ScheduleClients {
 /** Longer values only serve to fill messages and snapshots. */
 const MAX_VALUE_BYTES = 16;
 
-function intentOf({ request }: StoreRequest): Intent {
+function toIntent({ request }: StoreRequest): Intent {
   if (request.type === 'range') return { f: 'read', key: text(request.key), value: null };
   if (request.type === 'leaseGet') return { f: 'keep alive', key: `lease ${request.id}`, value: null };
   if (request.type === 'leaseGrant') return { f: 'grant', key: `lease ${request.id}`, value: null };

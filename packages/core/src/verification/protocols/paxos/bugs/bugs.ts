@@ -3,7 +3,7 @@ import { PAXOS_RULES, type PaxosMessage } from '../../../../consensus/paxos/inde
 import { noSabotage } from '../../store/sabotage.ts';
 import { ZOO_SEARCH } from '../../store/searches.ts';
 import type { StoreTypes } from '../../store/types.ts';
-import { halfIsEnough, wrappersOf } from '../../zoo/broken-parts.ts';
+import { halfIsEnough, createWrappers } from '../../zoo/broken-parts.ts';
 import { defineBugs } from '../../zoo/bug.ts';
 import type { PaxosSabotage } from '../protocol.ts';
 import { generalPaxos, paxosMembershipStorm } from '../searches.ts';
@@ -20,7 +20,7 @@ import {
   wipedAcceptor,
 } from './schedules.ts';
 
-const { received, withoutMark: withoutDurabilityBarrier } = wrappersOf<PaxosMessage>();
+const { received, withoutMark: withoutDurabilityBarrier } = createWrappers<PaxosMessage>();
 
 const MADE_SIMPLE = 'Lamport, "Paxos Made Simple"';
 const RECONFIGURING = 'Lamport, Malkhi and Zhou, "Reconfiguring a State Machine" (2010)';

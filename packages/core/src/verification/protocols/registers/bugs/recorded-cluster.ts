@@ -11,7 +11,7 @@ import { contentOf, stateOf } from '../protocol.ts';
 
 type Event = Parameters<Registers['step']>[1];
 
-/** Returns three members. With a recording, all that happens after they have joined is added to that. */
+/** Returns a three-member cluster. If `recording` is given, it records everything after the members have joined. */
 export function newCluster(settings: ClusterSettings, recording: Recording | undefined): RegistersCluster {
   const cluster = new RegistersCluster(3, settings);
   if (recording !== undefined) cluster.tracer = new RecordingTracer(cluster, recording);
@@ -21,7 +21,7 @@ export function newCluster(settings: ClusterSettings, recording: Recording | und
 class RecordingTracer implements RegistersTracer {
   readonly #cluster: RegistersCluster;
   readonly #recording: Recording;
-  /** The requests without an answer, by ID, which is also the number of their client. */
+  /** Pending requests by ID, which also serves as the client number. */
   readonly #pending = new Map<number, Intent>();
   /** The step in which each member last received a version. Its state changes only once that is durable. */
   readonly #lastVersions = new Map<number, number>();
@@ -44,7 +44,7 @@ class RecordingTracer implements RegistersTracer {
   onLost(from: number, to: number, message: RegisterMessage): void {
     // Heartbeats and digests are lost on every cut link, and say nothing about a key.
     if (contentOf(message) === null) return;
-    const sent = { type: 'sent', to, message: readable(message), arrivesUs: [], cut: false } as const;
+    const sent = { type: 'sent', to, message: toStoryMessage(message), arrivesUs: [], cut: false } as const;
     this.#recording.add(this.#cluster.nowUs, from, sent);
   }
 
@@ -72,14 +72,14 @@ class RecordingTracer implements RegistersTracer {
       this.onFault(member, { type: 'control', member, command });
     }
     if (event.type === 'request') {
-      const operation = intentOf(event.request);
+      const operation = toIntent(event.request);
       this.#pending.set(event.id, operation);
       this.#lastVersions.delete(member);
       return this.#recording.add(nowUs, member, { type: 'asked', client: event.id, operation });
     }
     if (event.type === 'persisted') return this.#lastVersions.get(member) ?? -1;
     if (event.type !== 'receive') return -1;
-    const received = { type: 'received', from: event.from, message: readable(event.message), sentUs } as const;
+    const received = { type: 'received', from: event.from, message: toStoryMessage(event.message), sentUs } as const;
     const id = this.#recording.add(nowUs, member, received);
     if (carriesVersions(event.message) && received.message.content !== null) this.#lastVersions.set(member, id);
     return id;
@@ -101,11 +101,11 @@ export function carriesVersions({ type }: RegisterMessage): boolean {
   return type === 'store' || type === 'push' || type === 'delta' || type === 'repair';
 }
 
-function readable(message: RegisterMessage): StoryMessage {
+function toStoryMessage(message: RegisterMessage): StoryMessage {
   return { kind: message.type, content: contentOf(message) };
 }
 
-function intentOf(request: RegisterRequest): Intent {
+function toIntent(request: RegisterRequest): Intent {
   const key = request.type === 'range' ? request.prefix : request.key;
   if (!('value' in request)) return { f: `${request.level} read`, key, value: null };
   if (request.value === null) return { f: `${request.level} delete`, key, value: null };

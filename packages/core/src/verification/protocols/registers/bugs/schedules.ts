@@ -9,34 +9,34 @@ import { carriesVersions, newCluster } from './recorded-cluster.ts';
 
 const SECOND = 1_000 * MS;
 
-function expected(what: string, found: string | null, wanted: string): string | null {
+function describeMismatch(what: string, found: string | null, wanted: string): string | null {
   return found === wanted ? null : `${what}: ${found ?? 'no answer'}, where ${wanted} was owed`;
 }
 
 /**
- * A strong read asks the others. Meanwhile a strong write completes, and a weaker write starts with a lower tag. Then
- * the answers to the read arrive.
+ * A strong read queries its peers. Meanwhile a strong write completes, and a weaker write starts with a lower tag. Then
+ * the responses to the read arrive.
  */
 export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.later(three.write(2, 'x', 'old', 'strong'));
-  three.member(1).wallMs -= 450;
-  three.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
-  three.keep = (_, to, message) => to === 1 && message.type === 'queried';
-  const read = three.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
-  three.deliver();
-  three.keep = (_, to, message) => to === 1 && carriesVersions(message);
-  const answers = three.kept;
-  three.kept = [];
-  three.later(three.write(2, 'x', 'strong', 'strong'), MS);
-  three.keep = (from, _, message) => from === 1 && message.type === 'push';
-  three.later(three.write(1, 'x', 'weaker', 'eventual'), MS);
-  three.keep = () => false;
-  three.kept = answers;
-  three.release();
-  three.run(100 * MS);
-  const next = three.told(read) === 'strong' ? null : three.later(three.read(3, 'x', 'strong'), MS);
-  return next === 'strong' ? `a strong read returned ${three.told(read)}, and the next one ${next} again` : null;
+  const cluster = newCluster({ rules }, recording);
+  cluster.later(cluster.write(2, 'x', 'old', 'strong'));
+  cluster.member(1).wallMs -= 450;
+  cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
+  cluster.keep = (_, to, message) => to === 1 && message.type === 'queried';
+  const read = cluster.read(1, 'x', 'strong', { timeoutUs: 10 * SECOND });
+  cluster.deliver();
+  cluster.keep = (_, to, message) => to === 1 && carriesVersions(message);
+  const answers = cluster.kept;
+  cluster.kept = [];
+  cluster.later(cluster.write(2, 'x', 'strong', 'strong'), MS);
+  cluster.keep = (from, _, message) => from === 1 && message.type === 'push';
+  cluster.later(cluster.write(1, 'x', 'weaker', 'eventual'), MS);
+  cluster.keep = () => false;
+  cluster.kept = answers;
+  cluster.release();
+  cluster.run(100 * MS);
+  const next = cluster.told(read) === 'strong' ? null : cluster.later(cluster.read(3, 'x', 'strong'), MS);
+  return next === 'strong' ? `a strong read returned ${cluster.told(read)}, and the next one ${next} again` : null;
 }
 
 /**
@@ -44,56 +44,56 @@ export function weakerWriteUnderARead(rules: Partial<RegisterRules>, recording?:
  * one.
  */
 export function retryAfterASuccessor(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.cut = (from, _, message) => from === 1 && carriesVersions(message);
-  const write = three.write(1, 'x', 'a', 'strong');
-  three.later(write);
-  three.heal();
-  three.run(2 * SECOND);
-  const outcome = three.answers.get(write);
-  const seen = three.later(three.read(2, 'x', 'strong'));
-  three.later(three.write(2, 'x', 'b', 'strong'));
-  three.later(three.write(1, 'x', 'a', 'strong', { tag: outcome?.type === 'Unknown' ? outcome.tag : null }));
+  const cluster = newCluster({ rules }, recording);
+  cluster.cut = (from, _, message) => from === 1 && carriesVersions(message);
+  const write = cluster.write(1, 'x', 'a', 'strong');
+  cluster.later(write);
+  cluster.heal();
+  cluster.run(2 * SECOND);
+  const outcome = cluster.answers.get(write);
+  const seen = cluster.later(cluster.read(2, 'x', 'strong'));
+  cluster.later(cluster.write(2, 'x', 'b', 'strong'));
+  cluster.later(cluster.write(1, 'x', 'a', 'strong', { tag: outcome?.type === 'Unknown' ? outcome.tag : null }));
   return seen === 'a'
-    ? expected('after a was read, and overwritten', three.later(three.read(2, 'x', 'strong')), 'b')
+    ? describeMismatch('after a was read, and overwritten', cluster.later(cluster.read(2, 'x', 'strong')), 'b')
     : null;
 }
 
-/** Two members hold a strong write. One of them loses its disk, and the other is cut off. */
+/** Two members hold a strong write. One of them loses its disk, and the other is partitioned away. */
 export function lostDiskThenMajority(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.cut = (from, to) => from === 3 || to === 3;
-  three.later(three.write(1, 'x', 'a', 'strong'));
-  three.wipe(2);
-  three.cut = (from, to) => from === 1 || to === 1;
-  three.start(2);
-  three.run(5 * SECOND);
-  const found = three.later(three.read(3, 'x', 'strong'));
+  const cluster = newCluster({ rules }, recording);
+  cluster.cut = (from, to) => from === 3 || to === 3;
+  cluster.later(cluster.write(1, 'x', 'a', 'strong'));
+  cluster.wipe(2);
+  cluster.cut = (from, to) => from === 1 || to === 1;
+  cluster.start(2);
+  cluster.run(5 * SECOND);
+  const found = cluster.later(cluster.read(3, 'x', 'strong'));
   return found === 'absent' ? 'a strong write that a majority acknowledged is gone with one disk' : null;
 }
 
-/** A member answers and then loses its disk. The late answer completes a majority. */
+/** A member responds and then loses its disk. The late response completes a quorum. */
 export function lateAnswerOfALostDisk(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.keep = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
-  three.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
-  const write = three.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
-  three.run(MS);
-  const promises = three.kept;
-  three.keep = () => false;
-  three.cut = (from, _, message) => message.type === 'store' || (from === 1 && carriesVersions(message));
-  three.wipe(2);
-  three.start(2);
-  three.run(10 * SECOND);
-  three.kept = promises;
-  three.release();
-  if (three.told(write) !== 'written at strong') return null;
+  const cluster = newCluster({ rules }, recording);
+  cluster.keep = (from, to, message) => from === 2 && to === 1 && message.type === 'stored';
+  cluster.cut = (from, to) => (from === 1 && to === 3) || (from === 3 && to === 1);
+  const write = cluster.write(1, 'x', 'a', 'strong', { timeoutUs: 60 * SECOND });
+  cluster.run(MS);
+  const heldAcks = cluster.kept;
+  cluster.keep = () => false;
+  cluster.cut = (from, _, message) => message.type === 'store' || (from === 1 && carriesVersions(message));
+  cluster.wipe(2);
+  cluster.start(2);
+  cluster.run(10 * SECOND);
+  cluster.kept = heldAcks;
+  cluster.release();
+  if (cluster.told(write) !== 'written at strong') return null;
   return 'a strong write was acknowledged that one member holds: its other copy was on the disk that is gone';
 }
 
 /**
- * Three members become five, one after the other. One of the three does not know it yet. Its read asks a member that
- * has missed the newest write.
+ * The cluster grows from three to five members, one at a time. An original member that does not know this yet reads
+ * from a member that missed the newest write.
  */
 export function readAmongEarlierMembers(rules: Partial<RegisterRules>, recording?: Recording): string | null {
   const cluster = newCluster({ rules }, recording);
@@ -110,76 +110,76 @@ export function readAmongEarlierMembers(rules: Partial<RegisterRules>, recording
 
 /** The wall clock of one member is a minute ahead of all others while the member writes. */
 export function clockAhead(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.member(1).wallMs += 60_000;
-  three.run(2 * SECOND);
-  three.write(1, 'x', 'a', 'eventual');
-  three.run(2 * SECOND);
-  const write = three.write(2, 'y', 'b', 'eventual');
-  three.run(100 * MS);
-  const outcome = three.answers.get(write);
-  const aheadMs = outcome?.type === 'written' ? outcome.tag.time.physicalMs - three.member(2).wallMs : 0;
+  const cluster = newCluster({ rules }, recording);
+  cluster.member(1).wallMs += 60_000;
+  cluster.run(2 * SECOND);
+  cluster.write(1, 'x', 'a', 'eventual');
+  cluster.run(2 * SECOND);
+  const write = cluster.write(2, 'y', 'b', 'eventual');
+  cluster.run(100 * MS);
+  const outcome = cluster.answers.get(write);
+  const aheadMs = outcome?.type === 'written' ? outcome.tag.time.physicalMs - cluster.member(2).wallMs : 0;
   return aheadMs > 1_000 ? `one clock that is ahead took another one along, by ${Math.floor(aheadMs)} ms` : null;
 }
 
 /** A key has a tag from far in the future, and a client wants to write the key. */
 export function tagFromTheFuture(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
+  const cluster = newCluster({ rules }, recording);
   const time = { physicalMs: 9_000_000_000, logical: 0 };
   // The tag comes from a lost directory, because the current one knows what it has written.
   const tag = { time, member: 2, incarnation: 200, boot: 1 };
   const dot = { origin: '2#200', sequence: 1 };
   const version = { key: 'x', tag, dot, dependencies: VectorClock.empty, value: utf8('future'), siblings: null };
   const message = { type: 'push', version } as const;
-  three.step(3, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 301, message });
-  three.run(2 * SECOND);
-  return expected(
+  cluster.step(3, { type: 'receive', from: 2, epoch: 0, directory: 201, addressee: 301, message });
+  cluster.run(2 * SECOND);
+  return describeMismatch(
     'a strong write of a key whose tag is ahead',
-    three.later(three.write(1, 'x', 'now', 'strong')),
+    cluster.later(cluster.write(1, 'x', 'now', 'strong')),
     'written at strong',
   );
 }
 
 /** A session writes a cause and then its effect. One member receives the effect first. */
 export function effectBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.cut = (_, to, message) => {
+  const cluster = newCluster({ rules }, recording);
+  cluster.cut = (_, to, message) => {
     const { key } = message.type === 'push' ? message.version : { key: '' };
     return to === 3 && (key === 'cause' || message.type === 'delta' || message.type === 'repair');
   };
-  const cause = three.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
-  three.run(MS);
-  const outcome = three.answers.get(cause);
+  const cause = cluster.write(1, 'cause', 'a', 'causal', { token: new Uint8Array(0) });
+  cluster.run(MS);
+  const outcome = cluster.answers.get(cause);
   const token = outcome?.type === 'written' ? outcome.token : null;
-  three.write(1, 'effect', 'b', 'causal', { token });
-  three.run(MS);
+  cluster.write(1, 'effect', 'b', 'causal', { token });
+  cluster.run(MS);
   const session = { token: new Uint8Array(0) };
-  const effect = three.told(three.read(3, 'effect', 'causal', session));
-  if (effect !== 'b' || three.told(three.read(3, 'cause', 'causal', session)) === 'a') return null;
+  const effect = cluster.told(cluster.read(3, 'effect', 'causal', session));
+  if (effect !== 'b' || cluster.told(cluster.read(3, 'cause', 'causal', session)) === 'a') return null;
   return 'a causal session saw an effect at a member that does not have its cause';
 }
 
-const KEEPING = [{ prefix: 's/', admits: 'siblings' }] as const;
+const SIBLING_BUCKETS = [{ prefix: 's/', admits: 'siblings' }] as const;
 
 /** A key is deleted and its tombstone is collected. Then a client writes with the context that it read before. */
 export function oldContextAfterCollection(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules, buckets: KEEPING }, recording);
-  three.later(three.writeSibling(1, 's/x', 'a'));
-  const { context } = three.siblings(1, 's/x');
-  three.later(three.writeSibling(1, 's/x', null, { context }));
-  three.run(30 * SECOND);
-  if (three.replica(1).status().records > 0) return null;
-  three.later(three.writeSibling(1, 's/x', 'b'));
-  three.later(three.writeSibling(2, 's/x', 'c', { context }));
-  three.run(SECOND);
-  return expected('beside a value that no context has seen', three.siblings(3, 's/x').values.join(), 'c,b');
+  const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
+  cluster.later(cluster.writeSibling(1, 's/x', 'a'));
+  const { context } = cluster.siblings(1, 's/x');
+  cluster.later(cluster.writeSibling(1, 's/x', null, { context }));
+  cluster.run(30 * SECOND);
+  if (cluster.replica(1).status().records > 0) return null;
+  cluster.later(cluster.writeSibling(1, 's/x', 'b'));
+  cluster.later(cluster.writeSibling(2, 's/x', 'c', { context }));
+  cluster.run(SECOND);
+  return describeMismatch('beside a value that no context has seen', cluster.siblings(3, 's/x').values.join(), 'c,b');
 }
 
-/** A client writes the same key again and again, and never reads it. */
+/** A client writes the same key repeatedly without ever reading it. */
 export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules, buckets: KEEPING, limits: { siblings: 8 } }, recording);
-  for (let i = 0; i < 20; i++) three.later(three.writeSibling(1, 's/x', `${i}`), MS);
-  const { length } = three.siblings(1, 's/x').values;
+  const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS, limits: { siblings: 8 } }, recording);
+  for (let i = 0; i < 20; i++) cluster.later(cluster.writeSibling(1, 's/x', `${i}`), MS);
+  const { length } = cluster.siblings(1, 's/x').values;
   return length > 8 ? `a key has ${length} siblings, for its writer never reads` : null;
 }
 
@@ -188,28 +188,28 @@ export function blindWriter(rules: Partial<RegisterRules>, recording?: Recording
  * member's version.
  */
 export function siblingBeforeCause(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules, buckets: KEEPING }, recording);
-  const token = causeBeyondReach(three);
-  three.writeSibling(1, 's/x', 'effect', { level: 'causal', token });
-  three.run(MS);
-  three.writeSibling(2, 's/x', 'other');
-  three.run(MS);
-  const seen = three.siblings(3, 's/x', 'causal').values;
-  if (!seen.includes('effect') || three.told(three.read(3, 'cause', 'causal')) === 'a') return null;
+  const cluster = newCluster({ rules, buckets: SIBLING_BUCKETS }, recording);
+  const token = causeBeyondReach(cluster);
+  cluster.writeSibling(1, 's/x', 'effect', { level: 'causal', token });
+  cluster.run(MS);
+  cluster.writeSibling(2, 's/x', 'other');
+  cluster.run(MS);
+  const seen = cluster.siblings(3, 's/x', 'causal').values;
+  if (!seen.includes('effect') || cluster.told(cluster.read(3, 'cause', 'causal')) === 'a') return null;
   return 'a causal read showed a sibling at a member that does not have its cause';
 }
 
 /** A copy of a value is in flight while the value is deleted everywhere and its tombstone is collected. */
 export function lateCopyOfADeletedValue(rules: Partial<RegisterRules>, recording?: Recording): string | null {
-  const three = newCluster({ rules }, recording);
-  three.keep = (_, to, message) => to === 3 && message.type === 'push';
-  three.later(three.write(1, 'x', 'a', 'eventual'), MS);
-  const late = three.kept;
-  three.keep = () => false;
-  three.later(three.write(2, 'x', null, 'eventual'));
-  three.run(30 * SECOND);
-  three.kept = late;
-  three.release();
-  three.run(30 * SECOND);
-  return expected('a deleted key, when a late copy has arrived', three.told(three.read(3, 'x', 'eventual')), 'absent');
+  const cluster = newCluster({ rules }, recording);
+  cluster.keep = (_, to, message) => to === 3 && message.type === 'push';
+  cluster.later(cluster.write(1, 'x', 'a', 'eventual'), MS);
+  const late = cluster.kept;
+  cluster.keep = () => false;
+  cluster.later(cluster.write(2, 'x', null, 'eventual'));
+  cluster.run(30 * SECOND);
+  cluster.kept = late;
+  cluster.release();
+  cluster.run(30 * SECOND);
+  return describeMismatch('a deleted key, when a late copy has arrived', cluster.told(cluster.read(3, 'x', 'eventual')), 'absent');
 }

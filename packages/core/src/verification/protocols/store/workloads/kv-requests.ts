@@ -51,9 +51,7 @@ export function kvs(answer: Json | undefined): KvAnswer['kvs'] {
   return (answer as KvAnswer).kvs;
 }
 
-/**
- * Returns the value of a key in an answer and the revision at which it was written, or null and 0 if the key is absent.
- */
+/** Returns a key's value and mod revision from a response, or null and 0 if the key is absent. */
 export function found(answer: Json | undefined, key: string): { value: Json; mod: number } {
   const kv = kvs(answer).find((candidate) => candidate.key === key);
   return kv === undefined ? { value: null, mod: 0 } : { value: JSON.parse(kv.value), mod: kv.mod };

@@ -27,7 +27,7 @@ const BALANCED: Mix = { reads: 40, writes: 35 };
 
 /** Which keys clients use. */
 export interface KeyOptions {
-  /** Number of keys. Default: 3, so that clients often meet on the same key. */
+  /** Number of keys. Default: 3, so that clients often contend for the same key. */
   readonly keys?: number;
   /** Whether half of the operations use the same key. */
   readonly hot?: boolean;
@@ -49,11 +49,11 @@ export const kv = {
       model: 'cas-register',
       begin(choice) {
         const key = chooseKey(options, choice);
-        const dice = choice.draw(100);
+        const roll = choice.draw(100);
         const known = choice.known(key)?.value ?? null;
         const seen = Array.isArray(known) ? (known[1] as Json) : known;
-        if (dice < reads) return { f: 'read', key, value: null };
-        if (dice < reads + writes || seen === null) return { f: 'write', key, value: choice.fresh() };
+        if (roll < reads) return { f: 'read', key, value: null };
+        if (roll < reads + writes || seen === null) return { f: 'write', key, value: choice.fresh() };
         return { f: 'cas', key, value: [seen, choice.fresh()] };
       },
       next({ f, key, value }, answers) {
@@ -137,7 +137,7 @@ export const kv = {
 
   /**
    * Locks: `acquire` fails while another client holds the lock, and `release` fails for clients that do not hold it.
-   * The value identifies the hold.
+   * The value identifies the acquisition.
    */
   locks(options: KeyOptions = {}): KvWorkload {
     checkArgument(KEY_OPTIONS, options, 'options', 'kv.locks({ keys: 3 })');
@@ -146,11 +146,11 @@ export const kv = {
       model: 'lock',
       begin: (choice) => {
         const last = choice.last();
-        // Each hold has its own value, so a release with unknown outcome never frees a later hold. Such a release may
-        // have happened, and then repeating it always fails. So a client sometimes turns to another lock instead.
+        // Each acquisition has its own value, so a release with unknown outcome never frees a later one. That release
+        // may have taken effect, in which case every retry fails, so a client sometimes moves on to another lock.
         if (last?.f === 'acquire' && choice.draw(4) > 0) return { f: 'release', key: last.key, value: last.value };
         const key = chooseKey(options, choice);
-        // A lock stays locked if its holder never learned that it has it. So new locks appear from time to time.
+        // A lock stays locked if its holder never learns that it acquired it, so new lock keys appear periodically.
         const value = choice.fresh();
         return { f: 'acquire', key: `${key}-${value >> 5}`, value };
       },
@@ -180,7 +180,7 @@ export const kv = {
         const to = (from + 1 + draw(accounts - 1)) % accounts;
         return { f: 'transfer', key: 'bank', value: { from, to, amount: 1 + draw(10) } };
       },
-      next: (intent, answers) => nextOfBank(intent, answers, accounts, total),
+      next: (intent, answers) => nextBankStep(intent, answers, accounts, total),
     };
   },
 
@@ -201,7 +201,7 @@ export const kv = {
         });
         return { f: 'txn', key: '', value };
       },
-      next: (intent, answers) => nextOfTransaction(intent, answers),
+      next: (intent, answers) => nextTransactionStep(intent, answers),
     };
   },
 };
@@ -221,7 +221,7 @@ function readThenChange(key: string, answers: readonly Json[], change: (old: Jso
   return succeeded(answers[1]) ? done(value) : done(value, 'fail');
 }
 
-function nextOfBank({ f, value }: Intent, answers: readonly Json[], accounts: number, total: number): KvStep {
+function nextBankStep({ f, value }: Intent, answers: readonly Json[], accounts: number, total: number): KvStep {
   const opening = total / accounts;
   const names = Array.from({ length: accounts }, (_, i) => `bank/${i}`);
   if (answers.length === 0) return askRead(list('bank/'));
@@ -241,7 +241,7 @@ function nextOfBank({ f, value }: Intent, answers: readonly Json[], accounts: nu
  * Reads all lists first, then appends if none of the used lists has changed. This makes the transactions strictly
  * serializable.
  */
-function nextOfTransaction({ value }: Intent, answers: readonly Json[]): KvStep {
+function nextTransactionStep({ value }: Intent, answers: readonly Json[]): KvStep {
   const operations = value as readonly (readonly [string, string, Json])[];
   if (answers.length === 0) return askRead(list('list-'));
   const used = [...new Set(operations.map(([, key]) => key))];

@@ -38,15 +38,17 @@ export interface RaftState {
   votes: number[];
   next: { [member: number]: number };
   matched: { [member: number]: number };
-  /** Requests whose clients wait for the entry to commit. */
+  /** IDs of the requests that wait for their entry to commit. */
   waiting: number[];
-  /** Number of writes that were started, and that are durable. Messages wait for all earlier writes. */
+  /**
+   * Numbers of writes started and of writes made durable. A message is sent only after all earlier writes are durable.
+   */
   writes: number;
   durable: number;
   outbox: { after: number; to: number; message: RaftMessage }[];
 }
 
-const TURN_US = 10_000;
+const LOOP_US = 10_000;
 const HEARTBEAT_US = 40_000;
 /** The shortest election timeout; the longest is twice as long. */
 export const ELECTION_US = 150_000;
@@ -67,7 +69,7 @@ export class SeedRaft implements Participant<RaftMessage> {
 
   onStart(stored: Readonly<Record<string, Json>>): void {
     if (stored['state'] !== undefined) Object.assign(this.state, stored['state']);
-    this.#awaitLeader();
+    this.#resetElectionTimer();
   }
 
   onStored(): void {
@@ -127,9 +129,9 @@ export class SeedRaft implements Participant<RaftMessage> {
     if (isCurrent && granted) {
       state.votedFor = from;
       this.#persist();
-      this.#awaitLeader();
+      this.#resetElectionTimer();
     }
-    this.#say(from, { type: 'vote', term: state.term, granted: isCurrent && granted });
+    this.#sendAfterSync(from, { type: 'vote', term: state.term, granted: isCurrent && granted });
   }
 
   #onAppend(from: number, message: Extract<RaftMessage, { type: 'append' }>, isCurrent: boolean): void {
@@ -137,12 +139,12 @@ export class SeedRaft implements Participant<RaftMessage> {
     const { after, afterTerm, entries, committed } = message;
     if (isCurrent && state.role !== 'leader') {
       state.role = 'follower';
-      this.#awaitLeader();
+      this.#resetElectionTimer();
     }
-    const fits = after === 0 || state.log[after - 1]?.term === afterTerm;
-    if (!isCurrent || state.role === 'leader' || !fits) {
+    const logMatches = after === 0 || state.log[after - 1]?.term === afterTerm;
+    if (!isCurrent || state.role === 'leader' || !logMatches) {
       const matched = Math.min(after - 1, state.log.length);
-      return this.#say(from, { type: 'appended', term: state.term, success: false, matched });
+      return this.#sendAfterSync(from, { type: 'appended', term: state.term, success: false, matched });
     }
     const conflict = entries.findIndex(({ term }, i) => state.log[after + i]?.term !== term);
     if (conflict >= 0) {
@@ -151,7 +153,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     }
     const matched = after + entries.length;
     this.#commit(Math.min(committed, matched));
-    this.#say(from, { type: 'appended', term: state.term, success: true, matched });
+    this.#sendAfterSync(from, { type: 'appended', term: state.term, success: true, matched });
   }
 
   #onAppended(from: number, success: boolean, matched: number): void {
@@ -194,11 +196,11 @@ export class SeedRaft implements Participant<RaftMessage> {
     state.votes = [];
     this.#persist();
     const { term, log } = state;
-    this.#say(this.#self.member, { type: 'vote', term, granted: true });
+    this.#sendAfterSync(this.#self.member, { type: 'vote', term, granted: true });
     const request: RaftMessage = { type: 'requestVote', term, lastTerm: log.at(-1)?.term ?? 0, length: log.length };
-    for (const peer of this.#others()) this.#say(peer, request);
-    this.#awaitLeader();
-    if (this.#bugs.racesThroughTerms) this.#self.setTimer('election', TURN_US);
+    for (const peer of this.#others()) this.#sendAfterSync(peer, request);
+    this.#resetElectionTimer();
+    if (this.#bugs.racesThroughTerms) this.#self.setTimer('election', LOOP_US);
   }
 
   #becomeLeader(): void {
@@ -212,7 +214,7 @@ export class SeedRaft implements Participant<RaftMessage> {
 
   #becomeFollower(term: number): void {
     const { state } = this;
-    if (state.role === 'leader') this.#awaitLeader();
+    if (state.role === 'leader') this.#resetElectionTimer();
     state.role = 'follower';
     state.term = term;
     state.votedFor = 0;
@@ -223,7 +225,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     const { term, log } = this.state;
     this.#self.setTimer('heartbeat', HEARTBEAT_US);
     for (const peer of this.#others()) this.#sendEntries(peer);
-    this.#say(this.#self.member, { type: 'appended', term, success: true, matched: log.length });
+    this.#sendAfterSync(this.#self.member, { type: 'appended', term, success: true, matched: log.length });
   }
 
   #sendEntries(peer: number): void {
@@ -232,10 +234,10 @@ export class SeedRaft implements Participant<RaftMessage> {
     const afterTerm = log[after - 1]?.term ?? 0;
     const entries = this.#bugs.sendsNoEntries ? [] : log.slice(after);
     if (this.#bugs.sendsNoEntries) next[peer] = matched[peer] = log.length;
-    this.#say(peer, { type: 'append', term, after, afterTerm, entries, committed });
+    this.#sendAfterSync(peer, { type: 'append', term, after, afterTerm, entries, committed });
   }
 
-  #awaitLeader(): void {
+  #resetElectionTimer(): void {
     this.#self.setTimer('election', ELECTION_US + this.#self.draw(ELECTION_US));
   }
 
@@ -246,7 +248,7 @@ export class SeedRaft implements Participant<RaftMessage> {
     this.#self.store('state', { term, votedFor, log } as unknown as Json);
   }
 
-  #say(to: number, message: RaftMessage): void {
+  #sendAfterSync(to: number, message: RaftMessage): void {
     const { state } = this;
     if (state.durable < state.writes) state.outbox.push({ after: state.writes, to, message });
     else this.#deliver(to, message);
@@ -291,11 +293,10 @@ export const stateMachineSafety: StateInvariant<RaftState> = {
 };
 
 /**
- * Returns what a healed cluster lacks: it must have one leader, and every member the same log. The log need not be
- * committed as a whole: a leader starts its term without an entry of its own (section 8), so old entries wait for the
- * next write.
+ * Describes why a healed cluster has not settled, or returns null: it needs one leader and identical logs. The log need
+ * not be fully committed: a new leader appends no no-op entry (section 8), so old entries wait for the next write.
  */
-export function whatLags(states: readonly RaftState[]): string | null {
+export function describeLag(states: readonly RaftState[]): string | null {
   const leaders = states.filter(({ role }) => role === 'leader').length;
   if (leaders !== 1) return `${leaders} members lead`;
   return new Set(states.map(({ log }) => JSON.stringify(log))).size === 1 ? null : 'the members have different logs';

@@ -1,4 +1,4 @@
-/** Scenarios for two first attempts: a simple store and a simple Raft. */
+/** Scenarios for two naive implementations: a simple store and a simple Raft. */
 import { checkLinearizable } from '../../../checkers/index.ts';
 import { blackout, clock, crash, network, partition, pause } from '../../../simulation/faults/index.ts';
 import { type ParticipantTypes, participants } from '../../../simulation/participants/index.ts';
@@ -13,9 +13,9 @@ import {
   type RaftState,
   SeedRaft,
   stateMachineSafety,
-  whatLags,
+  describeLag,
 } from './raft.ts';
-import { SeedStore, type StoreMessage, type StoreState, whatDiffers } from './store.ts';
+import { SeedStore, type StoreMessage, type StoreState, describeDivergence } from './store.ts';
 import { NO_BUGS, type SeedBugSwitches } from './switches.ts';
 
 const MEMBERS = 3;
@@ -37,7 +37,7 @@ export function seedStore(bugs: Partial<SeedBugSwitches> = {}): Scenario<Partici
       members: MEMBERS,
       messages: ['ping', 'ask', 'answer', 'write', 'written'],
       create: (self) => new SeedStore(self, all),
-      settled: (states) => whatDiffers(states.filter((state) => state !== null)),
+      settled: (states) => describeDivergence(states.filter((state) => state !== null)),
     }),
     clients: 8,
     thinkUs: milliseconds(40),
@@ -64,7 +64,7 @@ export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<Particip
       messages: ['requestVote', 'vote', 'append', 'appended'],
       create: (self) => new SeedRaft(self, all),
       always: [electionSafety, stateMachineSafety],
-      settled: (states) => whatLags(states.filter((state) => state !== null)),
+      settled: (states) => describeLag(states.filter((state) => state !== null)),
       leads: ({ role }) => role === 'leader',
     }),
     clients: 3,
@@ -78,9 +78,9 @@ export function seedRaft(bugs: Partial<SeedBugSwitches> = {}): Scenario<Particip
       name: 'Terms take time',
       holds: ({ simulation }) => {
         const terms = simulation.status().map((status) => (status?.state as RaftState | undefined)?.term ?? 0);
-        const most = (MEMBERS * simulation.nowUs) / ELECTION_US;
+        const maxTerm = (MEMBERS * simulation.nowUs) / ELECTION_US;
         const term = Math.max(...terms);
-        return term <= most ? true : `term ${term} came sooner than ${term} election time-outs`;
+        return term <= maxTerm ? true : `term ${term} came sooner than ${term} election time-outs`;
       },
     })
     .sometimes('the leader changes', ({ simulation }) =>

@@ -23,7 +23,7 @@ export type StoreMessage =
   | { readonly type: 'write'; readonly key: string; readonly record: DataRecord }
   | { readonly type: 'written'; readonly key: string; readonly record: DataRecord };
 
-/** A strong operation. It first asks for the newest version, then writes. */
+/** A strong operation. It first queries the newest version, then writes. */
 interface Operation {
   readonly id: number;
   readonly intent: Intent;
@@ -32,7 +32,7 @@ interface Operation {
   heard: number[];
   /** The newest version that was reported. */
   newest: DataRecord | null;
-  /** The version that is being written, or null while the operation still asks. */
+  /** The version being written, or null during the query phase. */
   writes: DataRecord | null;
 }
 
@@ -68,22 +68,22 @@ export class SeedStore implements Participant<StoreMessage> {
   }
 
   onMessage(from: number, message: StoreMessage): void {
-    this.#heardFrom(from);
+    this.#markReachable(from);
     if (message.type === 'ping') return;
     const isRequest = message.type === 'ask' || message.type === 'write';
-    if (isRequest && this.#locked()) this.state.queue.push({ from, message });
+    if (isRequest && this.#isLocked()) this.state.queue.push({ from, message });
     else this.#handle(from, message);
   }
 
   onOperation(id: number, intent: Intent): void {
-    if (this.#locked()) this.state.queue.push({ id, intent });
+    if (this.#isLocked()) this.state.queue.push({ id, intent });
     else this.#begin(id, intent);
   }
 
   onTimer(name: string): void {
     if (name === 'tick') return this.#tick();
     const [what, number] = name.split(' ');
-    if (what === 'silence') return this.#outOfReach(Number(number));
+    if (what === 'silence') return this.#markUnreachable(Number(number));
     const operation = this.state.operations.find(({ id }) => id === Number(number));
     if (operation !== undefined) this.#giveUp(operation);
   }
@@ -94,7 +94,7 @@ export class SeedStore implements Participant<StoreMessage> {
         return this.#self.send(from, { type: 'answer', id: message.id, record: this.#get(message.key) });
       case 'answer': {
         const operation = this.state.operations.find(({ id, writes }) => id === message.id && writes === null);
-        return operation === undefined ? undefined : this.#heard(operation, from, message.record);
+        return operation === undefined ? undefined : this.#onResponse(operation, from, message.record);
       }
       case 'write': {
         this.#apply(message.key, message.record);
@@ -102,11 +102,11 @@ export class SeedStore implements Participant<StoreMessage> {
       }
       case 'written': {
         const { key, record } = message;
-        if (!this.#isNewer(this.#get(key), record)) this.#settle(from, key);
+        if (!this.#isNewer(this.#get(key), record)) this.#clearOwed(from, key);
         for (const operation of [...this.state.operations]) {
           const { writes, intent } = operation;
           const covers = writes !== null && intent.key === key && !this.#isNewer(writes, record);
-          if (covers) this.#heard(operation, from, null);
+          if (covers) this.#onResponse(operation, from, null);
         }
       }
     }
@@ -127,19 +127,19 @@ export class SeedStore implements Participant<StoreMessage> {
     if (!this.#bugs.locksWhileWaiting) this.#self.setTimer(`operation ${id}`, TIMEOUT_US);
     if (f === 'write' && this.#bugs.ordersByWallClock) return this.#write(operation);
     for (const peer of this.#peers()) this.#self.send(peer, { type: 'ask', id, key });
-    this.#heard(operation, this.#self.member, this.#get(key));
+    this.#onResponse(operation, this.#self.member, this.#get(key));
   }
 
-  /** Counts the answer of a member, which either reported its version or stored the one being written. */
-  #heard(operation: Operation, from: number, record: DataRecord | null): void {
-    const asks = operation.writes === null;
+  /** Counts a member's response, which either reports its version or acknowledges the write. */
+  #onResponse(operation: Operation, from: number, record: DataRecord | null): void {
+    const isQuerying = operation.writes === null;
     if (this.#isNewer(record, operation.newest)) operation.newest = record;
     const { f } = operation.intent;
-    if (asks && f === 'read' && this.#bugs.readsOnlyHolders && record === null) return;
+    if (isQuerying && f === 'read' && this.#bugs.readsOnlyHolders && record === null) return;
     if (!operation.heard.includes(from)) operation.heard.push(from);
     if (operation.heard.length < operation.required) return;
     const isDone = f === 'read' && (this.#bugs.readsOnlyHolders || operation.newest === null);
-    if (asks && !isDone) return this.#write(operation);
+    if (isQuerying && !isDone) return this.#write(operation);
     this.#self.ok(operation.id, f === 'read' ? (operation.newest?.value ?? null) : operation.intent.value);
     this.#finish(operation);
   }
@@ -155,7 +155,7 @@ export class SeedStore implements Participant<StoreMessage> {
     operation.heard = [];
     this.#apply(key, record);
     this.#propagate(key);
-    this.#heard(operation, this.#self.member, null);
+    this.#onResponse(operation, this.#self.member, null);
   }
 
   #giveUp(operation: Operation): void {
@@ -173,7 +173,7 @@ export class SeedStore implements Participant<StoreMessage> {
     const { state } = this;
     state.operations = state.operations.filter((other) => other !== operation);
     this.#self.cancelTimer(`operation ${operation.id}`);
-    while (!this.#locked()) {
+    while (!this.#isLocked()) {
       const next = state.queue.shift();
       if (next === undefined) return;
       if ('id' in next) this.#begin(next.id, next.intent);
@@ -194,7 +194,7 @@ export class SeedStore implements Participant<StoreMessage> {
 
   #propagate(key: string): void {
     for (const peer of this.#peers()) {
-      this.#settle(peer, key);
+      this.#clearOwed(peer, key);
       this.state.owed[peer]?.push(key);
       this.#sendRecord(peer, key);
     }
@@ -205,16 +205,16 @@ export class SeedStore implements Participant<StoreMessage> {
     if (record !== null) this.#self.send(peer, { type: 'write', key, record });
   }
 
-  #settle(peer: number, key: string): void {
+  #clearOwed(peer: number, key: string): void {
     this.state.owed[peer] = (this.state.owed[peer] ?? []).filter((owed) => owed !== key);
   }
 
-  #heardFrom(peer: number): void {
+  #markReachable(peer: number): void {
     if (!this.state.reached.includes(peer)) this.state.reached.push(peer);
     this.#self.setTimer(`silence ${peer}`, SILENCE_US);
   }
 
-  #outOfReach(peer: number): void {
+  #markUnreachable(peer: number): void {
     this.state.reached = this.state.reached.filter((other) => other !== peer);
     if (this.#bugs.healsWithoutExchange) this.state.owed[peer] = [];
   }
@@ -246,13 +246,16 @@ export class SeedStore implements Participant<StoreMessage> {
     return this.#bugs.healsWithoutExchange ? this.state.reached : this.#others();
   }
 
-  #locked(): boolean {
+  #isLocked(): boolean {
     return this.#bugs.locksWhileWaiting && this.state.operations.length > 0;
   }
 }
 
-/** Returns what a healed store lacks: all members must hold the same version of each key that spreads. */
-export function whatDiffers(states: readonly StoreState[]): string | null {
+/**
+ * Describes why a healed store has not converged, or returns null: all members must hold the same version of each
+ * replicated key.
+ */
+export function describeDivergence(states: readonly StoreState[]): string | null {
   const keys = new Set(states.flatMap(({ data }) => Object.keys(data)));
   for (const key of [...keys].sort()) {
     if (key.startsWith('weak')) continue;

@@ -2,7 +2,7 @@
 export interface SeedBugSwitches {
   /** S1: a majority is counted over the reachable members only. */
   readonly countsOnlyReachable: boolean;
-  /** S2: members that are out of reach are sent nothing, not even later. */
+  /** S2: unreachable members are sent nothing, not even after they are reachable again. */
   readonly healsWithoutExchange: boolean;
   /** S3: a write that reached too few members is reported as failed, and its key is deleted. */
   readonly rollsBackByDeleting: boolean;
@@ -18,7 +18,7 @@ export interface SeedBugSwitches {
   readonly keepsNothing: boolean;
   /** S8: seven of ten votes are granted, whatever the member voted before and whatever the logs contain. */
   readonly votesRandomly: boolean;
-  /** S8: a candidate begins another term at each turn of its loop. */
+  /** S8: a candidate starts a new term on each iteration of its loop. */
   readonly racesThroughTerms: boolean;
   /** S9: a leader never becomes a follower. */
   readonly neverStepsDown: boolean;
