@@ -9,7 +9,7 @@ import { createMachine } from './linearizable/machine.ts';
 import { ObjectStream } from './linearizable/object-stream.ts';
 import type { Verdict, Violation } from './linearizable.ts';
 import { type FirstValues, modelByKey } from './models/first-value.ts';
-import { inWordsOf, ModelInference, modelNamed } from './models/infer.ts';
+import { resolveAlias, ModelInference, modelNamed } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `LinearizabilityChecker`. */
@@ -136,7 +136,7 @@ export class LinearizabilityChecker {
   }
 
   #consume(recorded: HistoryEvent, model: Model): void {
-    const event = inWordsOf(model, recorded);
+    const event = resolveAlias(model, recorded);
     const position = this.#position++;
     if (event.type === 'invoke') return this.#invoke(event, position, model);
     const begun = this.#openOperations.get(event.process);

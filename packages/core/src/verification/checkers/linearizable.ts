@@ -14,8 +14,8 @@ import { type Columns, toColumns } from './linearizable/columns.ts';
 import { AllKeysSearch } from './linearizable/every-key.ts';
 import { explainViolation, whyMaybeEarlier, whyUnknown } from './linearizable/explain.ts';
 import { KeyHistory } from './linearizable/key-history.ts';
-import { assumedOf, type FirstValues, firstValueOf, modelByKey } from './models/first-value.ts';
-import { inWordsOf, isForeign, ModelInference, modelNamed } from './models/infer.ts';
+import { describeAssumption, type FirstValues, initialValueOf, modelByKey } from './models/first-value.ts';
+import { resolveAlias, isAlias, ModelInference, modelNamed } from './models/infer.ts';
 import type { Model } from './models/model.ts';
 
 /** Options of `checkLinearizable`. */
@@ -89,8 +89,8 @@ export function checkLinearizable(recorded: readonly HistoryEvent[], options: Ch
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { minimumOk = 1, where = byPosition } = options;
   const model = resolveModel(recorded, options, where);
-  const history = recorded.some(({ f }) => isForeign(f, model))
-    ? recorded.map((event) => inWordsOf(model, event))
+  const history = recorded.some(({ f }) => isAlias(f, model))
+    ? recorded.map((event) => resolveAlias(model, event))
     : recorded;
   const columns = toColumns(history, model, where);
   const modelOfKey = modelByKey(model, options);
@@ -160,8 +160,8 @@ function buildViolation(
     prefixLength: first.completedAt + 1,
     operation: first,
     order: order.map(operationAt),
-    sentence: explainViolation(first, ofKey, model, firstValueOf(name, options)),
+    sentence: explainViolation(first, ofKey, model, initialValueOf(name, options)),
   };
-  const assumed = assumedOf(model, first, ofKey, options);
+  const assumed = describeAssumption(model, first, ofKey, options);
   return assumed === null ? { violation } : { violation, assumed };
 }

@@ -1,7 +1,7 @@
-/** Histories in short, and how many random ones the tests try. */
+/** Shorthand for histories, and the number of random histories that the tests try. */
 import type { RecordedOperation } from './recorded.ts';
 
-export type Short = readonly [
+export type OperationTuple = readonly [
   process: number,
   f: string,
   value: unknown,
@@ -9,8 +9,8 @@ export type Short = readonly [
   outcome?: RecordedOperation['outcome'],
 ];
 
-/** Operations one after the other: the one at position i lasts from 2i to 2i + 1. */
-export function recorded(...operations: readonly Short[]): RecordedOperation[] {
+/** Returns sequential operations: the i-th lasts from 2i to 2i + 1. */
+export function recorded(...operations: readonly OperationTuple[]): RecordedOperation[] {
   return operations.map(([process, f, value, key = 'x', outcome = 'ok'], at) => {
     const completedAt = outcome === 'info' ? Number.POSITIVE_INFINITY : 2 * at + 1;
     return { process, f, key, value, outcome, invokedAt: 2 * at, completedAt };
@@ -23,12 +23,12 @@ export function runs(usual: number): number {
   return Math.max(usual, Number.isSafeInteger(wanted) ? wanted : 0);
 }
 
-/** For fast-check: the same histories in every run of the tests, and others where more than usual are asked for. */
+/** Parameters for fast-check: a fixed seed by default, and a random one if POLDER_RANDOM_HISTORIES is set. */
 export function trials(usual: number): { numRuns: number; seed?: number } {
   return process.env['POLDER_RANDOM_HISTORIES'] === undefined ? { numRuns: usual, seed: 1 } : { numRuns: runs(usual) };
 }
 
-/** No end for a test that was asked for more than usual. */
+/** Test timeout, raised to an hour if POLDER_RANDOM_HISTORIES is set. */
 export const TIMEOUT_MS = process.env['POLDER_RANDOM_HISTORIES'] === undefined ? 60_000 : 3_600_000;
 
 export function permutations<Item>(items: readonly Item[]): Item[][] {

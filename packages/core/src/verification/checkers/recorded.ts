@@ -2,8 +2,8 @@ import { PolderError } from '../../base/error.ts';
 import { canonical, clientOf, toStoredValue, stringifyCanonical } from './history.ts';
 
 /**
- * What the checkers of consistency levels need to know about an operation. The `Operation` of a paired history has it.
- * An operation with the outcome `info` may take effect at any time after its invocation, or never (zoo rule D6).
+ * The fields of an operation that the consistency checkers need. The `Operation` of a paired history has them. An
+ * operation with the outcome `info` may take effect at any time after its invocation, or never (zoo rule D6).
  */
 export interface RecordedOperation {
   readonly process: number;
@@ -32,10 +32,10 @@ export interface ConsistencyVerdict<Violation> {
 }
 
 /**
- * Builds a verdict. Any violation makes it `invalid`, even if something else could not be judged. Without one, a reason
+ * Builds a verdict. Any violation makes it `invalid`, even if other parts could not be checked. Otherwise, a reason
  * makes it `unknown`.
  */
-export function verdictOf<Violation>(
+export function buildVerdict<Violation>(
   violations: readonly Violation[],
   reason: string | null,
 ): ConsistencyVerdict<Violation> {
@@ -44,8 +44,7 @@ export function verdictOf<Violation>(
 }
 
 /**
- * Returns a key for a `Map` that is the same exactly for equal JSON values. Primitive values, which are the most
- * common, stand for themselves.
+ * Returns a `Map` key that is equal exactly for equal JSON values. Primitives, the most common case, are their own key.
  */
 export function identityOf(given: unknown): unknown {
   const value = toStoredValue(given);
@@ -57,14 +56,14 @@ export function formatValue(value: unknown): string {
   return value === null || value === undefined ? 'nothing' : canonical(value);
 }
 
-export function atKey(key: string): string {
+export function quoteKey(key: string): string {
   return JSON.stringify(key);
 }
 
 /** Describes an operation, for example: process 1's write of 2 to "x" (event 4). */
 export function describeOperation(operation: RecordedOperation): string {
   const { f, key, value, invokedAt } = operation;
-  return `process ${clientOf(operation)}'s ${f} of ${formatValue(value)} at ${atKey(key)} (event ${invokedAt})`;
+  return `process ${clientOf(operation)}'s ${f} of ${formatValue(value)} at ${quoteKey(key)} (event ${invokedAt})`;
 }
 
 export function malformedOperation(operation: RecordedOperation, what: string): PolderError {
@@ -86,16 +85,16 @@ export function inInvocationOrder(operations: readonly RecordedOperation[]): rea
 export function checkRegisterOperation(operation: RecordedOperation): void {
   const { f, key, value } = operation;
   if (f === 'read' || f === 'write' || (f === 'cas' && Array.isArray(value) && value.length === 2)) return;
-  const what = `has the function ${JSON.stringify(f)} at ${atKey(key)}`;
+  const what = `has the function ${JSON.stringify(f)} at ${quoteKey(key)}`;
   throw malformedOperation(operation, `${what}: use read, write or cas with [old, new]`);
 }
 
-/** Returns the value that a write or a cas leaves. */
+/** Returns the value that a write or a cas stores. */
 export function writtenBy({ f, value }: RecordedOperation): unknown {
   return f === 'cas' ? (value as unknown[])[1] : value;
 }
 
-/** Returns why values do not show which write a read saw, or null if they do. */
+/** Explains why the values do not identify the write that each read saw, or returns null if they do. */
 export function whyAmbiguous(operations: readonly RecordedOperation[]): string | null {
   const writers = new Map<string, RecordedOperation>();
   for (const operation of operations) {
@@ -115,7 +114,7 @@ export function whyAmbiguous(operations: readonly RecordedOperation[]): string |
 }
 
 /** Returns why a history proves nothing about its writes, or null if it does. */
-export function whyNothing(operations: readonly RecordedOperation[]): string | null {
+export function whyInconclusive(operations: readonly RecordedOperation[]): string | null {
   const ok = operations.filter(({ outcome }) => outcome === 'ok');
   if (ok.length === 0) return 'no operation succeeded: run for longer';
   if (ok.every(({ f }) => f === 'write')) return 'no read succeeded, so nothing shows what the writes did: add reads';
@@ -123,7 +122,7 @@ export function whyNothing(operations: readonly RecordedOperation[]): string | n
 }
 
 /** Describes a thin-air read. */
-export function thinAir(operation: RecordedOperation): string {
+export function describeThinAirRead(operation: RecordedOperation): string {
   const start = describeOperation(operation);
   return `${start.slice(0, 1).toUpperCase()}${start.slice(1)} saw what no operation can have written.`;
 }

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
-import { recorded, runs, type Short, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { recorded, runs, type OperationTuple, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { isCausal } from './brute-force.test-support.ts';
 import { type CausalModel, checkCausal } from './index.ts';
@@ -11,7 +11,7 @@ const MODELS: readonly CausalModel[] = ['CC', 'CCv', 'CM'];
 /** Sessions as the paper draws them: `w x 1` and `r x 1`, where 0 is the initial value. */
 function sessions(...lines: string[]): RecordedOperation[] {
   const operations = lines.flatMap((line, process) =>
-    line.split(', ').map((step): Short => {
+    line.split(', ').map((step): OperationTuple => {
       const [f, key, value] = step.split(' ');
       return [process, f === 'w' ? 'write' : 'read', value === '0' ? null : Number(value), key as string];
     }),
@@ -82,7 +82,7 @@ function histories(length: number): fc.Arbitrary<RecordedOperation[]> {
     const written: number[][] = [[], []];
     for (const [at, { write, key, odd }] of chosen.entries()) if (write && odd !== 1) written[key]?.push(at + 1);
     return recorded(
-      ...chosen.map(({ process, write, key, pick, odd }, at): Short => {
+      ...chosen.map(({ process, write, key, pick, odd }, at): OperationTuple => {
         const name = ['x', 'y'][key] as string;
         if (write) return [process, 'write', at + 1, name, odd === 0 || odd === 2 ? 'info' : odd === 1 ? 'fail' : 'ok'];
         const values = [null, ...(written[key] ?? [])];
@@ -131,10 +131,10 @@ describe('against the definitions', () => {
 });
 
 function allHistories(shape: readonly number[]): RecordedOperation[][] {
-  let all: Short[][] = [[]];
+  let all: OperationTuple[][] = [[]];
   for (const [at, process] of shape.entries()) {
     all = all.flatMap((start) => {
-      const reads = [null, ...shape.map((_, other) => other + 1)].map((value): Short[] => [
+      const reads = [null, ...shape.map((_, other) => other + 1)].map((value): OperationTuple[] => [
         ...start,
         [process, 'read', value],
       ]);
@@ -154,7 +154,7 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
     return { seen: new Array<number>(count).fill(0), state: new Map<string, Write>(), clock: 0 };
   });
   const sent: Write[] = [];
-  const history: Short[] = [];
+  const history: OperationTuple[] = [];
   const apply = (to: number, write: Write): void => {
     const replica = replicas[to] as (typeof replicas)[number];
     replica.seen[write.from] = write.number;

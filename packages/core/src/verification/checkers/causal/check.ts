@@ -1,6 +1,6 @@
 import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
-import { inInvocationOrder, type RecordedOperation, verdictOf, whyNothing } from '../recorded.ts';
+import { inInvocationOrder, type RecordedOperation, buildVerdict, whyInconclusive } from '../recorded.ts';
 import { Clocks } from './clocks.ts';
 import { CausalHistory } from './history.ts';
 import { checkMemory } from './memory.ts';
@@ -29,19 +29,19 @@ export function checkCausal(operations: readonly RecordedOperation[], options: C
   checkArgument(OPTIONS, options, 'options', USAGE);
   const { model = 'CC', maxCells = DEFAULT_MAX_CELLS } = options;
   const history = new CausalHistory(inInvocationOrder(operations));
-  const reason = history.unusable ?? whyNothing(operations);
-  if (reason !== null) return verdictOf<CausalViolation>([], reason);
+  const reason = history.unusable ?? whyInconclusive(operations);
+  if (reason !== null) return buildVerdict<CausalViolation>([], reason);
   const violations: CausalViolation[] = [...findThinAirReads(history, operations)];
   const tooLarge = `vector clocks of ${history.accesses.length} operations in ${history.chains.length} sessions`;
   const giveUp = `${tooLarge} need more than ${maxCells} cells: raise maxCells, or check a shorter history`;
-  if (history.accesses.length * history.chains.length > maxCells) return verdictOf(violations, giveUp);
+  if (history.accesses.length * history.chains.length > maxCells) return buildVerdict(violations, giveUp);
   const graph = history.causalGraph().build();
   const clocks = Clocks.of(graph, CAUSAL, history);
   violations.push(...findCausalPatterns(history, graph, clocks));
-  if (clocks === null) return verdictOf(violations, null);
+  if (clocks === null) return buildVerdict(violations, null);
   if (model === 'CCv') violations.push(...findCyclicConflict(history, clocks));
-  if (model !== 'CM') return verdictOf(violations, null);
+  if (model !== 'CM') return buildVerdict(violations, null);
   const memory = checkMemory(history, maxCells);
-  if (memory.type === 'gave-up') return verdictOf(violations, giveUp);
-  return verdictOf([...violations, ...memory.violations], null);
+  if (memory.type === 'gave-up') return buildVerdict(violations, giveUp);
+  return buildVerdict([...violations, ...memory.violations], null);
 }

@@ -2,12 +2,12 @@ import { checkArgument, FLAG, fields, ITERABLE, kind, listOf, objectWith } from 
 import { checkOperations } from '../arguments.ts';
 import { clientOf } from '../history.ts';
 import {
-  atKey,
+  quoteKey,
   type ConsistencyVerdict,
   formatValue,
   inInvocationOrder,
   type RecordedOperation,
-  verdictOf,
+  buildVerdict,
 } from '../recorded.ts';
 import { type ConvergenceViolation, findDifference } from './differences.ts';
 
@@ -75,7 +75,7 @@ export function checkConvergence(
     if (mayExplain(late, difference)) excused.push(key);
     else violations.push(difference);
   }
-  return { ...verdictOf(violations, whyUnknown(keys, anything, excused)), keys };
+  return { ...buildVerdict(violations, whyUnknown(keys, anything, excused)), keys };
 }
 
 /** Checks that replicas have the same state, key by key. A key that a replica does not have counts as a difference. */
@@ -93,7 +93,7 @@ export function checkReplicaStates(replicas: readonly ReplicaState[]): Convergen
   }
   const few = replicas.length < 2 ? 'fewer than two replicas were given: pass the states of all of them' : null;
   const empty = keys.size === 0 ? 'all replicas are empty, so their equality proves nothing: write first' : null;
-  return { ...verdictOf(violations, few ?? empty), keys: keys.size };
+  return { ...buildVerdict(violations, few ?? empty), keys: keys.size };
 }
 
 /** Returns the position after which only reads were in progress, as far as the ends of operations are known. */
@@ -126,5 +126,5 @@ function whyUnknown(keys: number, anything: boolean, excused: readonly string[])
   if (first === undefined) return null;
   const more = others.length === 0 ? '' : ` and ${others.length} more`;
   const late = 'a write of unknown outcome may have landed between the last reads';
-  return `at ${atKey(first)}${more} ${late}: read again later, or set the option settled`;
+  return `at ${quoteKey(first)}${more} ${late}: read again later, or set the option settled`;
 }

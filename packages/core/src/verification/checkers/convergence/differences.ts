@@ -1,4 +1,4 @@
-import { atKey, formatValue, identityOf } from '../recorded.ts';
+import { quoteKey, formatValue, identityOf } from '../recorded.ts';
 
 /** A key that does not have the same value everywhere. */
 export interface ConvergenceViolation {
@@ -31,7 +31,7 @@ export function findDifference(
     return `${holders.join(', ')} has ${text(value)}${describeDifference(value, most.value)}`;
   });
   const agreed = `${most.holders.join(', ')} ${most.holders.length === 1 ? 'has' : 'have'} ${text(most.value)}`;
-  return { key, groups, sentence: `At ${atKey(key)}, ${agreed}, but ${differs.join('; ')}.` };
+  return { key, groups, sentence: `At ${quoteKey(key)}, ${agreed}, but ${differs.join('; ')}.` };
 }
 
 /** Names the parts that differ, for lists and objects. */

@@ -1,6 +1,6 @@
 import type { HistoryEvent } from '../history.ts';
 import type { Model } from '../models/model.ts';
-import { firstOfRegister, isRegister } from '../models/registers.ts';
+import { initialRegisterValue, isRegister } from '../models/registers.ts';
 import type { Columns } from './columns.ts';
 import { KeyHistory } from './key-history.ts';
 import type { KeySearch } from './key-search.ts';
@@ -51,7 +51,7 @@ export class AllKeysSearch {
       const model = this.#modelOf(this.#columns.keys[key] as string);
       if (isRegister(model)) clusters ??= new Int32Array(this.#columns.operations);
       const zones =
-        clusters === null ? null : Zones.of(this.#history, this.#columns, events, clusters, firstOfRegister(model));
+        clusters === null ? null : Zones.of(this.#history, this.#columns, events, clusters, initialRegisterValue(model));
       if (zones !== null) {
         const operation = zones.firstImpossible();
         if (operation >= 0) this.#recordViolation(key, operation);

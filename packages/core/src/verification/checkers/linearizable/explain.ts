@@ -1,13 +1,13 @@
 import { canonical, clientOf, type Operation } from '../history.ts';
 import type { Model } from '../models/model.ts';
-import { firstOfRegister, isRegister } from '../models/registers.ts';
+import { initialRegisterValue, isRegister } from '../models/registers.ts';
 
 /**
  * Explains why an operation cannot be linearized. `ofKey` contains the operations on the same object, and `first` is
  * the object's initial value.
  */
 export function explainViolation(operation: Operation, ofKey: readonly Operation[], model: Model, first: unknown): string {
-  if (isRegister(model)) return explainRegisterViolation(operation, ofKey, canonical(firstOfRegister(model)));
+  if (isRegister(model)) return explainRegisterViolation(operation, ofKey, canonical(initialRegisterValue(model)));
   const missing = missingElement(operation, ofKey, first);
   return missing === null ? explainGenerically(operation) : `${describeWithEvents(operation)}, but ${missing}.`;
 }

@@ -1,7 +1,7 @@
 import { assert, defined } from '../../../base/assert.ts';
 import { canonical } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Model } from '../models/model.ts';
-import { firstOfRegister, isRegister } from '../models/registers.ts';
+import { initialRegisterValue, isRegister } from '../models/registers.ts';
 import { RegisterMachine } from './register-machine.ts';
 import { ValueTable } from './value-table.ts';
 
@@ -28,7 +28,7 @@ export interface Machine {
 
 export function createMachine(model: Model): Machine {
   // Registers are the most common objects. Their states are plain values, which need no cache.
-  return isRegister(model) ? new RegisterMachine(firstOfRegister(model)) : new InternedMachine(model);
+  return isRegister(model) ? new RegisterMachine(initialRegisterValue(model)) : new InternedMachine(model);
 }
 
 /** Maximum number of distinct calls in one search, so that they fit into the keys of the cache. */

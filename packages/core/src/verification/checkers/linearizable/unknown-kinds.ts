@@ -8,16 +8,16 @@ import { UsedSets } from './used-sets.ts';
 interface UnknownKind {
   readonly call: Call;
   readonly action: number;
-  /** The caller's numbers of these operations, in order of invocation. Each may be used once. */
+  /** The caller's ids of these operations, in invocation order. Each may be used once. */
   readonly operations: number[];
 }
 
-/** Operations of unknown outcome. Those that do the same are interchangeable and count as one kind. */
+/** Operations of unknown outcome. Those with the same action are interchangeable and count as one kind. */
 export class UnknownKinds {
   #kinds: UnknownKind[] = [];
   readonly #ofAction = new Map<number, number>();
   readonly #byTopic = new Map<number, number[]>();
-  /** Kinds for which it is unknown what they give. */
+  /** Kinds whose produced topics are unknown. */
   readonly #unclassified: number[] = [];
 
   get size(): number {
@@ -61,8 +61,8 @@ export class UnknownKinds {
   }
 
   /**
-   * Returns the kinds that can still make a difference, for another machine. Uses that all of `live` have in common are
-   * settled, and a kind that is used up everywhere is dropped.
+   * Rebuilds the kinds for another machine, keeping those that still matter. Uses shared by all of `live` are settled,
+   * and a kind that is used up everywhere is dropped.
    */
   settled(
     live: Iterable<Configurations>,

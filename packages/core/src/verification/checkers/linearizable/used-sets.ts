@@ -2,12 +2,12 @@ import { defined } from '../../../base/assert.ts';
 
 /** Maximum number of kinds in one search, so that they fit into the keys of the table. */
 const MAX_KINDS = 2 ** 24;
-/** Copying an entry and making it a part of a name takes as long as this many comparisons. */
-const STEPS_TO_NAME = 10;
+/** Cost of copying an entry into a map key, measured in comparisons. */
+const STEPS_PER_KEY_ENTRY = 10;
 
 /**
- * Numbers the sets of unknown operations that configurations used. A set is a sorted list of kinds, with one entry for
- * each use. The empty set has the number 0.
+ * Interns the multisets of unknown operations that configurations have used. A multiset is a sorted list of kinds, with
+ * one entry per use. The empty set has id 0.
  */
 export class UsedSets {
   /** The work done with these sets: entries that were read, and configurations that were compared. */
@@ -29,14 +29,14 @@ export class UsedSets {
     const known = this.#with.get(name);
     if (known !== undefined) return known;
     const kinds = this.kinds(set);
-    this.steps += STEPS_TO_NAME * kinds.length;
+    this.steps += STEPS_PER_KEY_ENTRY * kinds.length;
     const at = kinds.findIndex((other) => other > kind);
     const id = this.id(at < 0 ? [...kinds, kind] : [...kinds.slice(0, at), kind, ...kinds.slice(at)]);
     this.#with.set(name, id);
     return id;
   }
 
-  /** Returns the number of a set, which must be given as sorted kinds. */
+  /** Returns the id of a set, given as sorted kinds. */
   id(kinds: readonly number[]): number {
     const name = kinds.join();
     const known = this.#ids.get(name);
@@ -55,7 +55,7 @@ export class UsedSets {
     return uses;
   }
 
-  /** Whether `a` used no more of any kind than `b`. */
+  /** Whether multiset `a` is a subset of `b`. */
   within(a: number, b: number): boolean {
     if (a === b || a === 0) return true;
     if (b === 0) return false;

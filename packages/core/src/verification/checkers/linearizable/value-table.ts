@@ -1,6 +1,6 @@
 import { toStoredValue, stringifyCanonical } from '../history.ts';
 
-/** Numbers JSON values, with the same number for equal values. The first value gets 0. */
+/** Interns JSON values: equal values get the same id, starting from 0. */
 export class ValueTable {
   readonly #plain = new Map<unknown, number>();
   readonly #structured = new Map<string, number>();
@@ -12,11 +12,11 @@ export class ValueTable {
 
   id(given: unknown): number {
     const value = toStoredValue(given);
-    if (typeof value === 'object' && value !== null) return this.#in(this.#structured, stringifyCanonical(value));
-    return this.#in(this.#plain, value);
+    if (typeof value === 'object' && value !== null) return this.#intern(this.#structured, stringifyCanonical(value));
+    return this.#intern(this.#plain, value);
   }
 
-  #in<Key>(table: Map<Key, number>, key: Key): number {
+  #intern<Key>(table: Map<Key, number>, key: Key): number {
     const known = table.get(key);
     if (known !== undefined) return known;
     table.set(key, this.#size);

@@ -3,7 +3,7 @@ import { type Columns, FAIL, OK } from './columns.ts';
 import { ValueTable } from './value-table.ts';
 
 const NEVER = 0x7fffffff;
-/** Marks a read without an answer, which belongs to no cluster. */
+/** Marks a read without a response, which belongs to no cluster. */
 const NONE = -1;
 
 /**
@@ -19,9 +19,7 @@ const NONE = -1;
 export class Zones {
   readonly #columns: Columns;
   readonly #events: Int32Array;
-  /**
-   * For each operation, twice the number of its cluster, plus one for the write. Cluster 0 is the first value.
-   */
+  /** For each operation, twice its cluster index, plus one for the write. Cluster 0 is the initial value. */
   readonly #clusterOf: Int32Array;
   /** These arrays are indexed by cluster. */
   readonly #written: Uint8Array;
@@ -40,8 +38,8 @@ export class Zones {
   }
 
   /**
-   * Returns null unless all operations are reads and writes of different values. `clusterOf` must have room for every
-   * operation of the history. Several keys may use it, one after the other.
+   * Returns null unless all operations are reads, or writes of distinct values. `clusterOf` is a scratch buffer with an
+   * entry for every operation of the history. Keys can reuse it sequentially.
    */
   static of(
     history: readonly HistoryEvent[],
@@ -78,20 +76,20 @@ export class Zones {
   /** Returns the first operation whose return cannot be explained, or -1. */
   firstImpossible(): number {
     const { length } = this.#events;
-    if (this.#legal(length)) return -1;
+    if (this.#isLegalPrefix(length)) return -1;
     // If a prefix of a history cannot be explained, no continuation can change that, so binary search finds the first
     // error.
     let [legal, illegal] = [0, length];
     while (illegal - legal > 1) {
       const middle = Math.floor((legal + illegal) / 2);
-      if (this.#legal(middle)) legal = middle;
+      if (this.#isLegalPrefix(middle)) legal = middle;
       else illegal = middle;
     }
     return ~(this.#events[illegal - 1] as number);
   }
 
-  /** Whether this many events from the start can be explained. */
-  #legal(length: number): boolean {
+  /** Whether the first `length` events are linearizable. */
+  #isLegalPrefix(length: number): boolean {
     const { invokedAt, completedAt, outcome } = this.#columns;
     const [written, firstReturn, lastInvoked] = [this.#written, this.#firstReturn, this.#lastInvoked];
     written.fill(0);

@@ -2,7 +2,7 @@ import { canonical } from '../history.ts';
 import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, READS } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-/** A log as a linked list. Logs with the same start share it, so appending costs the same for every length. */
+/** A log as a persistent linked list. Logs share common prefixes, so appending takes constant time. */
 class LogNode {
   readonly parent: LogNode | null;
   readonly value: string;
@@ -25,7 +25,7 @@ class LogNode {
   }
 }
 
-/** A topic that differs from the text of every value. */
+/** A topic that cannot collide with the JSON of any value. */
 const END = 'end';
 
 /** Values in the order in which they were appended: `append v`, and `read`, which returns the whole list. */

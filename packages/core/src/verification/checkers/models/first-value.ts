@@ -20,8 +20,8 @@ export function modelByKey(model: Model, { firstValue, firstValues }: FirstValue
   return (key) => own.get(key) ?? usual;
 }
 
-/** Returns null for an object that was empty. */
-export function firstValueOf(key: string, { firstValue, firstValues }: FirstValues): unknown {
+/** Returns a key's initial value, or null if the object started empty. */
+export function initialValueOf(key: string, { firstValue, firstValues }: FirstValues): unknown {
   return (firstValues?.has(key) === true ? firstValues.get(key) : firstValue) ?? null;
 }
 
@@ -41,43 +41,47 @@ export function firstValuesSeen(history: readonly HistoryEvent[]): ReadonlyMap<s
   for (const [key, operations] of byKey) {
     const changes = operations.filter(({ f }) => !READS.has(f));
     const answers = operations.filter(({ f, outcome }) => outcome === 'ok' && (READS.has(f) || f === 'cas'));
-    // A cas of unknown outcome can have left a value only if its old one was there, which another response then shows.
+    // A cas of unknown outcome can have written a value only if its expected value was present, which another response
+    // then shows.
     const certain = changes.filter(({ f, outcome }) => f !== 'cas' || outcome === 'ok');
     const first =
-      answers.find((each) => tellsFirst(each, changes)) ?? answers.find((each) => tellsFirst(each, certain));
-    if (first !== undefined) found.set(key, seenBy(first));
+      answers.find((each) => revealsInitialValue(each, changes)) ?? answers.find((each) => revealsInitialValue(each, certain));
+    if (first !== undefined) found.set(key, observedValue(first));
   }
   return found;
 }
 
 const READS: ReadonlySet<string> = new Set(['read', 'get']);
-/** Functions that replace a value completely. What others leave, such as an append, depends on what was there. */
+/** Functions that replace a value completely. The result of others, such as append, depends on the previous value. */
 const REPLACES: ReadonlySet<string> = new Set(['write', 'put', 'cas']);
 
-/** Whether none of the changes can have come before this answer. They must be in order of invocation. */
-function tellsFirst(answer: Operation, changes: readonly Operation[]): boolean {
+/**
+ * Whether the operation observed the initial value, because no change can explain its result. `changes` must be in
+ * invocation order.
+ */
+function revealsInitialValue(answer: Operation, changes: readonly Operation[]): boolean {
   for (const change of changes) {
     if (change.invokedAt > answer.completedAt) return true;
     if (change === answer) continue;
     const { f, value, completedAt } = change;
     if (!REPLACES.has(f) || completedAt < answer.invokedAt) return false;
-    if (canonical(f === 'cas' ? swapped(value)[1] : value) === canonical(seenBy(answer))) return false;
+    if (canonical(f === 'cas' ? casValues(value)[1] : value) === canonical(observedValue(answer))) return false;
   }
   return true;
 }
 
 /** Returns the value that a read or a cas must have found. */
-function seenBy({ f, value }: Operation): unknown {
-  return f === 'cas' ? swapped(value)[0] : value;
+function observedValue({ f, value }: Operation): unknown {
+  return f === 'cas' ? casValues(value)[0] : value;
 }
 
 /** Returns the old and the new value of a cas. The model rejects one that lacks them. */
-function swapped(value: unknown): readonly unknown[] {
+function casValues(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-/** How each model describes an object that nobody has used. */
-const UNUSED: ReadonlyMap<string, string> = new Map([
+/** How to describe each model's default initial state. */
+const EMPTY_DESCRIPTIONS: ReadonlyMap<string, string> = new Map([
   ['cas-register', 'held no value'],
   ['register', 'held no value'],
   ['append-log', 'was empty'],
@@ -89,21 +93,21 @@ const UNUSED: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * Says what a check assumed about the key of an impossible operation, as in `Verdict.assumed`. Returns null if the
- * first value was given, or if another operation shows or replaces it before this one begins.
+ * Describes the initial value assumed for a violating operation's key, as in `Verdict.assumed`. Returns null if that
+ * value was given, or if another operation reveals or replaces it before this one begins.
  */
-export function assumedOf(
+export function describeAssumption(
   model: Model,
   { key, invokedAt }: Operation,
   ofKey: readonly Operation[],
   { firstValue, firstValues }: FirstValues,
 ): string | null {
-  const unused = UNUSED.get(model.name);
+  const unused = EMPTY_DESCRIPTIONS.get(model.name);
   if (unused === undefined || firstValue !== undefined || firstValues?.has(key) === true) return null;
   const isSettled = ofKey.some(({ f, value, outcome, completedAt }) => {
     if (outcome !== 'ok' || completedAt > invokedAt) return false;
     const call = { f, key, argument: value, result: undefined };
-    // Operations that can wait, such as an append, are possible whatever was there.
+    // Operations that can wait, such as an append, are possible in any state and so reveal nothing.
     return model.functions[f]?.answers === true || model.overwrites?.(call) === true || model.canWait?.(call) !== true;
   });
   if (isSettled) return null;

@@ -15,7 +15,7 @@ import { TEXT } from './text.ts';
 export const MODELS: readonly Model[] = [CAS_REGISTER, REGISTER, APPEND_LOG, QUEUE, SET, LOCK, COUNTER, TEXT];
 
 /** Maps the function names that stores use to those of the models. */
-const STORE_WORDS: ReadonlyMap<string, string> = new Map([
+const FUNCTION_ALIASES: ReadonlyMap<string, string> = new Map([
   ['get', 'read'],
   ['put', 'write'],
 ]);
@@ -27,16 +27,16 @@ export function modelNamed(name: string): Model {
   throw new PolderError('UnknownModel', `there is no model "${name}": use one of ${MODELS.map(nameOf).join(', ')}`);
 }
 
-/** Returns a history with the models' own names for `get` and `put`, for programs that show it. */
+/** Returns a history with `get` and `put` translated to `read` and `write`, for display. */
 export function inModelWords(history: readonly HistoryEvent[]): readonly HistoryEvent[] {
   checkEvents(history, 'inModelWords(events)');
-  if (!history.some(({ f }) => STORE_WORDS.has(f))) return history;
-  return history.map((event) => ({ ...event, f: STORE_WORDS.get(event.f) ?? event.f }));
+  if (!history.some(({ f }) => FUNCTION_ALIASES.has(f))) return history;
+  return history.map((event) => ({ ...event, f: FUNCTION_ALIASES.get(event.f) ?? event.f }));
 }
 
-/** Whether the model knows a function under another name. */
-export function isForeign(f: string, model: Model): boolean {
-  const own = STORE_WORDS.get(f);
+/** Whether `f` is an alias of one of the model's functions. */
+export function isAlias(f: string, model: Model): boolean {
+  const own = FUNCTION_ALIASES.get(f);
   return own !== undefined && !Object.hasOwn(model.functions, f) && Object.hasOwn(model.functions, own);
 }
 
@@ -44,10 +44,10 @@ export function isForeign(f: string, model: Model): boolean {
  * Translates an event into the model's function names. Many stores return an empty string for a missing key, so
  * registers treat both alike.
  */
-export function inWordsOf(model: Model, event: HistoryEvent): HistoryEvent {
-  if (!isForeign(event.f, model)) return event;
+export function resolveAlias(model: Model, event: HistoryEvent): HistoryEvent {
+  if (!isAlias(event.f, model)) return event;
   const value = event.value === '' && isRegister(model) ? null : event.value;
-  return { ...event, f: STORE_WORDS.get(event.f) as string, value };
+  return { ...event, f: FUNCTION_ALIASES.get(event.f) as string, value };
 }
 
 /**
@@ -58,7 +58,7 @@ export function otherModels(history: readonly HistoryEvent[], inferred: string):
   const usage = 'otherModels(events, verdict.model)';
   checkEvents(history, usage);
   checkArgument(STRING, inferred, 'inferred', usage);
-  const functions = [...new Set(history.map(({ f }) => STORE_WORDS.get(f) ?? f))];
+  const functions = [...new Set(history.map(({ f }) => FUNCTION_ALIASES.get(f) ?? f))];
   return MODELS.filter(({ name, functions: known }) => {
     // A cas-register also covers a register, and a string that nobody appends to.
     const isCovered = name === 'register' || (name === 'text' && functions.includes('write'));
@@ -70,31 +70,31 @@ export function otherModels(history: readonly HistoryEvent[], inferred: string):
 export class ModelInference {
   #candidates: readonly Model[] = MODELS;
   readonly #functions = new Set<string>();
-  #adds = false;
-  #addsOther = false;
+  #hasAdds = false;
+  #addsNonIntegers = false;
   #readsIntegers = false;
   #readsLists = false;
-  #readsTexts = false;
-  #writesOther = false;
+  #readsStrings = false;
+  #writesNonStrings = false;
 
   /** Adds an event. Throws `MalformedHistory` if no model knows all functions so far. */
   add(event: HistoryEvent, position: number, where: Where): void {
     const { type, value } = event;
-    const f = STORE_WORDS.get(event.f) ?? event.f;
-    if (type === 'invoke' && typeof (value ?? '') !== 'string') this.#writesOther = true;
+    const f = FUNCTION_ALIASES.get(event.f) ?? event.f;
+    if (type === 'invoke' && typeof (value ?? '') !== 'string') this.#writesNonStrings = true;
     if (!this.#functions.has(f)) this.#narrow(f, event.f, position, where);
     if (f === 'add') {
-      this.#adds = true;
-      if (type === 'invoke' && !Number.isSafeInteger(value)) this.#addsOther = true;
+      this.#hasAdds = true;
+      if (type === 'invoke' && !Number.isSafeInteger(value)) this.#addsNonIntegers = true;
     }
     if (f !== 'read' || type !== 'ok') return;
-    if (typeof value === 'string') this.#readsTexts = true;
+    if (typeof value === 'string') this.#readsStrings = true;
     if (Array.isArray(value)) this.#readsLists = true;
     if (typeof value === 'number') this.#readsIntegers = true;
   }
 
   #narrow(f: string, recorded: string, position: number, where: Where): void {
-    const possible = this.#candidates.filter((model) => model !== TEXT || !this.#writesOther);
+    const possible = this.#candidates.filter((model) => model !== TEXT || !this.#writesNonStrings);
     const left = possible.filter((model) => Object.hasOwn(model.functions, f));
     if (left.length === 0) {
       const known = new Set(possible.flatMap((model) => Object.keys(model.functions)));
@@ -105,26 +105,26 @@ export class ModelInference {
     this.#functions.add(f);
   }
 
-  /** The only model that fits, whatever follows, or null if more than one may fit. */
+  /** The inferred model if no later event can change it, or else null. */
   get certain(): Model | null {
     if (!this.#candidates.includes(CAS_REGISTER)) {
-      if (!this.#ambiguous) return this.model;
-      if (this.#addsOther || this.#readsLists || this.#readsIntegers) return this.model;
+      if (!this.#isAmbiguous) return this.model;
+      if (this.#addsNonIntegers || this.#readsLists || this.#readsIntegers) return this.model;
       return null;
     }
     return this.#candidates.includes(SET) ? null : CAS_REGISTER;
   }
 
-  /** The most likely model. `read` alone means a register, and `add` means a set unless the answers are integers. */
+  /** The most likely model. `read` alone means a register, and `add` means a set unless reads return integers. */
   get model(): Model {
     if (this.#candidates.includes(CAS_REGISTER)) return CAS_REGISTER;
-    if (this.#candidates.includes(TEXT) && (this.#readsTexts || this.#candidates.length === 1)) return TEXT;
-    if (this.#ambiguous) return this.#readsIntegers && !this.#addsOther ? COUNTER : SET;
+    if (this.#candidates.includes(TEXT) && (this.#readsStrings || this.#candidates.length === 1)) return TEXT;
+    if (this.#isAmbiguous) return this.#readsIntegers && !this.#addsNonIntegers ? COUNTER : SET;
     return this.#candidates[0] as Model;
   }
 
-  get #ambiguous(): boolean {
-    return this.#adds && this.#candidates.includes(SET) && this.#candidates.includes(COUNTER);
+  get #isAmbiguous(): boolean {
+    return this.#hasAdds && this.#candidates.includes(SET) && this.#candidates.includes(COUNTER);
   }
 }
 

@@ -12,16 +12,16 @@ export const IMPOSSIBLE: unique symbol = Symbol('impossible');
 /** The type of `IMPOSSIBLE`. */
 export type Impossible = typeof IMPOSSIBLE;
 
-/** What is known about a function of a model, whatever its values are. */
+/** Properties of a model's function that do not depend on its values. */
 export interface FunctionKind {
   /** Whether the function never changes the state. */
   readonly reads: boolean;
   /**
-   * Whether the function always changes the state. This informs readers only: no verdict depends on it, and false is
-   * always correct.
+   * Whether the function always changes the state. Informational only: no verdict depends on it, and false is always
+   * correct.
    */
   readonly changes: boolean;
-  /** Whether the answer says more than that the operation happened; for example, it returns a value. */
+  /** Whether the response carries information beyond success, such as a value. */
   readonly answers: boolean;
 }
 
@@ -36,40 +36,41 @@ export interface Model<State = unknown> {
   readonly partitioned: boolean;
   initial(): State;
   /**
-   * Returns the state of an object that holds this value, as a read would return it, or `IMPOSSIBLE` if none can.
-   * Needed only for objects that were not empty at first (`firstValue`).
+   * Returns the state in which a read would return this value, or `IMPOSSIBLE` if there is none. Needed only for
+   * objects that do not start empty (`firstValue`).
    */
   holding?(value: unknown): State | Impossible;
   step(state: State, call: Call): State | Impossible;
-  /** Returns a value that, as a key of a `Map`, is the same exactly for equal states. */
+  /** Returns a `Map` key for the state. Two keys are equal if and only if their states are equal. */
   identity(state: State): unknown;
   /** Validates the values of a call. Returns the problem as a clause that follows "line 3 ", or null. */
   complaint(call: Call): string | null;
   /**
-   * For speed: returns the topics that a call provides, such as the value that it writes. The search places an
-   * operation early only if an operation that returns, or one that cannot wait, takes one of its topics. Without this
+   * Optimization hint: returns the topics that a call produces, such as the value that it writes. The search linearizes
+   * an operation early only if a returning operation, or one that cannot wait, consumes one of its topics. Without this
    * method, or if it returns undefined, every operation is tried.
    */
   gives?(call: Call): readonly unknown[] | undefined;
-  /** For speed: returns the topics that a call needs from others, either to be possible or to happen at its place. */
+  /** Optimization hint: returns the topics that a call consumes, either to be possible or to be ordered correctly. */
   takes?(call: Call): readonly unknown[];
   /**
-   * For speed: whether the operation can just as well happen later while no other operation takes what it gives. That
-   * is so if it stays possible with the same effect, or if an operation that `overwrites` would have hidden its effect.
+   * Optimization hint: whether the operation can be postponed as long as no other operation consumes its topics. That
+   * holds if it stays possible with the same effect, or if an operation that `overwrites` would have hidden its effect.
    */
   canWait?(call: Call): boolean;
   /**
-   * For speed: whether an operation of unknown outcome can be noticed only in answers that take what it gives. If no
-   * answer does, the search leaves it out. This helps with objects that remember every order.
+   * Optimization hint: whether an operation of unknown outcome is observable only through responses that consume its
+   * topics. If no response does, the search omits it. This helps with objects whose state records the order of
+   * operations.
    */
   readonly seenInAnswers?: boolean;
   /** Whether the operation is possible in every state and leaves a state that does not depend on the one before. */
   overwrites?(call: Call): boolean;
 }
 
-/** Functions that may change the state and whose answers say only that they happened. */
+/** Functions that may change the state and return no value. */
 export const MUTATES: FunctionKind = { reads: false, changes: false, answers: false };
-/** Functions that always change the state and whose answers say only that they happened. */
+/** Functions that always change the state and return no value. */
 export const EXTENDS: FunctionKind = { reads: false, changes: true, answers: false };
 /** Functions that return a value and change nothing. */
 export const READS: FunctionKind = { reads: true, changes: false, answers: true };

@@ -2,7 +2,7 @@ import { canonical } from '../history.ts';
 import { type Call, EXTENDS, IMPOSSIBLE, type Impossible, type Model, TAKES } from './model.ts';
 import { validateEcho } from './registers.ts';
 
-/** Topics that differ from the text of every value. */
+/** Topics that cannot collide with the JSON of any value. */
 const FRONT = 'front';
 const BACK = 'back';
 

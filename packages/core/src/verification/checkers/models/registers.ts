@@ -1,8 +1,11 @@
 import { canonical } from '../history.ts';
 import { type Call, IMPOSSIBLE, type Impossible, type Model, MUTATES, READS } from './model.ts';
 
-/** The values that registers start with. The search knows registers, and treats copies of them like any model. */
-const FIRST = new WeakMap<Model, unknown>();
+/**
+ * The initial value of each built-in register model. The search has a fast path for these; copies are treated like any
+ * other model.
+ */
+const INITIAL_VALUES = new WeakMap<Model, unknown>();
 
 /** A single value, which starts as null: `write v`, and `read`, which returns it. */
 export const REGISTER: Model<string> = register('register', { read: READS, write: MUTATES });
@@ -11,14 +14,14 @@ export const REGISTER: Model<string> = register('register', { read: READS, write
 export const CAS_REGISTER: Model<string> = register('cas-register', { read: READS, write: MUTATES, cas: MUTATES });
 
 export function isRegister(model: Model): boolean {
-  return FIRST.has(model);
+  return INITIAL_VALUES.has(model);
 }
 
-export function firstOfRegister(model: Model): unknown {
-  return FIRST.get(model);
+export function initialRegisterValue(model: Model): unknown {
+  return INITIAL_VALUES.get(model);
 }
 
-/** Returns the same kind of register with another first value. */
+/** Returns the same kind of register with a different initial value. */
 export function registerWith({ name, functions }: Model, first: unknown): Model {
   return register(name, functions, first);
 }
@@ -32,12 +35,12 @@ function register(name: string, functions: Model['functions'], first: unknown = 
     identity: (state) => state,
     step,
     complaint,
-    gives: (call) => (call.f === 'read' ? [] : [leaves(call)]),
-    takes: (call) => (call.f === 'write' ? [] : [observes(call)]),
+    gives: (call) => (call.f === 'read' ? [] : [writtenValue(call)]),
+    takes: (call) => (call.f === 'write' ? [] : [observedValue(call)]),
     canWait: (call) => call.f === 'write',
     overwrites: (call) => call.f === 'write',
   };
-  FIRST.set(model, first);
+  INITIAL_VALUES.set(model, first);
   return model;
 }
 
@@ -46,18 +49,18 @@ function step(state: string, call: Call): string | Impossible {
     case 'read':
       return call.result === undefined || canonical(call.result) === state ? state : IMPOSSIBLE;
     case 'write':
-      return leaves(call);
+      return writtenValue(call);
     default:
-      return observes(call) === state ? leaves(call) : IMPOSSIBLE;
+      return observedValue(call) === state ? writtenValue(call) : IMPOSSIBLE;
   }
 }
 
 /** Returns the value that a read or cas must have found. */
-function observes(call: Call): string {
+function observedValue(call: Call): string {
   return canonical(call.f === 'cas' ? (call.argument as unknown[])[0] : call.result);
 }
 
-function leaves(call: Call): string {
+function writtenValue(call: Call): string {
   return canonical(call.f === 'cas' ? (call.argument as unknown[])[1] : call.argument);
 }
 

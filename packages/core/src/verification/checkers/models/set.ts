@@ -6,7 +6,7 @@ import { type SharedSet, SharedSets } from './shared-sets.ts';
 interface State {
   readonly sets: SharedSets;
   readonly set: SharedSet;
-  /** The sets that reads returned. */
+  /** Cache from read results to their shared sets. */
   readonly answered: WeakMap<readonly unknown[], SharedSet>;
 }
 
@@ -28,7 +28,7 @@ export const SET: Model<State> = {
   step(state: State, call: Call): State | Impossible {
     if (call.f === 'add') return { ...state, set: state.sets.with(state.set, canonical(call.argument)) };
     if (call.result === undefined) return state;
-    return answeredSet(state, call.result) === state.set ? state : IMPOSSIBLE;
+    return resultSet(state, call.result) === state.set ? state : IMPOSSIBLE;
   },
   complaint({ f, argument, result }: Call): string | null {
     if (f === 'add')
@@ -46,7 +46,7 @@ function elements(result: unknown): readonly string[] {
   return Array.isArray(result) ? result.map(canonical) : [];
 }
 
-function answeredSet({ sets, answered }: State, result: unknown): SharedSet {
+function resultSet({ sets, answered }: State, result: unknown): SharedSet {
   if (!Array.isArray(result)) return sets.empty;
   const known = answered.get(result);
   if (known !== undefined) return known;

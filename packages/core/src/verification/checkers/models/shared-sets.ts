@@ -15,8 +15,7 @@ export interface SharedSet {
 }
 
 /**
- * Sets that share their common parts. Equal sets are always the same object, so comparing them costs nothing. Adding an
- * element costs only the logarithm of the size.
+ * Hash-consed persistent sets. Equal sets are the same object, so comparison is O(1). Adding an element is O(log n).
  */
 export class SharedSets {
   readonly empty: SharedSet;
@@ -68,7 +67,7 @@ export class SharedSets {
   }
 
   #pair(lower: SharedSet | null, upper: SharedSet | null, height: number): SharedSet {
-    // A pair of two empty halves gets no ID, because it would not show the height.
+    // A pair of two empty halves is not interned, because its cache key would not include the height.
     if (lower === null && upper === null) return { id: -1, height, mask: 0, lower, upper };
     const name = ((lower?.id ?? -1) + 1) * MAX_NODES + (upper?.id ?? -1) + 1;
     let pair = this.#pairs.get(name);

@@ -1,22 +1,22 @@
 import { canonical, type HistoryEvent, type Operation } from '../history.ts';
 import type { KvAnswered, KvAsked } from './kv-operation.ts';
 
-/** An operation that may have had an effect, or that has an answer. */
+/** An operation that may have had an effect, or that has a response. */
 export interface Call {
   readonly operation: Operation;
   readonly asked: KvAsked;
-  /** The same for equal requests. */
+  /** Canonical JSON of the request, so equal requests have equal names. */
   readonly name: string;
-  /** The answer, or null if it is unknown. */
+  /** The response, or null if the outcome is unknown. */
   readonly answered: KvAnswered | null;
-  /** Whether the answer shows that the operation created its revision, instead of only seeing it. */
+  /** Whether the response shows that the operation created its revision rather than only observing it. */
   readonly wrote: boolean;
-  /** Whether the request may change something, as far as this is known without an answer. */
+  /** Whether the request alone suggests that it may write. */
   readonly mayWrite: boolean;
 }
 
 /** Returns the calls of a valid history. Operations that definitely did not happen are left out. */
-export function callsOf(history: readonly HistoryEvent[], operations: readonly Operation[]): Call[] {
+export function toCalls(history: readonly HistoryEvent[], operations: readonly Operation[]): Call[] {
   const calls: Call[] = [];
   for (const operation of operations) {
     const { f, outcome, invokedAt, completedAt } = operation;

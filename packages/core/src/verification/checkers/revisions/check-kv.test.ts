@@ -4,7 +4,7 @@ import { text, utf8 } from '../../../base/bytes.ts';
 import { encodeKvRequest, type KvRequest, KvStateMachine, type RequestOp, type ResponseOp } from '../../../kv/index.ts';
 import { type Pick, createPicker } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
-import { fits, KvState } from './kv-state.ts';
+import { matches, KvState } from './kv-state.ts';
 
 /** The project's own store, asked in the checker's words. */
 class Store {
@@ -168,7 +168,7 @@ function explained(events: readonly HistoryEvent[], length = events.length): boo
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
       const { state: after, answer } = state.apply(span.asked);
-      if (span.answer !== null && !fits(span.answer, answer)) return false;
+      if (span.answer !== null && !matches(span.answer, answer)) return false;
       return place([...rest.slice(0, i), ...rest.slice(i + 1)], after);
     });
   };
@@ -183,7 +183,7 @@ test('the checker knows what the store answers to any request (V1)', () => {
       for (const asked of requests) {
         const right = state.apply(asked);
         const answered = store.execute(asked);
-        expect(fits(answered, right.answer), JSON.stringify({ asked, answered, right: right.answer })).toBe(true);
+        expect(matches(answered, right.answer), JSON.stringify({ asked, answered, right: right.answer })).toBe(true);
         expect(answered.revision).toBe(right.answer.revision);
         state = right.state;
       }

@@ -12,7 +12,7 @@ import {
   pairOperations,
   type Where,
 } from '../history.ts';
-import { type Call, callsOf } from './calls.ts';
+import { type Call, toCalls } from './calls.ts';
 import { KV_FUNCTIONS, validateRequest, validateResponse } from './kv-operation.ts';
 import { Replay, type ReplayResult } from './replay.ts';
 
@@ -20,7 +20,7 @@ import { Replay, type ReplayResult } from './replay.ts';
 export interface KvOptions {
   /** The revision of the empty store before the first operation. Default: 1, as in etcd. */
   readonly firstRevision?: number;
-  /** Maximum number of states to look at before the result is `unknown`. Default: one million. */
+  /** Maximum number of states to explore before the result is `unknown`. Default: one million. */
   readonly maxStates?: number;
   /** As for `checkLinearizable`. */
   readonly minimumOk?: number;
@@ -33,7 +33,7 @@ export interface KvVerdict {
   /** Why the result is `unknown`, or why the violation of an `invalid` one may not be the first. Otherwise null. */
   readonly reason: string | null;
   readonly operations: Readonly<Record<string, Readonly<Record<Outcome, number>>>>;
-  /** The last revision that an answer mentions. */
+  /** The highest revision in any response. */
   readonly lastRevision: number;
   readonly states: number;
   readonly violation?: KvViolation;
@@ -46,7 +46,7 @@ export interface KvViolation {
    * `reason`.
    */
   readonly prefixLength: number;
-  /** The last operation of that part. */
+  /** The last operation of that prefix. */
   readonly operation: Operation;
   readonly sentence: string;
 }
@@ -62,9 +62,10 @@ const DEFAULT_MAX_STATES = 1_000_000;
 
 /**
  * Checks whether the history of a store with revisions, such as etcd, is linearizable (see `kv-operation.ts`). It
- * replays the history in the order of the revisions in the answers. Each write that returned created its revision. A
- * write of unknown outcome may have created one that no other write claims. Everything else saw the state at its
- * revision. An operation that began after another one returned must not be older. Throws `MalformedHistory`.
+ * replays the history in the order of the responses' revisions. Each completed write created its revision. A write of
+ * unknown outcome may have created one that no other write claims. Every other operation observed the state at its
+ * revision. An operation that began after another one returned must not have an older revision. Throws
+ * `MalformedHistory`.
  */
 export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {}): KvVerdict {
   checkEvents(history, USAGE);
@@ -73,16 +74,16 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
   const firstRevision = options.firstRevision ?? 1;
   const operations = pairOperations(history, where);
   checkValues(history, operations, where);
-  const calls = callsOf(history, operations);
-  const judge = (end: number): ReplayResult => new Replay(calls, end, firstRevision, maxStates).run();
-  const found = judge(history.length);
+  const calls = toCalls(history, operations);
+  const replayPrefix = (end: number): ReplayResult => new Replay(calls, end, firstRevision, maxStates).run();
+  const found = replayPrefix(history.length);
   const summary = {
-    operations: countsOf(operations),
+    operations: countOperations(operations),
     lastRevision: calls.reduce((last, call) => Math.max(last, call.answered?.revision ?? 0), firstRevision),
     states: found.states,
   };
   if (found.type === 'invalid') {
-    const { reason, violation } = shortest(calls, history.length, judge);
+    const { reason, violation } = findShortestViolation(calls, history.length, replayPrefix);
     return { result: 'invalid', reason, ...summary, violation };
   }
   const ok = operations.filter((operation) => operation.outcome === 'ok').length;
@@ -90,7 +91,7 @@ export function checkKv(history: readonly HistoryEvent[], options: KvOptions = {
   return { result: reason === null ? 'valid' : 'unknown', reason, ...summary };
 }
 
-/** Whether these look like the operations of a store with revisions, as far as their names show. */
+/** Whether the history looks like that of a store with revisions, judging by its function names and request shapes. */
 export function isKvHistory(history: readonly HistoryEvent[]): boolean {
   checkEvents(history, 'isKvHistory(events)');
   if (history.length === 0) return false;
@@ -100,25 +101,25 @@ export function isKvHistory(history: readonly HistoryEvent[]): boolean {
 }
 
 /** Finds the shortest prefix that cannot be explained. No continuation can explain it, so binary search works. */
-function shortest(
+function findShortestViolation(
   calls: readonly Call[],
   length: number,
-  judge: (end: number) => ReplayResult,
+  replayPrefix: (end: number) => ReplayResult,
 ): { reason: string | null; violation: KvViolation } {
   let [legal, illegal] = [0, length];
   let isProven = true;
   while (illegal - legal > 1) {
     const middle = Math.floor((legal + illegal) / 2);
-    const { type } = judge(middle);
+    const { type } = replayPrefix(middle);
     if (type === 'invalid') illegal = middle;
     else [legal, isProven] = [middle, type !== 'unknown'];
   }
   const last = calls.find((call) => call.operation.completedAt === illegal - 1);
-  const found = judge(illegal);
+  const found = replayPrefix(illegal);
   assert(last !== undefined && found.type === 'invalid', 'only a return can make a history impossible');
   return {
     reason: isProven ? null : 'the search of a shorter prefix was cut short, so there may be an earlier violation',
-    violation: { prefixLength: illegal, operation: last.operation, sentence: sentenceOf(last.operation, found.why) },
+    violation: { prefixLength: illegal, operation: last.operation, sentence: explainViolation(last.operation, found.why) },
   };
 }
 
@@ -139,7 +140,7 @@ function checkValues(history: readonly HistoryEvent[], operations: readonly Oper
   }
 }
 
-function countsOf(operations: readonly Operation[]): Record<string, Record<Outcome, number>> {
+function countOperations(operations: readonly Operation[]): Record<string, Record<Outcome, number>> {
   const counts = Object.fromEntries(KV_FUNCTIONS.map((f) => [f, { ok: 0, fail: 0, info: 0 }]));
   for (const { f, outcome } of operations) {
     const count = counts[f];
@@ -156,7 +157,7 @@ function whyUnknown(found: ReplayResult, maxStates: number, ok: number, minimumO
   return `only ${ok} operations succeeded, but at least ${minimumOk} are required: run for longer`;
 }
 
-function sentenceOf(operation: Operation, why: string): string {
+function explainViolation(operation: Operation, why: string): string {
   const { f, value, invokeIndex, completeIndex } = operation;
   return `Process ${clientOf(operation)}'s ${f} (events ${invokeIndex} to ${completeIndex}) answered ${canonical(value)}, but ${why}.`;
 }

@@ -3,12 +3,12 @@
  * `range`, `deleteRange` or `txn`. The invocation contains the request, and the `ok` its response. Keys and values are
  * strings. Bytes need an order-preserving encoding, such as hexadecimal.
  */
-export interface PutAsked {
+export interface PutRequest {
   readonly key: string;
   readonly value: string;
 }
 
-export interface RangeAsked {
+export interface RangeRequest {
   readonly key: string;
   /**
    * The end of the range, which is not included. Without it, the range is only `key`. "\u0000" means from `key` to the
@@ -24,7 +24,7 @@ export interface RangeAsked {
   readonly keysOnly?: boolean;
 }
 
-export interface DeleteRangeAsked {
+export interface DeleteRangeRequest {
   readonly key: string;
   readonly end?: string;
 }
@@ -40,7 +40,7 @@ export interface CompareAsked {
   readonly operand: string | number;
 }
 
-export interface TxnAsked {
+export interface TxnRequest {
   readonly compare: readonly CompareAsked[];
   readonly success: readonly KvAsked[];
   readonly failure: readonly KvAsked[];
@@ -48,10 +48,10 @@ export interface TxnAsked {
 
 /** A request to the store. */
 export type KvAsked =
-  | ({ readonly f: 'put' } & PutAsked)
-  | ({ readonly f: 'range' } & RangeAsked)
-  | ({ readonly f: 'deleteRange' } & DeleteRangeAsked)
-  | ({ readonly f: 'txn' } & TxnAsked);
+  | ({ readonly f: 'put' } & PutRequest)
+  | ({ readonly f: 'range' } & RangeRequest)
+  | ({ readonly f: 'deleteRange' } & DeleteRangeRequest)
+  | ({ readonly f: 'txn' } & TxnRequest);
 
 /** A key in a response. Missing fields are not checked. */
 export interface KeySeen {
@@ -82,11 +82,11 @@ export function validateRequest(f: string, value: unknown, depth = 0): string | 
   if (!isRecord(value)) return `is a ${f} without its request: write an object`;
   switch (f) {
     case 'put':
-      return text(value, 'key', f) ?? text(value, 'value', f);
+      return requireString(value, 'key', f) ?? requireString(value, 'value', f);
     case 'range':
-      return text(value, 'key', f) ?? optional(value, 'end', 'string', f) ?? validateRange(value);
+      return requireString(value, 'key', f) ?? checkOptional(value, 'end', 'string', f) ?? validateRange(value);
     case 'deleteRange':
-      return text(value, 'key', f) ?? optional(value, 'end', 'string', f);
+      return requireString(value, 'key', f) ?? checkOptional(value, 'end', 'string', f);
     case 'txn':
       return validateTxn(value, depth);
     default:
@@ -124,10 +124,10 @@ const TARGETS: readonly unknown[] = ['value', 'version', 'create', 'mod'];
 const RESULTS: readonly unknown[] = ['equal', 'notEqual', 'greater', 'less'];
 
 function validateRange(value: Record<string, unknown>): string | null {
-  const numbers = optional(value, 'revision', 'number', 'range') ?? optional(value, 'limit', 'number', 'range');
+  const numbers = checkOptional(value, 'revision', 'number', 'range') ?? checkOptional(value, 'limit', 'number', 'range');
   if (numbers !== null) return numbers;
   for (const flag of ['serializable', 'countOnly', 'keysOnly']) {
-    const complaint = optional(value, flag, 'boolean', 'range');
+    const complaint = checkOptional(value, flag, 'boolean', 'range');
     if (complaint !== null) return complaint;
   }
   return null;
@@ -136,13 +136,13 @@ function validateRange(value: Record<string, unknown>): string | null {
 function validateTxn(value: Record<string, unknown>, depth: number): string | null {
   if (depth > MAX_DEPTH) return `is a txn nested more than ${MAX_DEPTH} deep`;
   for (const compare of listOf(value, 'compare')) {
-    const right =
+    const isValid =
       isRecord(compare) &&
       typeof compare['key'] === 'string' &&
       TARGETS.includes(compare['target']) &&
       RESULTS.includes(compare['result']) &&
       typeof compare['operand'] === (compare['target'] === 'value' ? 'string' : 'number');
-    if (!right) return 'has a compare that is not {key, target, result, operand}';
+    if (!isValid) return 'has a compare that is not {key, target, result, operand}';
   }
   for (const branch of ['compare', 'success', 'failure']) {
     if (!Array.isArray(value[branch])) return `is a txn without its list "${branch}"`;
@@ -171,11 +171,11 @@ function validateParts(value: Record<string, unknown>, depth: number): string | 
   return null;
 }
 
-function text(value: Record<string, unknown>, name: string, f: string): string | null {
+function requireString(value: Record<string, unknown>, name: string, f: string): string | null {
   return typeof value[name] === 'string' ? null : `is a ${f} without its "${name}": write a string`;
 }
 
-function optional(value: Record<string, unknown>, name: string, type: string, f: string): string | null {
+function checkOptional(value: Record<string, unknown>, name: string, type: string, f: string): string | null {
   if (value[name] === undefined || typeof value[name] === type) return null;
   return `is a ${f} whose "${name}" is no ${type}`;
 }

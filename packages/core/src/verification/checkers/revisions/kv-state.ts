@@ -2,13 +2,13 @@ import { compareBytes, utf8 } from '../../../base/bytes.ts';
 import { canonical } from '../history.ts';
 import type {
   CompareAsked,
-  DeleteRangeAsked,
+  DeleteRangeRequest,
   KeySeen,
   KvAnswered,
   KvAsked,
-  PutAsked,
-  RangeAsked,
-  TxnAsked,
+  PutRequest,
+  RangeRequest,
+  TxnRequest,
 } from './kv-operation.ts';
 
 interface Version {
@@ -24,7 +24,7 @@ type Keys = ReadonlyMap<string, Version>;
 /** The end of a range without an upper limit. */
 export const NO_END = '\u0000';
 
-/** The state of a store with revisions, after some of them. It is immutable: a request returns a new state. */
+/** An immutable state of a store at one revision. Applying a request returns a new state. */
 export class KvState {
   readonly revision: number;
   readonly #keys: Keys;
@@ -36,7 +36,7 @@ export class KvState {
     this.#before = before;
   }
 
-  /** Returns the answer to a request and the state after it. The revision grows by one if anything changed. */
+  /** Returns the response to a request and the state after it. The revision grows by one if anything changed. */
   apply(asked: KvAsked): { state: KvState; answer: KvAnswered; changed: boolean } {
     const keys = new Map(this.#keys);
     const run = new Execution(keys, this.#keys, this.revision + 1, (revision) => this.#keysAt(revision));
@@ -46,7 +46,7 @@ export class KvState {
     return { state, answer: { ...answer, revision: state.revision }, changed: true };
   }
 
-  /** Returns what is known about a key. */
+  /** Returns the current version of a key. */
   seen(key: string): KeySeen | undefined {
     return this.#keys.get(key);
   }
@@ -55,7 +55,7 @@ export class KvState {
     if (this.revision <= revision) return this.#keys;
     let before = this.#before;
     while (before !== null && before.revision > revision) before = before.#before;
-    // There is nothing to compare with from before the history began.
+    // Revisions from before the history began are treated as empty.
     return before === null ? new Map() : before.#keys;
   }
 
@@ -71,13 +71,13 @@ class Execution {
   /** The state before the whole request. All comparisons see it, even nested ones. */
   readonly #before: Keys;
   readonly #revision: number;
-  readonly #at: (revision: number) => Keys;
+  readonly #keysAtRevision: (revision: number) => Keys;
 
   constructor(keys: Map<string, Version>, before: Keys, revision: number, at: (revision: number) => Keys) {
     this.#keys = keys;
     this.#before = before;
     this.#revision = revision;
-    this.#at = at;
+    this.#keysAtRevision = at;
   }
 
   execute(asked: KvAsked): KvAnswered {
@@ -93,7 +93,7 @@ class Execution {
     }
   }
 
-  #put({ key, value }: PutAsked): KvAnswered {
+  #put({ key, value }: PutRequest): KvAnswered {
     const before = this.#keys.get(key);
     const createRevision = before?.createRevision ?? this.#revision;
     const version = (before?.version ?? 0) + 1;
@@ -102,22 +102,22 @@ class Execution {
     return {};
   }
 
-  #range({ key, end, revision, limit, countOnly, keysOnly }: RangeAsked): KvAnswered {
+  #range({ key, end, revision, limit, countOnly, keysOnly }: RangeRequest): KvAnswered {
     const now = revision === undefined || revision <= 0 || revision >= this.#revision;
-    const found = within(now ? this.#keys : this.#at(revision), key, end);
+    const found = versionsInRange(now ? this.#keys : this.#keysAtRevision(revision), key, end);
     if (countOnly === true) return { kvs: [], count: found.length };
     const cut = limit === undefined || limit <= 0 ? found : found.slice(0, limit);
     return { kvs: keysOnly === true ? cut.map(withoutValue) : cut, count: found.length };
   }
 
-  #deleteRange({ key, end }: DeleteRangeAsked): KvAnswered {
-    const found = within(this.#keys, key, end);
+  #deleteRange({ key, end }: DeleteRangeRequest): KvAnswered {
+    const found = versionsInRange(this.#keys, key, end);
     for (const each of found) this.#keys.delete(each.key);
     if (found.length > 0) this.changed = true;
     return { deleted: found.length };
   }
 
-  #txn({ compare, success, failure }: TxnAsked): KvAnswered {
+  #txn({ compare, success, failure }: TxnRequest): KvAnswered {
     const succeeded = compare.every((each) => holds(each, this.#before.get(each.key)));
     const responses = (succeeded ? success : failure).map((each) => this.execute(each));
     return { succeeded, responses };
@@ -128,7 +128,7 @@ function withoutValue({ key, createRevision, modRevision, version }: Version): K
   return { key, createRevision, modRevision, version };
 }
 
-function within(keys: Keys, key: string, end: string | undefined): readonly Version[] {
+function versionsInRange(keys: Keys, key: string, end: string | undefined): readonly Version[] {
   if (end === undefined) {
     const only = keys.get(key);
     return only === undefined ? [] : [only];
@@ -142,7 +142,7 @@ function within(keys: Keys, key: string, end: string | undefined): readonly Vers
 function holds({ target, result, operand }: CompareAsked, present: Version | undefined): boolean {
   if (target === 'value' && present === undefined) return false;
   const order =
-    target === 'value' ? compareKeys(present?.value ?? '', String(operand)) : number(target, present) - Number(operand);
+    target === 'value' ? compareKeys(present?.value ?? '', String(operand)) : targetValue(target, present) - Number(operand);
   switch (result) {
     case 'equal':
       return order === 0;
@@ -155,7 +155,7 @@ function holds({ target, result, operand }: CompareAsked, present: Version | und
   }
 }
 
-function number(target: 'version' | 'create' | 'mod', present: Version | undefined): number {
+function targetValue(target: 'version' | 'create' | 'mod', present: Version | undefined): number {
   switch (target) {
     case 'version':
       return present?.version ?? 0;
@@ -170,26 +170,26 @@ function compareKeys(a: string, b: string): number {
   return compareBytes(utf8(a), utf8(b));
 }
 
-/** Whether an answer matches the correct one. Fields that it does not have are not compared. */
-export function fits(answered: KvAnswered, right: KvAnswered): boolean {
+/** Whether a response matches the expected one. Missing fields are not compared. */
+export function matches(answered: KvAnswered, expected: KvAnswered): boolean {
   for (const name of ['revision', 'count', 'deleted', 'succeeded'] as const) {
-    if (answered[name] !== undefined && right[name] !== undefined && answered[name] !== right[name]) return false;
+    if (answered[name] !== undefined && expected[name] !== undefined && answered[name] !== expected[name]) return false;
   }
-  return listsFit(answered.kvs, right.kvs, keyFits) && listsFit(answered.responses, right.responses, fits);
+  return listsMatch(answered.kvs, expected.kvs, keyMatches) && listsMatch(answered.responses, expected.responses, matches);
 }
 
-export function keyFits(seen: KeySeen, right: KeySeen): boolean {
+export function keyMatches(seen: KeySeen, expected: KeySeen): boolean {
   for (const name of ['key', 'value', 'createRevision', 'modRevision', 'version'] as const) {
-    if (seen[name] !== undefined && right[name] !== undefined && seen[name] !== right[name]) return false;
+    if (seen[name] !== undefined && expected[name] !== undefined && seen[name] !== expected[name]) return false;
   }
   return true;
 }
 
-function listsFit<Item>(
+function listsMatch<Item>(
   seen: readonly Item[] | undefined,
-  right: readonly Item[] | undefined,
+  expected: readonly Item[] | undefined,
   fit: (a: Item, b: Item) => boolean,
 ): boolean {
-  if (seen === undefined || right === undefined) return true;
-  return seen.length === right.length && seen.every((each, i) => fit(each, right[i] as Item));
+  if (seen === undefined || expected === undefined) return true;
+  return seen.length === expected.length && seen.every((each, i) => fit(each, expected[i] as Item));
 }

@@ -2,16 +2,16 @@ import { addTo } from '../add-to.ts';
 import { canonical, clientOf } from '../history.ts';
 import type { Call } from './calls.ts';
 import type { KeySeen, KvAnswered } from './kv-operation.ts';
-import { fits, KvState, keyFits } from './kv-state.ts';
+import { matches, KvState, keyMatches } from './kv-state.ts';
 
 export type ReplayResult =
   | { readonly type: 'valid'; readonly states: number }
-  /** `why` continues the sentence "... answered so, but". */
+  /** `why` completes the sentence "… answered X, but". */
   | { readonly type: 'invalid'; readonly states: number; readonly why: string }
   | { readonly type: 'unknown'; readonly states: number; readonly revision: number };
 
-/** A state that the store may have, and the unknown writes that led to it, as sorted names of requests. */
-interface Possibility {
+/** A possible state of the store, and the indeterminate writes that led to it, as sorted request names. */
+interface CandidateState {
   readonly state: KvState;
   readonly used: readonly string[];
 }
@@ -28,9 +28,12 @@ export class Replay {
   readonly #end: number;
   readonly #writers = new Map<number, Call>();
   readonly #readers = new Map<number, Call[]>();
-  /** Writes of unknown outcome, by request. For each, in order of invocation, its lowest possible sort key. */
+  /**
+   * Writes of unknown outcome, grouped by request. `notBefore` has each one's lowest possible sort key, in invocation
+   * order.
+   */
   readonly #unknown = new Map<string, { readonly call: Call; readonly notBefore: number[] }>();
-  /** For each revision, the keys that some answer says were changed then. */
+  /** For each revision, the keys that some response reports as modified at that revision. */
   readonly #changed = new Map<number, KeySeen[]>();
   #lastRevision: number;
   #states = 0;
@@ -46,7 +49,7 @@ export class Replay {
   run(): ReplayResult {
     const why = this.#arrange();
     if (why !== null) return { type: 'invalid', states: 0, why };
-    let possible: Possibility[] = [{ state: new KvState(this.#firstRevision), used: [] }];
+    let possible: CandidateState[] = [{ state: new KvState(this.#firstRevision), used: [] }];
     for (let revision = this.#firstRevision; revision <= this.#lastRevision; revision++) {
       if (revision > this.#firstRevision) {
         const next = this.#next(possible, revision);
@@ -54,7 +57,7 @@ export class Replay {
         if (next.length === 0) return this.#invalid(this.#whyNotMade(possible, revision));
         possible = next;
       }
-      const seen = possible.filter(({ state }) => this.#wrongAnswer(state) === null);
+      const seen = possible.filter(({ state }) => this.#findMismatch(state) === null);
       if (seen.length === 0) return this.#invalid(this.#whyNotSeen(possible, revision));
       possible = seen;
     }
@@ -68,7 +71,7 @@ export class Replay {
   /** Gives each call its sort key. Returns a violation that follows from the sort keys alone, or null. */
   #arrange(): string | null {
     const returns = this.#calls
-      .filter((call) => this.#returned(call))
+      .filter((call) => this.#hasReturned(call))
       .sort((a, b) => a.operation.completedAt - b.operation.completedAt);
     let [next, latest] = [0, 0];
     let latestCall: Call | undefined;
@@ -82,17 +85,17 @@ export class Replay {
       ) {
         if (sortKeyOf(done) > latest) [latest, latestCall] = [sortKeyOf(done), done];
       }
-      if (!this.#returned(call)) {
+      if (!this.#hasReturned(call)) {
         if (call.mayWrite) this.#addUnknown(call, latest);
         continue;
       }
-      const why = this.#place(call) ?? (isStale(call) ? null : tooOld(call, latest, latestCall));
+      const why = this.#indexCall(call) ?? (mayBeStale(call) ? null : whyTooOld(call, latest, latestCall));
       if (why !== null) return why;
     }
     return null;
   }
 
-  #returned(call: Call): boolean {
+  #hasReturned(call: Call): boolean {
     return call.answered !== null && call.operation.completedAt < this.#end;
   }
 
@@ -102,18 +105,18 @@ export class Replay {
     else same.notBefore.push(notBefore);
   }
 
-  #place(call: Call): string | null {
+  #indexCall(call: Call): string | null {
     const revision = call.answered?.revision ?? 0;
     this.#lastRevision = Math.max(this.#lastRevision, revision);
     this.#collect(call.answered ?? {});
-    const least = this.#firstRevision + (call.wrote ? 1 : 0);
-    if (revision < least) return `the revisions of this store begin with ${this.#firstRevision}`;
+    const minRevision = this.#firstRevision + (call.wrote ? 1 : 0);
+    if (revision < minRevision) return `the revisions of this store begin with ${this.#firstRevision}`;
     if (!call.wrote) {
       addTo(this.#readers, revision, call);
       return null;
     }
     const other = this.#writers.get(revision);
-    if (other !== undefined) return `revision ${revision} is claimed by two writes, this and ${named(other)}`;
+    if (other !== undefined) return `revision ${revision} is claimed by two writes, this and ${describeCall(other)}`;
     this.#writers.set(revision, call);
     return null;
   }
@@ -126,14 +129,14 @@ export class Replay {
   }
 
   /** Returns the possible states at a revision, given those at the previous one. */
-  #next(possible: readonly Possibility[], revision: number): Possibility[] {
+  #next(possible: readonly CandidateState[], revision: number): CandidateState[] {
     const writer = this.#writers.get(revision);
     if (writer === undefined) return this.#fill(possible, revision);
-    const next: Possibility[] = [];
+    const next: CandidateState[] = [];
     for (const { state, used } of possible) {
       this.#states++;
       const { state: after, answer, changed } = state.apply(writer.asked);
-      if (changed && fits(writer.answered ?? {}, answer)) next.push({ state: after, used });
+      if (changed && matches(writer.answered ?? {}, answer)) next.push({ state: after, used });
     }
     return next;
   }
@@ -142,8 +145,8 @@ export class Replay {
    * Finds which write of unknown outcome may have created a revision that no other write claims. Writes with the same
    * request are interchangeable.
    */
-  #fill(possible: readonly Possibility[], revision: number): Possibility[] {
-    const next = new Map<string, Possibility>();
+  #fill(possible: readonly CandidateState[], revision: number): CandidateState[] {
+    const next = new Map<string, CandidateState>();
     for (const { state, used } of possible) {
       for (const [name, { call, notBefore }] of this.#unknown) {
         const uses = used.filter((other) => other === name).length;
@@ -162,35 +165,35 @@ export class Replay {
   #changedAsSeen(state: KvState, revision: number): boolean {
     return (this.#changed.get(revision) ?? []).every((seen) => {
       const key = state.seen(seen.key);
-      return key?.modRevision === revision && keyFits(seen, key);
+      return key?.modRevision === revision && keyMatches(seen, key);
     });
   }
 
-  /** Returns an answer at the state's revision that does not match the state, or null. */
-  #wrongAnswer(state: KvState): { call: Call; right: KvAnswered } | null {
+  /** Returns a call at the state's revision whose response does not match the state, or null. */
+  #findMismatch(state: KvState): { call: Call; right: KvAnswered } | null {
     for (const call of this.#readers.get(state.revision) ?? []) {
       const { answer, changed } = state.apply(call.asked);
-      if (changed || !fits(call.answered ?? {}, answer)) return { call, right: answer };
+      if (changed || !matches(call.answered ?? {}, answer)) return { call, right: answer };
     }
     return null;
   }
 
-  #whyNotMade(possible: readonly Possibility[], revision: number): string {
+  #whyNotMade(possible: readonly CandidateState[], revision: number): string {
     const writer = this.#writers.get(revision);
     if (writer === undefined) return `no write can have made revision ${revision} as it was seen`;
     const [only] = possible;
     const right = possible.length === 1 && only !== undefined ? only.state.apply(writer.asked) : null;
-    if (right === null) return `${named(writer)} cannot have made revision ${revision}`;
-    if (!right.changed) return `${named(writer)} would have changed nothing at revision ${revision}`;
-    return `${named(writer)} at revision ${revision} should have answered ${canonical(right.answer)}`;
+    if (right === null) return `${describeCall(writer)} cannot have made revision ${revision}`;
+    if (!right.changed) return `${describeCall(writer)} would have changed nothing at revision ${revision}`;
+    return `${describeCall(writer)} at revision ${revision} should have answered ${canonical(right.answer)}`;
   }
 
-  #whyNotSeen(possible: readonly Possibility[], revision: number): string {
+  #whyNotSeen(possible: readonly CandidateState[], revision: number): string {
     const [only] = possible;
-    const wrong = possible.length === 1 && only !== undefined ? this.#wrongAnswer(only.state) : null;
+    const wrong = possible.length === 1 && only !== undefined ? this.#findMismatch(only.state) : null;
     if (wrong === null)
       return `nothing that the store can have held at revision ${revision} gives all answers of that revision`;
-    return `${named(wrong.call)} at revision ${revision} should have answered ${canonical(wrong.right)}`;
+    return `${describeCall(wrong.call)} at revision ${revision} should have answered ${canonical(wrong.right)}`;
   }
 }
 
@@ -199,15 +202,15 @@ function sortKeyOf({ answered, wrote }: Call): number {
 }
 
 /** A serializable read may be stale. */
-function isStale({ asked }: Call): boolean {
+function mayBeStale({ asked }: Call): boolean {
   return asked.f === 'range' && asked.serializable === true;
 }
 
-function tooOld(call: Call, latest: number, latestCall: Call | undefined): string | null {
+function whyTooOld(call: Call, latest: number, latestCall: Call | undefined): string | null {
   if (latestCall === undefined || sortKeyOf(call) >= latest) return null;
-  return `${named(latestCall)} had returned at revision ${latestCall.answered?.revision} before that began`;
+  return `${describeCall(latestCall)} had returned at revision ${latestCall.answered?.revision} before that began`;
 }
 
-function named({ operation }: Call): string {
+function describeCall({ operation }: Call): string {
   return `process ${clientOf(operation)}'s ${operation.f} of event ${operation.invokeIndex}`;
 }

@@ -10,14 +10,14 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { PolderError } from '../../../base/error.ts';
-import type { KeySeen, KvAnswered, RangeAsked } from './kv-operation.ts';
+import type { KeySeen, KvAnswered, RangeRequest } from './kv-operation.ts';
 import { NO_END } from './kv-state.ts';
 
 /** A change of one key. */
 export interface ToldChange {
   readonly revision: number;
   readonly key: string;
-  /** null: the key was deleted. */
+  /** The new value, or null if the key was deleted. */
   readonly value: string | null;
 }
 
@@ -26,12 +26,12 @@ export interface ToldChange {
  * client sent the request, because concurrent responses may overtake each other.
  */
 export type Told =
-  /** What a range contains, now or at an older revision. The answer to a write shows its own key. */
+  /** A range read at the current or an older revision. A write's response counts as a read of its key. */
   | {
       readonly type: 'read';
       readonly member: string;
       readonly atLeast: number;
-      readonly asked: Pick<RangeAsked, 'key' | 'end' | 'revision'>;
+      readonly asked: Pick<RangeRequest, 'key' | 'end' | 'revision'>;
       readonly answer: Required<Pick<KvAnswered, 'revision' | 'kvs'>>;
     }
   /**
@@ -54,15 +54,15 @@ export type Told =
     }
   /** The changes before `from` are compacted, so the watch can only continue there. */
   | { readonly type: 'compacted'; readonly watch: string; readonly from: number }
-  /** The member has restarted without a majority, and says that its reads may be old until it has caught up. */
+  /** The member has restarted without a quorum, and announces that its reads may be stale until it has caught up. */
   | { readonly type: 'alone'; readonly member: string };
 
 /** Avoids the shared validators, which every simulated store would otherwise load in the browser. */
-function misuse(usage: string): PolderError {
+function usageError(usage: string): PolderError {
   return new PolderError('InvalidArgument', `Invalid arguments. Usage: ${usage}`);
 }
 
-type ToldRead = Extract<Told, { type: 'read' }>;
+type ReportedRead = Extract<Told, { type: 'read' }>;
 
 /** The complete state of a `ToldRevisions`, as plain JSON. */
 export interface ToldState {
@@ -70,13 +70,13 @@ export interface ToldState {
   readonly watches: readonly (readonly [watch: string, member: string, through: number])[];
   readonly newest: readonly (readonly [member: string, revision: number])[];
   readonly alone: readonly string[];
-  readonly waiting: readonly ToldRead[];
+  readonly waiting: readonly ReportedRead[];
 }
 
 /** The kind of response that violated a guarantee. */
 export type ToldRule = 'Watch' | 'Serializable read';
 
-interface Known {
+interface RevisionReport {
   readonly member: string;
   readonly changes: readonly ToldChange[];
 }
@@ -84,11 +84,11 @@ interface Known {
 /** The revision of an empty store. */
 const FIRST_REVISION = 1;
 
-/** Checks a store from its first revision on. Its keys must sort like their strings. */
+/** Checks a store from its first revision on. Its keys must sort in the same order as their string forms. */
 export class ToldRevisions {
   readonly #violated: (rule: ToldRule, sentence: string) => void;
   /** The first report of each revision, and its source. */
-  readonly #revisions = new Map<number, Known>();
+  readonly #revisions = new Map<number, RevisionReport>();
   /** Changes of each key, in the order of their revisions. */
   readonly #changes = new Map<string, ToldChange[]>();
   #known = FIRST_REVISION;
@@ -96,12 +96,12 @@ export class ToldRevisions {
   readonly #newest = new Map<string, number>();
   readonly #alone = new Set<string>();
   /** Reads at revisions that no watch has reported yet. */
-  #waiting: readonly ToldRead[] = [];
+  #waiting: readonly ReportedRead[] = [];
 
   /** `violated` is called for each violation. With `state`, the checker resumes where another one stopped. */
   constructor(violated: (rule: ToldRule, sentence: string) => void, state?: ToldState) {
     if (typeof violated !== 'function' || (state !== undefined && !Array.isArray(state?.revisions))) {
-      throw misuse('new ToldRevisions((rule, sentence) => { … }, savedState)');
+      throw usageError('new ToldRevisions((rule, sentence) => { … }, savedState)');
     }
     this.#violated = violated;
     if (state === undefined) return;
@@ -132,7 +132,7 @@ export class ToldRevisions {
     return this.#revisions.get(revision)?.changes[0]?.key ?? null;
   }
 
-  /** Returns the newest revision that the member has shown, or 0. */
+  /** Returns the newest revision that the member has reported, or 0. */
   newest(member: string): number {
     return this.#newest.get(member) ?? 0;
   }
@@ -143,7 +143,7 @@ export class ToldRevisions {
   }
 
   add(told: Told): void {
-    if (typeof told?.type !== 'string') throw misuse("add({ type: 'changes', watch, changes, through })");
+    if (typeof told?.type !== 'string') throw usageError("add({ type: 'changes', watch, changes, through })");
     switch (told.type) {
       case 'read':
         return this.#onRead(told);
@@ -160,7 +160,7 @@ export class ToldRevisions {
   }
 
   #onWatch({ watch, member, atLeast, from, revision }: Extract<Told, { type: 'watch' }>): void {
-    // Where a watch continues does not depend on what the member has.
+    // A watch with an explicit start revision is correct even on a lagging member.
     if (revision < atLeast && from === null) {
       const effect = 'so it will tell old changes as new ones';
       this.#violated(
@@ -169,7 +169,7 @@ export class ToldRevisions {
       );
     }
     this.#watches.set(watch, { member, through: (from ?? revision + 1) - 1 });
-    this.#show(member, revision);
+    this.#noteRevision(member, revision);
   }
 
   #onChanges({ watch, changes, through }: Extract<Told, { type: 'changes' }>): void {
@@ -193,8 +193,8 @@ export class ToldRevisions {
       this.#compare(member, revision, told[revision - before - 1] ?? []);
     }
     open.through = Math.max(before, through);
-    this.#show(member, through);
-    if (this.#waiting.length > 0) this.#judgeWaiting();
+    this.#noteRevision(member, through);
+    if (this.#waiting.length > 0) this.#checkWaitingReads();
   }
 
   #compare(member: string, revision: number, changes: readonly ToldChange[]): void {
@@ -202,18 +202,18 @@ export class ToldRevisions {
     if (known !== undefined) {
       if (areSame(changes, known.changes)) return;
       // The order of a revision's changes does not matter.
-      const [said, first] = [changesText(changes), changesText(known.changes)];
-      if (said === first) return;
+      const [reported, first] = [formatChanges(changes), formatChanges(known.changes)];
+      if (reported === first) return;
       const why = `${known.member} told: ${first}`;
-      this.#violated('Watch', `${member} tells a watch of revision ${revision}: ${said}; ${why}`);
+      this.#violated('Watch', `${member} tells a watch of revision ${revision}: ${reported}; ${why}`);
     } else if (changes.length === 0) {
       this.#violated(
         'Watch',
         `${member} tells a watch nothing of revision ${revision}, which must have changed something`,
       );
     } else if (changes.length > 1 && new Set(changes.map(({ key }) => key)).size < changes.length) {
-      const said = changesText(changes);
-      this.#violated('Watch', `${member} tells a watch of a key twice at revision ${revision}: ${said}`);
+      const reported = formatChanges(changes);
+      this.#violated('Watch', `${member} tells a watch of a key twice at revision ${revision}: ${reported}`);
     } else this.#learn(revision, member, changes);
   }
 
@@ -241,46 +241,46 @@ export class ToldRevisions {
     return open;
   }
 
-  #onRead(read: ToldRead): void {
+  #onRead(read: ReportedRead): void {
     const { member, atLeast, answer } = read;
     if (answer.revision < atLeast && !this.#alone.has(member))
       this.#violated(
         'Serializable read',
         `${member} answers a read at revision ${answer.revision}, after it had shown ${atLeast}`,
       );
-    this.#show(member, answer.revision);
-    if (revisionOf(read) <= this.#known) this.#judge(read);
+    this.#noteRevision(member, answer.revision);
+    if (revisionOf(read) <= this.#known) this.#checkRead(read);
     else this.#waiting = [...this.#waiting, read];
   }
 
-  #show(member: string, revision: number): void {
+  #noteRevision(member: string, revision: number): void {
     if (revision < this.newest(member)) return;
     this.#newest.set(member, revision);
     this.#alone.delete(member);
   }
 
-  #judgeWaiting(): void {
+  #checkWaitingReads(): void {
     const due = this.#waiting.filter((read) => revisionOf(read) <= this.#known);
     if (due.length === 0) return;
     this.#waiting = this.#waiting.filter((read) => revisionOf(read) > this.#known);
-    for (const read of due) this.#judge(read);
+    for (const read of due) this.#checkRead(read);
   }
 
-  #judge(read: ToldRead): void {
+  #checkRead(read: ReportedRead): void {
     const revision = revisionOf(read);
     const { kvs } = read.answer;
     const known = this.#keysAt(read.asked, revision);
     if (areSame(kvs, known) && kvs.every(({ modRevision }, i) => modRevision === known[i]?.modRevision)) return;
-    const [said, expected] = [keysText(kvs), keysText(known)];
-    if (said === expected) return;
+    const [reported, expected] = [formatKeys(kvs), formatKeys(known)];
+    if (reported === expected) return;
     this.#violated(
       'Serializable read',
-      `${read.member} answers that at revision ${revision} there was ${said}, but watches told of ${expected}`,
+      `${read.member} answers that at revision ${revision} there was ${reported}, but watches told of ${expected}`,
     );
   }
 
   /** Returns what a range contained at a revision, in the order of its keys. */
-  #keysAt({ key, end }: ToldRead['asked'], revision: number): KeySeen[] {
+  #keysAt({ key, end }: ReportedRead['asked'], revision: number): KeySeen[] {
     const isInside = (each: string): boolean => each >= key && (end === NO_END || each < (end ?? ''));
     const keys = end === undefined ? [key] : [...this.#changes.keys()].filter(isInside).sort();
     const seen: KeySeen[] = [];
@@ -293,8 +293,8 @@ export class ToldRevisions {
   }
 }
 
-/** Returns the revision whose state an answer shows. */
-function revisionOf({ asked, answer }: ToldRead): number {
+/** Returns the revision whose state a read observed. */
+function revisionOf({ asked, answer }: ReportedRead): number {
   return asked.revision ?? answer.revision;
 }
 
@@ -303,12 +303,12 @@ function areSame<Pair extends ToldChange | KeySeen>(a: readonly Pair[], b: reado
   return a.length === b.length && a.every(({ key, value }, i) => key === b[i]?.key && value === b[i].value);
 }
 
-function changesText(changes: readonly ToldChange[]): string {
+function formatChanges(changes: readonly ToldChange[]): string {
   const texts = changes.map(({ key, value }) => (value === null ? `${key} deleted` : `${key}=${value}`));
   return texts.length === 0 ? 'nothing' : texts.sort().join(', ');
 }
 
-function keysText(kvs: readonly KeySeen[]): string {
+function formatKeys(kvs: readonly KeySeen[]): string {
   const texts = kvs.map(({ key, value, modRevision }) => `${key}=${value} of revision ${modRevision}`);
   return texts.length === 0 ? 'nothing' : texts.join(', ');
 }

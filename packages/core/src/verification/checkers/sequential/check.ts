@@ -6,9 +6,9 @@ import {
   formatValue,
   inInvocationOrder,
   type RecordedOperation,
-  thinAir,
-  verdictOf,
-  whyNothing,
+  describeThinAirRead,
+  buildVerdict,
+  whyInconclusive,
 } from '../recorded.ts';
 import { Program } from './program.ts';
 import { SequentialSearch } from './search.ts';
@@ -23,7 +23,7 @@ export interface SequentialOptions {
 export interface SequentialViolation {
   /** The longest order that was found. */
   readonly longestOrder: readonly RecordedOperation[];
-  /** The next operation of each process. None of them fits after that order. */
+  /** The next operation of each process. None of them can extend that order. */
   readonly stuck: readonly RecordedOperation[];
   /** A human-readable description of the violation. */
   readonly sentence: string;
@@ -31,7 +31,7 @@ export interface SequentialViolation {
 
 /** The result of `checkSequential`. */
 export interface SequentialVerdict extends ConsistencyVerdict<SequentialViolation> {
-  /** Number of states that the search looked at. */
+  /** Number of states explored. */
   readonly states: number;
   /** An order that explains the history if it is valid, or null. */
   readonly order: readonly RecordedOperation[] | null;
@@ -42,9 +42,10 @@ const OPTIONS = /* @__PURE__ */ fields<SequentialOptions>({ maxStates: POSITIVE 
 const DEFAULT_MAX_STATES = 500_000;
 
 /**
- * Checks whether registers, with all keys together, are sequentially consistent (Lamport 1979): one order of all
- * operations must keep the order of each process and explain every answer. Real time does not matter. The problem is
- * NP-complete, so the search has a limit. Throws `MalformedHistory` for functions other than read, write and cas.
+ * Checks whether registers, with all keys together, are sequentially consistent (Lamport 1979): one total order of all
+ * operations must preserve each process's program order and explain every response. Real time does not matter. The
+ * problem is NP-complete, so the search has a limit. Throws `MalformedHistory` for functions other than read, write and
+ * cas.
  */
 export function checkSequential(
   operations: readonly RecordedOperation[],
@@ -55,22 +56,22 @@ export function checkSequential(
   const { maxStates = DEFAULT_MAX_STATES } = options;
   const program = new Program(inInvocationOrder(operations));
   const nothing = { states: 0, order: null };
-  const reason = whyNothing(operations);
-  if (reason !== null) return { ...verdictOf<SequentialViolation>([], reason), ...nothing };
+  const reason = whyInconclusive(operations);
+  if (reason !== null) return { ...buildVerdict<SequentialViolation>([], reason), ...nothing };
   const thin = program.thinAir[0];
   if (thin !== undefined) {
-    const violation = { longestOrder: [], stuck: [thin.operation], sentence: thinAir(thin.operation) };
-    return { ...verdictOf([violation], null), ...nothing };
+    const violation = { longestOrder: [], stuck: [thin.operation], sentence: describeThinAirRead(thin.operation) };
+    return { ...buildVerdict([violation], null), ...nothing };
   }
   const search = new SequentialSearch(program, maxStates);
   const found = search.run();
   const { states } = search;
   switch (found.type) {
     case 'valid':
-      return { ...verdictOf<SequentialViolation>([], null), states, order: found.order };
+      return { ...buildVerdict<SequentialViolation>([], null), states, order: found.order };
     case 'unknown': {
       const limit = `no answer within ${maxStates} states: raise maxStates, or use fewer processes or a shorter history`;
-      return { ...verdictOf<SequentialViolation>([], limit), states, order: null };
+      return { ...buildVerdict<SequentialViolation>([], limit), states, order: null };
     }
     case 'invalid': {
       const met = found.stuck.map(({ step, met: value }) => {
@@ -81,7 +82,7 @@ export function checkSequential(
       const start = `No order that preserves each process's program order explains every response: the longest found places ${placed} operations`;
       const sentence = `${start}, and then none of these fits: ${met.join('; ')}.`;
       const stuck = found.stuck.map(({ step }) => step.operation);
-      return { ...verdictOf([{ longestOrder: found.order, stuck, sentence }], null), states, order: null };
+      return { ...buildVerdict([{ longestOrder: found.order, stuck, sentence }], null), states, order: null };
     }
   }
 }

@@ -1,17 +1,17 @@
 import { defined } from '../../../base/assert.ts';
 import { checkRegisterOperation, identityOf, type RecordedOperation } from '../recorded.ts';
 
-/** One operation. What it sees and what it leaves are numbers of pairs of a key and a value. */
+/** One operation. `sees` and `leaves` are ids of key-value pairs. */
 export interface Step {
   readonly operation: RecordedOperation;
   readonly key: number;
-  /** Null for a write, which sees nothing. */
+  /** The pair that the operation observes, or null for a write. */
   readonly sees: number | null;
-  /** Null for a read, which leaves nothing. */
+  /** The pair that the operation writes, or null for a read. */
   readonly leaves: number | null;
 }
 
-/** An operation of unknown outcome. It happened once, after what its process had done before, or never. */
+/** An operation of unknown outcome. It happened either once, after its process's earlier operations, or never. */
 export interface OptionalStep {
   readonly step: Step;
   readonly process: number;
@@ -19,15 +19,14 @@ export interface OptionalStep {
   readonly after: number;
 }
 
-/** A history from the view of each process, as the search for a sequential order needs it. */
+/** A history split into each process's program order, as input for the sequential search. */
 export class Program {
   readonly processes: Step[][] = [];
   readonly optional: OptionalStep[] = [];
-  /** The number of the initial value "nothing", for each key. */
+  /** For each key, the id of its initial value, null. */
   readonly initial: number[] = [];
   /**
-   * For each pair of a key and a value: how many operations that must be placed see it, and how many operations of any
-   * kind leave it.
+   * For each key-value pair: how many mandatory operations observe it, and how many operations of any kind write it.
    */
   readonly observers: number[] = [];
   readonly writers: number[] = [];

@@ -5,8 +5,7 @@ export type SequentialResult =
   | { readonly type: 'valid'; readonly order: readonly RecordedOperation[] }
   | { readonly type: 'unknown' }
   /**
-   * `order` is the longest order that was found. `stuck` has the next operation of each process, with the value that it
-   * met.
+   * `order` is the longest order found. `stuck` has the next operation of each process, with the value that it found.
    */
   | {
       readonly type: 'invalid';
@@ -15,10 +14,10 @@ export type SequentialResult =
     };
 
 interface Move {
-  /** The number of a process or, above those, of an optional step. */
+  /** A process index or, above that range, an optional step. */
   readonly mover: number;
   readonly step: Step;
-  /** The number of the value that was there. */
+  /** The id of the key's value before the move. */
   readonly met: number;
 }
 
@@ -30,10 +29,10 @@ interface Frame {
 }
 
 /**
- * Searches for one order of all operations that keeps the order of each process and explains every read (Lamport, "How
- * to make a multiprocessor computer that correctly executes multiprocess programs", 1979). It goes depth first and
- * tries the earliest invocation first, so a history that real time almost explains needs no detours. It never enters a
- * state twice. Four reductions speed it up without losing an answer:
+ * Searches for a total order of all operations that preserves each process's program order and explains every read
+ * (Lamport, "How to make a multiprocessor computer that correctly executes multiprocess programs", 1979). The search is
+ * depth first and tries the earliest invocation first, so a nearly linearizable history needs no backtracking. It never
+ * visits a state twice. Four reductions speed it up without affecting the result:
  * - A read of the current value is placed immediately, because it changes nothing.
  * - A value is not overwritten while an operation must still see it and nobody is left to write it again.
  * - An optional step is placed only right before an operation that sees its value, because earlier is of no use.
@@ -50,9 +49,9 @@ export class SequentialSearch {
   readonly #moves: Move[] = [];
   readonly #seen = new Set<string>();
   readonly #steps: number;
-  #left: number;
+  #remaining: number;
   #best: Extract<SequentialResult, { type: 'invalid' }> = { type: 'invalid', order: [], stuck: [] };
-  #bestLeft: number;
+  #bestRemaining: number;
 
   constructor(program: Program, maxStates: number) {
     this.#program = program;
@@ -63,8 +62,8 @@ export class SequentialSearch {
     this.#observers = [...program.observers];
     this.#writers = [...program.writers];
     this.#steps = program.processes.reduce((sum, steps) => sum + steps.length, 0);
-    this.#left = this.#steps;
-    this.#bestLeft = this.#steps + 1;
+    this.#remaining = this.#steps;
+    this.#bestRemaining = this.#steps + 1;
   }
 
   get states(): number {
@@ -75,19 +74,19 @@ export class SequentialSearch {
     const stack: Frame[] = [];
     const open = (moves: number): void => {
       this.#placeReads();
-      const name = this.#name();
+      const name = this.#stateKey();
       const known = this.#seen.has(name);
       if (!known) this.#seen.add(name);
       stack.push({ moves, choices: known ? [] : this.#choices(), next: 0 });
     };
     open(0);
     for (let frame = stack.at(-1); frame !== undefined; frame = stack.at(-1)) {
-      if (this.#left === 0) return { type: 'valid', order: this.#order() };
+      if (this.#remaining === 0) return { type: 'valid', order: this.#order() };
       if (this.#seen.size > this.#maxStates) return { type: 'unknown' };
       const choice = frame.choices[frame.next++];
       if (choice === undefined) {
         stack.pop();
-        this.#remember();
+        this.#saveBest();
         this.#undo(frame.moves);
         continue;
       }
@@ -102,7 +101,7 @@ export class SequentialSearch {
     return this.#program.processes[process]?.[this.#positions[process] ?? 0];
   }
 
-  /** Returns what may come next. Reads are not included, because those that are possible have already been placed. */
+  /** Returns the enabled moves. Reads are not included, because the possible ones have already been placed. */
   #choices(): number[] {
     const heads: { mover: number; at: number }[] = [];
     const wanted = new Set<number>();
@@ -110,26 +109,26 @@ export class SequentialSearch {
       const step = this.#head(process);
       if (step === undefined) continue;
       if (step.sees !== null) wanted.add(step.sees);
-      if (step.leaves !== null && this.#fits(step)) heads.push({ mover: process, at: step.operation.invokedAt });
+      if (step.leaves !== null && this.#canPlace(step)) heads.push({ mover: process, at: step.operation.invokedAt });
     }
     for (const [at, { step }] of this.#program.optional.entries()) {
-      if (step.sees !== null && this.#isFree(at)) wanted.add(step.sees);
+      if (step.sees !== null && this.#isAvailable(at)) wanted.add(step.sees);
     }
     for (const [at, { step }] of this.#program.optional.entries()) {
       const useful = step.leaves !== null && wanted.has(step.leaves) && step.leaves !== this.#values[step.key];
-      if (useful && this.#isFree(at) && this.#fits(step)) {
+      if (useful && this.#isAvailable(at) && this.#canPlace(step)) {
         heads.push({ mover: this.#positions.length + at, at: step.operation.invokedAt });
       }
     }
     return heads.sort((a, b) => a.at - b.at).map(({ mover }) => mover);
   }
 
-  #isFree(optional: number): boolean {
+  #isAvailable(optional: number): boolean {
     const { process, after } = this.#program.optional[optional] as OptionalStep;
     return this.#used[optional] === false && (this.#positions[process] ?? 0) >= after;
   }
 
-  #fits({ key, sees, leaves }: Step): boolean {
+  #canPlace({ key, sees, leaves }: Step): boolean {
     const present = this.#values[key] ?? 0;
     if (sees !== null && sees !== present) return false;
     if (leaves === null || leaves === present) return true;
@@ -177,16 +176,15 @@ export class SequentialSearch {
     }
     if (sees !== null) this.#observers[sees] = (this.#observers[sees] ?? 0) - by;
     this.#positions[mover] = (this.#positions[mover] ?? 0) + by;
-    this.#left -= by;
+    this.#remaining -= by;
   }
 
   /**
-   * Keeps the longest order so far. This is called only before moves are undone, so a search without detours copies
-   * nothing.
+   * Saves the longest order so far. Called only before backtracking, so a search that never backtracks copies nothing.
    */
-  #remember(): void {
-    if (this.#left >= this.#bestLeft) return;
-    this.#bestLeft = this.#left;
+  #saveBest(): void {
+    if (this.#remaining >= this.#bestRemaining) return;
+    this.#bestRemaining = this.#remaining;
     const heads = this.#positions.map((_, process) => this.#head(process)).filter((step) => step !== undefined);
     const stuck = heads.map((step) => ({ step, met: this.#values[step.key] ?? 0 }));
     this.#best = { type: 'invalid', order: this.#order(), stuck };
@@ -196,7 +194,7 @@ export class SequentialSearch {
     return this.#moves.map(({ step }) => step.operation);
   }
 
-  #name(): string {
+  #stateKey(): string {
     const used = this.#used.map((each) => (each ? 1 : 0));
     return `${this.#positions.join()} ${used.join('')} ${this.#values.join()}`;
   }

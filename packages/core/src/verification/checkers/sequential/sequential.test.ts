@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { draw, scaled } from '../../../base/random.ts';
 import { checkCausal } from '../causal/index.ts';
-import { recorded, type Short, subsets, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { recorded, type OperationTuple, subsets, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 
@@ -38,7 +38,7 @@ const steps = fc.record({
 
 const histories = fc.array(steps, { minLength: 2, maxLength: 7 }).map((all) =>
   recorded(
-    ...all.map(({ process, f, key, one, other, outcome }): Short => {
+    ...all.map(({ process, f, key, one, other, outcome }): OperationTuple => {
       const value = (at: number): number | null => (at === 0 ? null : at);
       const argument = f === 'cas' ? [value(one), value(other)] : f === 'write' ? Math.max(1, one) : value(one);
       return [process, f, argument, key, outcome as 'ok'];
@@ -74,7 +74,7 @@ describe('sequential consistency', () => {
   );
 
   test('every history of two processes with two operations each, of two values at one key', () => {
-    const kinds: Short[] = [null, 1, 2].map((value): Short => [0, 'read', value]);
+    const kinds: OperationTuple[] = [null, 1, 2].map((value): OperationTuple => [0, 'read', value]);
     kinds.push(
       [0, 'write', 1],
       [0, 'write', 2],
@@ -87,7 +87,7 @@ describe('sequential consistency', () => {
       for (const b of kinds) {
         for (const c of kinds) {
           for (const d of kinds) {
-            const history = recorded(...[a, b, c, d].map(([, ...rest], at): Short => [at >> 1, ...rest]));
+            const history = recorded(...[a, b, c, d].map(([, ...rest], at): OperationTuple => [at >> 1, ...rest]));
             const { result } = checkSequential(history);
             if (result === 'unknown') continue;
             count++;
@@ -129,7 +129,7 @@ describe('sequential consistency', () => {
 
   test('a stale read is fine, and so are two processes that see writes late; two that see them in two orders are not', () => {
     expect(checkSequential(recorded([0, 'write', 1], [1, 'read', null])).result).toBe('valid');
-    const writes: Short[] = [
+    const writes: OperationTuple[] = [
       [0, 'write', 1],
       [1, 'write', 2],
     ];
@@ -162,7 +162,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(recorded([0, 'write', 1, 'x', 'info']))).toMatchObject({ result: 'unknown' });
     expect(checkSequential(recorded([0, 'write', 1]))).toMatchObject({ result: 'unknown' });
     const wide = recorded(
-      ...[0, 1, 2, 3].flatMap((process): Short[] => [
+      ...[0, 1, 2, 3].flatMap((process): OperationTuple[] => [
         [process, 'write', 1],
         [process, 'read', 2],
         [process, 'write', 2],
@@ -178,7 +178,7 @@ describe('sequential consistency', () => {
     const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];
     const seen = [0, 0, 0, 0, 0];
-    const operations = Array.from({ length: 10_000 }, (_, at): Short => {
+    const operations = Array.from({ length: 10_000 }, (_, at): OperationTuple => {
       const process = pick(5);
       const key = `k${pick(3)}`;
       if (pick(3) === 0) {

@@ -5,8 +5,8 @@ import {
   checkRegisterOperation,
   describeOperation,
   inInvocationOrder,
-  thinAir,
-  verdictOf,
+  describeThinAirRead,
+  buildVerdict,
   whyAmbiguous,
 } from '../recorded.ts';
 import {
@@ -65,10 +65,10 @@ export function checkSessions(operations: readonly VersionedOperation[], options
   if (!operations.some(({ outcome, f }) => outcome === 'ok' && f !== 'write')) {
     reasons.push('no read succeeded, so nothing shows what a session knew: run for longer, with reads');
   }
-  return verdictOf(violations, reasons[0] ?? null);
+  return buildVerdict(violations, reasons[0] ?? null);
 }
 
 function thinAirRead(key: string, operation: VersionedOperation): SessionViolation {
   const pairs = [{ guarantee: null, first: null, second: operation }];
-  return { guarantees: [], key, pairs, sentence: thinAir(operation) };
+  return { guarantees: [], key, pairs, sentence: describeThinAirRead(operation) };
 }

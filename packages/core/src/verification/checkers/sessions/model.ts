@@ -22,8 +22,8 @@ export interface VersionedOperation extends RecordedOperation {
 /** Two operations of one session. The second must not show an older state than the first. */
 export interface SessionPair {
   /**
-   * The guarantee that orders them. Null for what always holds: no value comes before the initial one, and a cas
-   * replaces the value that it saw.
+   * The guarantee that orders the pair, or null for a rule that always holds: no value precedes the initial one, and a
+   * cas replaces the value that it saw.
    */
   readonly guarantee: SessionGuarantee | null;
   readonly first: VersionedOperation | null;
@@ -38,7 +38,7 @@ export interface SessionViolation {
    */
   readonly guarantees: readonly SessionGuarantee[];
   readonly key: string;
-  /** With versions, one pair. With values, pairs that form a cycle. */
+  /** One pair if the key has versions; otherwise the pairs that form a cycle. */
   readonly pairs: readonly SessionPair[];
   /** A human-readable description of the violation. */
   readonly sentence: string;

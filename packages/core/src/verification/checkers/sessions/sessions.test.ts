@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { checkCausal } from '../causal/index.ts';
-import { permutations, recorded, type Short, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
+import { permutations, recorded, type OperationTuple, TIMEOUT_MS, trials } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSessions, type SessionGuarantee, type VersionedOperation } from './index.ts';
 
@@ -62,7 +62,7 @@ const valueHistories = fc.array(steps, { minLength: 2, maxLength: 8 }).map((chos
   const writes = chosen.map(({ f }) => f >= 4);
   const written = chosen.flatMap(({ odd }, at) => (writes[at] === true && odd !== 0 ? [at + 1] : []));
   return recorded(
-    ...chosen.map(({ process, f, pick, odd }, at): Short => {
+    ...chosen.map(({ process, f, pick, odd }, at): OperationTuple => {
       const values = [null, ...written];
       const value = values[pick % values.length];
       if (f < 4) return [process, 'read', value];
@@ -79,7 +79,7 @@ const versionHistories = fc
   })
   .map((chosen): VersionedOperation[] =>
     recorded(
-      ...chosen.map(({ process, write, version, key }): Short => {
+      ...chosen.map(({ process, write, version, key }): OperationTuple => {
         return [
           process,
           write ? 'write' : 'read',

@@ -1,7 +1,7 @@
 import { findComponents } from '../graph/components.ts';
 import { CycleSearch } from '../graph/cycles.ts';
 import { type Digraph, DigraphBuilder, type Edge } from '../graph/digraph.ts';
-import { atKey, describeOperation, formatValue, identityOf, writtenBy } from '../recorded.ts';
+import { quoteKey, describeOperation, formatValue, identityOf, writtenBy } from '../recorded.ts';
 import {
   GUARANTEES,
   type SessionGuarantee,
@@ -24,7 +24,7 @@ const INITIAL = 0;
 interface Session {
   /** The value that the session read last, and the operation that read it. */
   lastRead: { value: number; operation: number } | null;
-  /** The writes of the session. Each has a junction after all values that the session wrote before. */
+  /** The session's writes. `behind` is a junction that follows all values that the session wrote earlier. */
   readonly writes: { value: number; operation: number; behind: number }[];
   /** A junction after all values that the session read. */
   behindReads: number;
@@ -41,7 +41,7 @@ export class ValueOrder {
   readonly #guarantees: ReadonlySet<SessionGuarantee>;
   readonly #builder: DigraphBuilder;
   readonly #values = new Map<unknown, number>();
-  readonly #shown: unknown[] = [null];
+  readonly #valuesById: unknown[] = [null];
   readonly #violations: SessionViolation[] = [];
 
   constructor(key: string, operations: readonly VersionedOperation[], guarantees: ReadonlySet<SessionGuarantee>) {
@@ -51,10 +51,10 @@ export class ValueOrder {
     this.#values.set(null, INITIAL);
     for (const operation of operations) {
       if (operation.outcome === 'fail' || operation.f === 'read') continue;
-      this.#values.set(identityOf(writtenBy(operation)), this.#shown.length);
-      this.#shown.push(writtenBy(operation));
+      this.#values.set(identityOf(writtenBy(operation)), this.#valuesById.length);
+      this.#valuesById.push(writtenBy(operation));
     }
-    this.#builder = new DigraphBuilder(this.#shown.length);
+    this.#builder = new DigraphBuilder(this.#valuesById.length);
   }
 
   check(): SessionViolation[] {
@@ -64,7 +64,7 @@ export class ValueOrder {
       const { process, f, outcome } = operation;
       if (f === 'read' || outcome === 'fail') continue;
       const own = ownWrites.get(process) ?? new Map<number, number>();
-      ownWrites.set(process, own.set(this.#number(writtenBy(operation)), at));
+      ownWrites.set(process, own.set(this.#valueId(writtenBy(operation)), at));
     }
     for (const [at, operation] of this.#operations.entries()) {
       const { f, outcome, process, value } = operation;
@@ -72,23 +72,23 @@ export class ValueOrder {
       const session = sessions.get(process) ?? { lastRead: null, writes: [], behindReads: -1 };
       sessions.set(process, session);
       if (f === 'read') {
-        this.#read(session, this.#number(value), at, ownWrites.get(process)?.get(this.#number(value)) ?? -1);
+        this.#read(session, this.#valueId(value), at, ownWrites.get(process)?.get(this.#valueId(value)) ?? -1);
         continue;
       }
-      const written = this.#number(writtenBy(operation));
+      const written = this.#valueId(writtenBy(operation));
       this.#builder.addEdge(INITIAL, written, LABELS.given, -1, at);
       if (f === 'cas') {
-        const old = this.#number((value as unknown[])[0]);
+        const old = this.#valueId((value as unknown[])[0]);
         if (outcome === 'ok') this.#read(session, old, at, ownWrites.get(process)?.get(old) ?? -1);
         this.#builder.addEdge(old, written, LABELS.given, at, at);
       }
       this.#write(session, written, at, outcome === 'ok');
     }
-    this.#findCircles(this.#builder.build());
+    this.#findCycles(this.#builder.build());
     return this.#violations;
   }
 
-  #number(value: unknown): number {
+  #valueId(value: unknown): number {
     const number = this.#values.get(identityOf(value));
     return number ?? INITIAL;
   }
@@ -115,7 +115,7 @@ export class ValueOrder {
     }
     this.#order('read-your-writes', writes.at(own)?.behind ?? -1, value, -1, at);
     if (ownWrite >= at) this.#addFutureRead(at, ownWrite);
-    else session.behindReads = this.#gather('writes-follow-reads', session.behindReads, value, at);
+    else session.behindReads = this.#extendJunction('writes-follow-reads', session.behindReads, value, at);
   }
 
   #write(session: Session, value: number, at: number, succeeded: boolean): void {
@@ -123,7 +123,7 @@ export class ValueOrder {
     if (last !== undefined) this.#order('monotonic-writes', last.value, value, last.operation, at);
     this.#order('writes-follow-reads', session.behindReads, value, -1, at);
     if (!succeeded) return;
-    const behind = last === undefined ? -1 : this.#gather('read-your-writes', last.behind, last.value, last.operation);
+    const behind = last === undefined ? -1 : this.#extendJunction('read-your-writes', last.behind, last.value, last.operation);
     session.writes.push({ value, operation: at, behind });
   }
 
@@ -132,8 +132,8 @@ export class ValueOrder {
     this.#builder.addEdge(before, after, LABELS[guarantee], first, second);
   }
 
-  /** Returns a junction after everything that the given one follows, and after one more value. */
-  #gather(guarantee: SessionGuarantee, junction: number, value: number, operation: number): number {
+  /** Returns a new junction that follows both the given junction and one more value. */
+  #extendJunction(guarantee: SessionGuarantee, junction: number, value: number, operation: number): number {
     if (!this.#guarantees.has(guarantee)) return -1;
     const next = this.#builder.addJunction();
     if (junction >= 0) this.#builder.addEdge(junction, next, LABELS[guarantee]);
@@ -144,33 +144,33 @@ export class ValueOrder {
   #addFutureRead(at: number, ownWrite: number): void {
     const [first, second] = [this.#operations[at], this.#operations[ownWrite]];
     if (first === undefined || second === undefined || !this.#guarantees.has('writes-follow-reads')) return;
-    const sentence = `writes-follow-reads is broken at ${atKey(this.#key)}: ${describeOperation(first)} came before that process wrote it.`;
+    const sentence = `writes-follow-reads is broken at ${quoteKey(this.#key)}: ${describeOperation(first)} came before that process wrote it.`;
     const pair = { guarantee: 'writes-follow-reads', first, second } as const;
     this.#violations.push({ guarantees: ['writes-follow-reads'], key: this.#key, pairs: [pair], sentence });
   }
 
-  #findCircles(graph: Digraph): void {
+  #findCycles(graph: Digraph): void {
     const every = GUARANTEES.reduce((mask, guarantee) => mask | LABELS[guarantee], 0) | LABELS.given;
     const all = findComponents(graph, every);
     if (all.cyclic.length === 0) return;
     const search = new CycleSearch(graph, MAX_VISITS);
     const reported = new Set<number>();
-    const look = (start: number, rest: number, lesser: boolean): void => {
+    const searchCycles = (start: number, rest: number, lesser: boolean): void => {
       const { of, cyclic } = findComponents(graph, start | rest, all.of);
       for (const members of cyclic) {
         if (lesser && members.some((value) => reported.has(value))) continue;
-        const circle = search.shortest(members, of, { start, rest: start | rest }, null);
-        if (circle === null) continue;
-        for (const { from } of circle) reported.add(from);
-        this.#violations.push(this.#explain(circle));
+        const cycle = search.shortest(members, of, { start, rest: start | rest }, null);
+        if (cycle === null) continue;
+        for (const { from } of cycle) reported.add(from);
+        this.#violations.push(this.#explain(cycle));
       }
     };
-    for (const guarantee of GUARANTEES) look(LABELS[guarantee], LABELS.given, false);
-    look(every, every, true);
+    for (const guarantee of GUARANTEES) searchCycles(LABELS[guarantee], LABELS.given, false);
+    searchCycles(every, every, true);
   }
 
-  #explain(circle: readonly Edge[]): SessionViolation {
-    const pairs = circle.map(({ label, evidence: [first, second] }): SessionPair => {
+  #explain(cycle: readonly Edge[]): SessionViolation {
+    const pairs = cycle.map(({ label, evidence: [first, second] }): SessionPair => {
       const guarantee = GUARANTEES.find((each) => LABELS[each] === label) ?? null;
       return {
         guarantee,
@@ -179,19 +179,19 @@ export class ValueOrder {
       };
     });
     const guarantees = GUARANTEES.filter((guarantee) => pairs.some((pair) => pair.guarantee === guarantee));
-    const why = circle.map(({ from, to }, at) => {
-      const [older, newer] = [formatValue(this.#shown[from]), formatValue(this.#shown[to])];
-      return `${newer} is newer than ${older}, because ${reason(pairs[at] as SessionPair)}`;
+    const why = cycle.map(({ from, to }, at) => {
+      const [older, newer] = [formatValue(this.#valuesById[from]), formatValue(this.#valuesById[to])];
+      return `${newer} is newer than ${older}, because ${explainPair(pairs[at] as SessionPair)}`;
     });
     const broken =
       guarantees.length === 1 ? `${guarantees[0]} is broken` : `${guarantees.join(' and ')} cannot both hold`;
     const start = guarantees.length === 0 ? 'the swaps contradict each other' : broken;
-    const sentence = `${start} at ${atKey(this.#key)}: ${why.join('; and ')}.`;
+    const sentence = `${start} at ${quoteKey(this.#key)}: ${why.join('; and ')}.`;
     return { guarantees, key: this.#key, pairs, sentence };
   }
 }
 
-function reason({ guarantee, first, second }: SessionPair): string {
+function explainPair({ guarantee, first, second }: SessionPair): string {
   if (first === null) return 'nothing comes before every write';
   if (guarantee === null) return `${describeOperation(second)} replaced one with the other`;
   return `${describeOperation(first)} came before ${describeOperation(second)} (${guarantee})`;

@@ -1,4 +1,4 @@
-import { atKey, describeOperation } from '../recorded.ts';
+import { quoteKey, describeOperation } from '../recorded.ts';
 import type { SessionGuarantee, SessionViolation, VersionedOperation } from './model.ts';
 
 interface Newest {
@@ -25,7 +25,7 @@ export function checkVersions(
     const compare = (guarantee: SessionGuarantee, before: Newest | null, strict: boolean): void => {
       if (before === null || !guarantees.has(guarantee)) return;
       if (version > before.version || (version === before.version && !strict)) return;
-      violations.push(violationOf(guarantee, key, before, { version, operation }));
+      violations.push(buildViolation(guarantee, key, before, { version, operation }));
     };
     const newest = { version, operation };
     if (operation.f === 'read') {
@@ -49,12 +49,12 @@ export function versionOf({ f, value, version }: VersionedOperation): number | n
   return f === 'read' && (value === null || value === undefined) ? Number.NEGATIVE_INFINITY : null;
 }
 
-function violationOf(guarantee: SessionGuarantee, key: string, before: Newest, after: Newest): SessionViolation {
-  const shownVersion = (version: number): string => (Number.isFinite(version) ? `version ${version}` : 'no version');
+function buildViolation(guarantee: SessionGuarantee, key: string, before: Newest, after: Newest): SessionViolation {
+  const formatVersion = (version: number): string => (Number.isFinite(version) ? `version ${version}` : 'no version');
   const [first, second] = [before, after].map(({ version, operation }) => {
-    return `${describeOperation(operation)} has ${shownVersion(version)}`;
+    return `${describeOperation(operation)} has ${formatVersion(version)}`;
   });
-  const sentence = `${guarantee} is broken at ${atKey(key)}: ${second}, yet in the same session ${first} came before it.`;
+  const sentence = `${guarantee} is broken at ${quoteKey(key)}: ${second}, yet in the same session ${first} came before it.`;
   const pairs = [{ guarantee, first: before.operation, second: after.operation }];
   return { guarantees: [guarantee], key, pairs, sentence };
 }

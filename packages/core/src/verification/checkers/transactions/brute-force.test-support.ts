@@ -1,10 +1,13 @@
-/** Serializability by its definition: knows nothing of the checker. */
+/** Checks serializability by its definition. Shares no code with the real checker. */
 import { permutations, subsets } from '../recorded.test-support.ts';
 import type { RecordedOperation } from '../recorded.ts';
 
 type Micro = readonly [f: string, key: unknown, value: unknown];
 
-/** Some order of all that succeeded and some of what is unknown gives every read its value; `strict`: in real time. */
+/**
+ * Whether some order of the committed transactions and a subset of the indeterminate ones explains every read. With
+ * `strict`, the order must respect real time.
+ */
 export function isSerializable(history: readonly RecordedOperation[], strict = false): boolean {
   const ok = history.filter(({ outcome }) => outcome === 'ok');
   const info = history.filter(({ outcome }) => outcome === 'info');
@@ -30,7 +33,10 @@ function explains(order: readonly RecordedOperation[]): boolean {
   );
 }
 
-/** Whether at most one transaction of a key is known to have appended what no read shows: then nothing is left open. */
+/**
+ * Whether, for each key, at most one transaction is known to have appended an element that no read shows. Then the
+ * version order is fully determined.
+ */
 export function isObserved(history: readonly RecordedOperation[]): boolean {
   const shown = new Map<unknown, Set<unknown>>();
   const ok = history.filter(({ outcome }) => outcome === 'ok');

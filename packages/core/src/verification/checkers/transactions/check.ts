@@ -1,9 +1,9 @@
 import { checkArgument, fields, oneOf } from '../../../base/argument-checks.ts';
 import { checkOperations, POSITIVE } from '../arguments.ts';
-import { formatValue, inInvocationOrder, type RecordedOperation, verdictOf } from '../recorded.ts';
+import { formatValue, inInvocationOrder, type RecordedOperation, buildVerdict } from '../recorded.ts';
 import { findCycles } from './cycles.ts';
 import { Dependencies } from './dependencies.ts';
-import { keyShown, nameOf } from './describe.ts';
+import { formatKey, describeTransaction } from './describe.ts';
 import { Findings } from './findings.ts';
 import { ListAnalysis } from './list-append.ts';
 import { findLostUpdates } from './lost-updates.ts';
@@ -21,7 +21,7 @@ export interface TransactionOptions {
    */
   readonly model?: TransactionModel;
   /**
-   * Maximum number of nodes that searches for cycles may visit. Beyond it, cycles are still found, but perhaps not the
+   * Maximum number of nodes that cycle searches may visit. Beyond it, cycles are still found, but perhaps not the
    * shortest ones.
    */
   readonly maxVisits?: number;
@@ -41,7 +41,7 @@ const DEFAULT_MAX_OF_EACH = 8;
 /**
  * Finds the anomalies in a history of transactions, by Elle's method (Kingsbury and Alvaro, VLDB 2020). Operations
  * other than `txn` are ignored. An `ok` operation has the value of its completion, with the results of its reads.
- * `valid` means that nothing observed contradicts the model. What no read showed cannot be judged. Throws
+ * `valid` means that nothing observed contradicts the model; unobserved writes cannot be checked. Throws
  * `MalformedHistory`.
  */
 export function checkTransactions(
@@ -54,7 +54,7 @@ export function checkTransactions(
   const history = parseTransactions(inInvocationOrder(operations));
   const transactions = { ok: 0, fail: 0, info: 0 };
   for (const { outcome } of history.transactions) transactions[outcome]++;
-  const ambiguous = whyRepeated(history) ?? whyLikeInitial(history);
+  const ambiguous = whyDuplicateWrite(history) ?? whyNullWrite(history);
   if (ambiguous !== null) {
     return { result: 'unknown', reason: ambiguous, violations: [], model, anomalies: {}, tolerated: [], transactions };
   }
@@ -71,7 +71,7 @@ export function checkTransactions(
   const forbidden = findings.violations.filter(({ anomaly }) => FORBIDDEN[model].has(anomaly));
   const tolerated = findings.violations.filter(({ anomaly }) => !FORBIDDEN[model].has(anomaly));
   const reason = whyUnknown(history, tolerated.length > 0 && !exhaustive, maxVisits);
-  const verdict = { ...verdictOf(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
+  const verdict = { ...buildVerdict(forbidden, reason), model, anomalies: findings.counts, tolerated, transactions };
   const caveat = verdict.result === 'valid' ? blindWriteCaveat(history) : null;
   return caveat === null ? verdict : { ...verdict, caveat };
 }
@@ -93,39 +93,39 @@ function blindWriteCaveat({ type, transactions, interned }: TransactionHistory):
   }
   const key = [...blindKeys].find((each) => rewrittenKeys.has(each));
   if (key === undefined) return null;
-  const why = `${keyShown(interned, key)} has blind writes, whose order is partly unknown`;
+  const why = `${formatKey(interned, key)} has blind writes, whose order is partly unknown`;
   return `${why}, so an anomaly can have gone unnoticed: append to lists, or read each key before writing it`;
 }
 
-function whyRepeated({ transactions, interned }: TransactionHistory): string | null {
+function whyDuplicateWrite({ transactions, interned }: TransactionHistory): string | null {
   const element = interned.repeated;
   if (element === INITIAL) return null;
   const key = interned.keyOf[element] ?? INITIAL;
   const writers = transactions.filter(({ steps }) => {
     return steps.some((step) => (step.type === 'append' || step.type === 'write') && step.element === element);
   });
-  const who = writers.slice(0, 2).map(nameOf).join(' and ');
-  const what = `${formatValue(interned.valueOf[element])} at ${keyShown(interned, key)}`;
+  const who = writers.slice(0, 2).map(describeTransaction).join(' and ');
+  const what = `${formatValue(interned.valueOf[element])} at ${formatKey(interned, key)}`;
   return `${what} is written more than once (${who}): write each value of a key once, so that a read shows its writer`;
 }
 
 /** A read that found nothing may have seen the initial value, or a write of null. */
-function whyLikeInitial({ type, transactions, interned }: TransactionHistory): string | null {
+function whyNullWrite({ type, transactions, interned }: TransactionHistory): string | null {
   if (type === 'list-append') return null;
   const steps = transactions.flatMap((transaction) => transaction.steps.map((step) => ({ transaction, step })));
   const absent = new Set(
     steps.filter(({ step }) => step.type === 'read' && step.element === INITIAL).map(({ step }) => step.key),
   );
   const found = steps.find(({ transaction: { outcome }, step }) => {
-    return step.type === 'write' && outcome !== 'fail' && absent.has(step.key) && isNothing(interned, step.element);
+    return step.type === 'write' && outcome !== 'fail' && absent.has(step.key) && isNull(interned, step.element);
   });
   if (found === undefined) return null;
   const { transaction, step } = found;
   const advice = 'write a value, also to delete';
-  return `${nameOf(transaction)} wrote null to ${keyShown(interned, step.key)}, which looks like the initial value: ${advice}`;
+  return `${describeTransaction(transaction)} wrote null to ${formatKey(interned, step.key)}, which looks like the initial value: ${advice}`;
 }
 
-function isNothing({ valueOf }: TransactionHistory['interned'], element: number): boolean {
+function isNull({ valueOf }: TransactionHistory['interned'], element: number): boolean {
   return (valueOf[element] ?? null) === null;
 }
 

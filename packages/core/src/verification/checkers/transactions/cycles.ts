@@ -34,13 +34,13 @@ export function findCycles(
   maxVisits: number,
 ): boolean {
   const inTime = timeOrder === 'none' ? 0 : LABELS[timeOrder];
-  /** Adds the rw and ww dependencies that follow only from the order in time. */
-  const timed = (labels: number): number => labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
-  const all = findComponents(graph, inTime === 0 ? ww | wr | rw : timed(ww | wr | rw) | inTime);
+  /** Adds the rw and ww dependencies that follow only from process or real-time order. */
+  const withTimeEdges = (labels: number): number => labels | (labels & rw ? RW_IN_TIME : 0) | (labels & ww ? WW_IN_TIME : 0);
+  const all = findComponents(graph, inTime === 0 ? ww | wr | rw : withTimeEdges(ww | wr | rw) | inTime);
   if (all.cyclic.length === 0) return true;
   const search = new CycleSearch(graph, maxVisits);
   const reported = new Uint8Array(graph.nodes);
-  const look = (shape: CycleShape, lesser: boolean): void => {
+  const searchShape = (shape: CycleShape, lesser: boolean): void => {
     const { of, cyclic } = findComponents(graph, shape.start | shape.rest, all.of);
     const levels = cyclic.length === 0 ? null : search.levels(shape);
     for (const members of cyclic) {
@@ -48,21 +48,21 @@ export function findCycles(
       const cycle = search.shortest(members, of, shape, levels);
       if (cycle === null) continue;
       for (const { from } of cycle) reported[from] = 1;
-      const anomaly = anomalyOf(cycle, timeOrder);
+      const anomaly = classifyCycle(cycle, timeOrder);
       findings.add(anomaly, () => explainCycle(cycle, history, anomaly));
     }
   };
-  for (const shape of SHAPES) look(shape, shape.lesser);
+  for (const shape of SHAPES) searchShape(shape, shape.lesser);
   if (inTime !== 0) {
     for (const shape of SHAPES) {
-      if (shape.apart === undefined) look({ start: timed(shape.start), rest: timed(shape.rest) | inTime }, true);
+      if (shape.apart === undefined) searchShape({ start: withTimeEdges(shape.start), rest: withTimeEdges(shape.rest) | inTime }, true);
     }
   }
   return search.exhaustive;
 }
 
 /** Names the anomaly by the edges that the cycle really has, so the name is right even if the search was cut short. */
-function anomalyOf(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
+function classifyCycle(cycle: readonly Edge[], timeOrder: TimeOrder): Anomaly {
   const count = (label: number): number => cycle.filter((edge) => edge.label === label).length;
   const adjacent = cycle.some((edge, at) => edge.label === rw && cycle[(at + 1) % cycle.length]?.label === rw);
   const needsTime = cycle.some(({ label }) => (label & (ww | wr | rw)) === 0);

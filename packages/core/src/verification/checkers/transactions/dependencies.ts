@@ -4,13 +4,13 @@ import { INITIAL, type Interned, NOBODY } from './parse.ts';
 
 export const LABELS: Readonly<Record<DependencyType, number>> = { ww: 1, wr: 2, rw: 4, process: 8, realtime: 16 };
 
-/** Labels of an rw and a ww dependency that hold only because the model requires an order in time. */
+/** Labels of rw and ww dependencies that hold only because the model requires process or real-time order. */
 export const RW_IN_TIME = 32;
 export const WW_IN_TIME = 64;
 
 /**
- * Maximum number of transactions that read the same version and replaced it which are compared with each other. Each
- * pair is a lost update.
+ * Limits pairwise edges among transactions that read and then replaced the same version. Each such pair is a lost
+ * update.
  */
 const MAX_RIVALS = 8;
 
@@ -79,12 +79,12 @@ export class Dependencies {
     this.builder.addEdge(this.writer(element), reader.id, LABELS.wr, element, INITIAL);
   }
 
-  /** Adds that each of `readers` saw `version`, which `later` replaced. */
+  /** Records that each of `readers` saw `version`, which `later` replaced. */
   replaced(readers: readonly Transaction[], version: number, later: number, label: number): void {
     for (const reader of readers) this.builder.addEdge(reader.id, this.writer(later), label, version, later);
   }
 
-  /** Adds that each of `readers` saw `version`, and that all of the elements `later` come after it. */
+  /** Records that each of `readers` saw `version`, and that all elements in `later` come after it. */
   overwritten(readers: readonly Transaction[], version: number, later: readonly number[]): void {
     if (readers.length === 0 || later.length === 0) return;
     const writers = new Set(later.map((element) => this.writer(element)));

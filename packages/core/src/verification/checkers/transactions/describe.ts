@@ -3,35 +3,35 @@ import { formatValue } from '../recorded.ts';
 import type { Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned } from './parse.ts';
 
-const LONGEST_LIST = 12;
+const MAX_LIST_LENGTH = 12;
 
-export function nameOf({ operation }: Transaction): string {
+export function describeTransaction({ operation }: Transaction): string {
   return `process ${clientOf(operation)}'s transaction (event ${operation.invokedAt})`;
 }
 
-export function keyShown(interned: Interned, key: number): string {
+export function formatKey(interned: Interned, key: number): string {
   return interned.keyNames[key] ?? 'an unknown key';
 }
 
-export function elementShown(interned: Interned, element: number): string {
+export function formatElement(interned: Interned, element: number): string {
   return element === INITIAL ? 'nothing' : formatValue(interned.valueOf[element]);
 }
 
-/** Shows a list. Only the end of a long one is shown, because that is where versions differ. */
-export function listShown(interned: Interned, elements: readonly number[]): string {
-  const all = elements.slice(-LONGEST_LIST).map((element) => elementShown(interned, element));
-  return `[${elements.length > LONGEST_LIST ? `(${elements.length - LONGEST_LIST} more), ` : ''}${all.join(', ')}]`;
+/** Formats a list. Only the end of a long one is shown, because that is where versions differ. */
+export function formatList(interned: Interned, elements: readonly number[]): string {
+  const all = elements.slice(-MAX_LIST_LENGTH).map((element) => formatElement(interned, element));
+  return `[${elements.length > MAX_LIST_LENGTH ? `(${elements.length - MAX_LIST_LENGTH} more), ` : ''}${all.join(', ')}]`;
 }
 
 /** For example: process 2's transaction (event 9) read "x" as [1, 2]. */
-export function readShown(interned: Interned, transaction: Transaction, key: number, value: string): string {
-  return `${nameOf(transaction)} read ${keyShown(interned, key)} as ${value}`;
+export function describeRead(interned: Interned, transaction: Transaction, key: number, value: string): string {
+  return `${describeTransaction(transaction)} read ${formatKey(interned, key)} as ${value}`;
 }
 
 /** For example: process 1's transaction (event 4) appended 2 to "x". */
-export function writeShown(interned: Interned, transaction: Transaction, element: number, verb = 'wrote'): string {
-  const key = keyShown(interned, interned.keyOf[element] ?? INITIAL);
-  return `${nameOf(transaction)} ${verb} ${elementShown(interned, element)} to ${key}`;
+export function describeWrite(interned: Interned, transaction: Transaction, element: number, verb = 'wrote'): string {
+  const key = formatKey(interned, interned.keyOf[element] ?? INITIAL);
+  return `${describeTransaction(transaction)} ${verb} ${formatElement(interned, element)} to ${key}`;
 }
 
 /** Describes an anomaly without a cycle. */

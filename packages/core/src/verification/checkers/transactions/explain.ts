@@ -2,7 +2,7 @@ import { assert, defined } from '../../../base/assert.ts';
 import type { Edge } from '../graph/digraph.ts';
 import { canonical, clientOf } from '../history.ts';
 import { LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencies.ts';
-import { elementShown, keyShown } from './describe.ts';
+import { formatElement, formatKey } from './describe.ts';
 import type { Anomaly, Dependency, DependencyType, Transaction, TransactionViolation } from './model.ts';
 import { INITIAL, type Interned, type TransactionHistory } from './parse.ts';
 
@@ -16,7 +16,7 @@ const MEANING: Readonly<Partial<Record<Anomaly, string>>> = {
   'G2-item': 'write skew: each missed what another wrote',
 };
 
-/** Describes a cycle: the transactions, and for each edge a sentence that says what it is based on. */
+/** Describes a cycle: its transactions, and the evidence for each edge. */
 export function explainCycle(
   cycle: readonly Edge[],
   { transactions, interned, type }: TransactionHistory,
@@ -27,7 +27,7 @@ export function explainCycle(
     const to = (at + 1) % cycle.length;
     const [before, after] = [members[at], members[to]];
     assert(before !== undefined && after !== undefined, 'both ends of an edge are members of its cycle');
-    const words = sentenceOf(typeOf(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
+    const words = edgeFormatter(typeOf(edge), edge, interned, type === 'list-append' ? 'appended' : 'wrote');
     const sentence = words(`T${at + 1}`, `T${to + 1}`, before, after);
     return { type: typeOf(edge), from: at, to, sentence };
   });
@@ -40,11 +40,11 @@ export function explainCycle(
   return { transactions: members.map(({ operation }) => operation), cycle: dependencies, sentence };
 }
 
-type Words = (before: string, after: string, first: Transaction, second: Transaction) => string;
+type EdgeFormatter = (before: string, after: string, first: Transaction, second: Transaction) => string;
 
-function sentenceOf(type: DependencyType, { evidence: [one, other] }: Edge, interned: Interned, wrote: string): Words {
-  const value = (element: number): string => elementShown(interned, element);
-  const key = keyShown(interned, interned.keyOf[other === INITIAL ? one : other] ?? INITIAL);
+function edgeFormatter(type: DependencyType, { evidence: [one, other] }: Edge, interned: Interned, wrote: string): EdgeFormatter {
+  const value = (element: number): string => formatElement(interned, element);
+  const key = formatKey(interned, interned.keyOf[other === INITIAL ? one : other] ?? INITIAL);
   switch (type) {
     case 'ww':
       return (before, after) =>

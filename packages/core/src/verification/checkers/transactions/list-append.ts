@@ -1,12 +1,12 @@
 import type { Dependencies, Update } from './dependencies.ts';
-import { acyclicAnomaly, elementShown, keyShown, listShown, nameOf, readShown, writeShown } from './describe.ts';
+import { acyclicAnomaly, formatElement, formatKey, formatList, describeTransaction, describeRead, describeWrite } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
 
 interface ListRead {
   readonly transaction: Transaction;
-  /** The elements without the transaction's own appends at the end. Others had committed them. */
+  /** The list without the transaction's own trailing appends, which leaves what others had committed. */
   readonly elements: readonly number[];
 }
 
@@ -39,23 +39,23 @@ export class ListAnalysis {
   /** Adds the dependencies, and the anomalies that need no cycle. Returns the updates. */
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
-    for (const transaction of this.#transactions) this.#sortSteps(transaction, updates);
+    for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
     for (const list of this.#keys) {
       this.#checkWriters(list);
       for (const { transaction, elements } of list.reads) {
         const seen = elements.findLast((element) => this.#dependencies.isLive(element));
         if (seen !== undefined) this.#dependencies.observed(seen, transaction);
       }
-      const order = this.#orderOf(list);
+      const order = this.#inferOrder(list);
       if (order !== null) this.#addOrder(list, order);
-      // Reads that disagree are tolerated then, and must not hide a G0.
+      // With dirty reads, incompatible orders are tolerated, but they must not hide a G0.
       else if (allowsDirtyReads) this.#addWriteOrder(longestOf(list.reads)?.elements ?? []);
     }
     return updates;
   }
 
   /** Assigns the steps of a transaction to their keys, and compares its reads with its own earlier steps. */
-  #sortSteps(transaction: Transaction, updates: Update[]): void {
+  #indexSteps(transaction: Transaction, updates: Update[]): void {
     const local = new Map<number, { base: readonly number[] | null; own: number[] }>();
     const done = new Set<number>();
     for (const step of transaction.steps) {
@@ -76,10 +76,10 @@ export class ListAnalysis {
         if (elements.some((element) => this.#interned.writerOf[element] === transaction.id)) {
           this.#checkOwn(transaction, key, elements, done);
         }
-        if (state !== undefined && !expected(elements, state.base, state.own)) {
+        if (state !== undefined && !matchesOwnSteps(elements, state.base, state.own)) {
           this.#findings.add('internal', () => {
-            const saw = readShown(this.#interned, transaction, key, listShown(this.#interned, elements));
-            const due = listShown(this.#interned, [...(state.base ?? []), ...state.own]);
+            const saw = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
+            const due = formatList(this.#interned, [...(state.base ?? []), ...state.own]);
             const what = state.base === null ? `a list that ends with ${due}` : due;
             return acyclicAnomaly([transaction], `${saw}, but after its own steps it should have read ${what}.`);
           });
@@ -89,7 +89,7 @@ export class ListAnalysis {
     }
   }
 
-  /** Returns what others had committed. The transaction's own appends are at the end, if all is well. */
+  /** Strips the transaction's own appends, which in a correct history are at the end of the list. */
   #withoutOwnEnd({ id }: Transaction, elements: readonly number[]): readonly number[] {
     return elements.slice(0, elements.findLastIndex((element) => this.#interned.writerOf[element] !== id) + 1);
   }
@@ -100,8 +100,8 @@ export class ListAnalysis {
     for (const element of elements) {
       if (this.#interned.writerOf[element] !== transaction.id || done.has(element)) continue;
       this.#findings.add('future-read', () => {
-        const saw = readShown(this.#interned, transaction, key, listShown(this.#interned, elements));
-        const what = elementShown(this.#interned, element);
+        const saw = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
+        const what = formatElement(this.#interned, element);
         return acyclicAnomaly([transaction], `${saw}, before it appended ${what} itself.`);
       });
     }
@@ -114,11 +114,11 @@ export class ListAnalysis {
       for (const element of elements) {
         const writer = this.#writerOf(element);
         if (writer !== null && writer.outcome !== 'fail') continue;
-        const saw = `${nameOf(transaction)} read ${elementShown(interned, element)} in ${keyShown(interned, key)}`;
+        const saw = `${describeTransaction(transaction)} read ${formatElement(interned, element)} in ${formatKey(interned, key)}`;
         if (writer === null) {
           this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${saw}, which nobody appended.`));
         } else {
-          const sentence = `${saw}, which ${nameOf(writer)} appended, and that one failed.`;
+          const sentence = `${saw}, which ${describeTransaction(writer)} appended, and that one failed.`;
           this.#findings.add('G1a', () => acyclicAnomaly([writer, transaction], sentence));
         }
       }
@@ -126,17 +126,17 @@ export class ListAnalysis {
       const writer = this.#writerOf(last);
       if (writer === null || writer === transaction || writer.outcome === 'fail' || interned.isFinal[last]) continue;
       this.#findings.add('G1b', () => {
-        const saw = readShown(interned, transaction, key, listShown(interned, elements));
+        const saw = describeRead(interned, transaction, key, formatList(interned, elements));
         return acyclicAnomaly(
           [writer, transaction],
-          `${saw}, in the middle of ${nameOf(writer)}, which appended more there.`,
+          `${saw}, in the middle of ${describeTransaction(writer)}, which appended more there.`,
         );
       });
     }
   }
 
   /** Returns the order of the key's versions, or null if its reads contradict each other. */
-  #orderOf({ key, reads }: ListKey): readonly number[] | null {
+  #inferOrder({ key, reads }: ListKey): readonly number[] | null {
     const interned = this.#interned;
     const longest = longestOf(reads);
     if (longest === null) return [];
@@ -151,7 +151,7 @@ export class ListAnalysis {
         agreed = false;
         this.#findings.add('incompatible-order', () => {
           const saw = [read, longest].map(({ transaction, elements }) => {
-            return readShown(interned, transaction, key, listShown(interned, elements));
+            return describeRead(interned, transaction, key, formatList(interned, elements));
           });
           return acyclicAnomaly(
             [read.transaction, longest.transaction],
@@ -165,7 +165,7 @@ export class ListAnalysis {
 
   #addDuplicate(transaction: Transaction, key: number, elements: readonly number[]): void {
     this.#findings.add('duplicate-elements', () => {
-      const saw = readShown(this.#interned, transaction, key, listShown(this.#interned, elements));
+      const saw = describeRead(this.#interned, transaction, key, formatList(this.#interned, elements));
       return acyclicAnomaly([transaction], `${saw}: one append took effect twice.`);
     });
   }
@@ -200,7 +200,7 @@ export class ListAnalysis {
     return live;
   }
 
-  /** Checks that the appends of one transaction to a key are in their order and complete. */
+  /** Checks that each transaction's appends to a key appear in program order and without gaps. */
   #checkOwnOrder(order: readonly number[]): void {
     const appended = new Map<number, number>();
     for (const element of order) {
@@ -210,7 +210,7 @@ export class ListAnalysis {
       const ordinal = this.#interned.ordinalOf[element] ?? 0;
       appended.set(writer.id, due + 1);
       if (ordinal === due) continue;
-      const what = writeShown(this.#interned, writer, element, 'appended');
+      const what = describeWrite(this.#interned, writer, element, 'appended');
       const sentence = `${what} as number ${ordinal + 1} of its appends there, but reads show it as number ${due + 1}.`;
       this.#findings.add('incompatible-order', () => acyclicAnomaly([writer], sentence));
       return;
@@ -223,12 +223,12 @@ export class ListAnalysis {
       const writer = this.#writerOf(element);
       if (writer?.outcome === 'fail') failed ??= element;
       if (failed === null || writer === null || writer.outcome === 'fail') continue;
-      const loser = this.#writerOf(failed);
-      if (loser === null) continue;
-      const lost = writeShown(this.#interned, loser, failed, 'appended');
-      const kept = writeShown(this.#interned, writer, element, 'appended');
+      const abortedWriter = this.#writerOf(failed);
+      if (abortedWriter === null) continue;
+      const lost = describeWrite(this.#interned, abortedWriter, failed, 'appended');
+      const kept = describeWrite(this.#interned, writer, element, 'appended');
       this.#findings.add('dirty-update', () =>
-        acyclicAnomaly([loser, writer], `${lost} and failed, yet ${kept} behind it.`),
+        acyclicAnomaly([abortedWriter, writer], `${lost} and failed, yet ${kept} behind it.`),
       );
       return;
     }
@@ -247,10 +247,10 @@ function longestOf(reads: readonly ListRead[]): ListRead | null {
 }
 
 /**
- * Whether a read shows what it must after the transaction's own steps: the elements that it read before, if any, and
- * its later appends.
+ * Whether a read agrees with the transaction's own earlier steps: it must show the previous read, if any, followed by
+ * the appends since.
  */
-function expected(elements: readonly number[], base: readonly number[] | null, own: readonly number[]): boolean {
+function matchesOwnSteps(elements: readonly number[], base: readonly number[] | null, own: readonly number[]): boolean {
   const before = elements.length - own.length;
   if (base !== null && (before !== base.length || !base.every((element, at) => element === elements[at]))) return false;
   return before >= 0 && own.every((element, at) => element === elements[before + at]);

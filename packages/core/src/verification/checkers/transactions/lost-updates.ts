@@ -1,5 +1,5 @@
 import type { Update } from './dependencies.ts';
-import { acyclicAnomaly, elementShown, keyShown, nameOf } from './describe.ts';
+import { acyclicAnomaly, formatElement, formatKey, describeTransaction } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned } from './parse.ts';
@@ -17,9 +17,9 @@ export function findLostUpdates(updates: readonly Update[], interned: Interned, 
   for (const { update, transactions } of rivals.values()) {
     if (transactions.length < 2) continue;
     findings.add('lost-update', () => {
-      const who = transactions.slice(0, 2).map(nameOf).join(' and ');
+      const who = transactions.slice(0, 2).map(describeTransaction).join(' and ');
       const others = transactions.length > 2 ? ` and ${transactions.length - 2} more` : '';
-      const what = `${keyShown(interned, update.key)} when its newest value was ${elementShown(interned, update.version)}`;
+      const what = `${formatKey(interned, update.key)} when its newest value was ${formatElement(interned, update.version)}`;
       return acyclicAnomaly(
         transactions,
         `${who}${others} all read ${what}, and all wrote it: all but one of them lost an update.`,

@@ -41,10 +41,10 @@ export type TransactionModel =
   | 'strong-session-serializable'
   | 'strict-serializable';
 
-/** The order in time that a model requires transactions to keep. */
+/** The temporal order that a model requires transactions to respect. */
 export type TimeOrder = 'none' | 'process' | 'realtime';
 
-/** Adya's PL-1 forbids only G0. The other two cannot occur in any of his histories. */
+/** Adya's PL-1 forbids only G0. The other two anomalies cannot occur in his formalism at all. */
 const READ_UNCOMMITTED: readonly Anomaly[] = ['thin-air-read', 'duplicate-elements', 'G0'];
 /** PL-2 forbids G1. Elle counts dirty updates and incompatible orders as G1a, and future reads as G1c. */
 const READ_COMMITTED: readonly Anomaly[] = [
@@ -78,7 +78,7 @@ export const TIME_ORDER: Readonly<Record<TransactionModel, TimeOrder>> = {
   'strict-serializable': 'realtime',
 };
 
-/** One step of a transaction. Keys and values are numbers of the `Interned` that belongs to it. */
+/** One step of a transaction. Keys and elements are ids in the history's `Interned` table. */
 export type Step =
   | { readonly type: 'append'; readonly key: number; readonly element: number }
   | { readonly type: 'write'; readonly key: number; readonly element: number }
@@ -95,7 +95,10 @@ export interface Transaction {
   readonly steps: readonly Step[];
 }
 
-/** The kinds of dependencies between transactions: write-write, write-read, read-write, and two orders in time. */
+/**
+ * The kinds of dependencies between transactions: write-write, write-read, read-write, process order and real-time
+ * order.
+ */
 export type DependencyType = 'ww' | 'wr' | 'rw' | 'process' | 'realtime';
 
 /** One edge of a cycle, with the reason why `from` must come before `to`. */
@@ -110,7 +113,7 @@ export interface Dependency {
 /** An anomaly that the model forbids or tolerates. */
 export interface TransactionViolation {
   readonly anomaly: Anomaly;
-  /** The transactions involved. For a cycle, they are in its order. */
+  /** The transactions involved, in cycle order if the anomaly is a cycle. */
   readonly transactions: readonly RecordedOperation[];
   /** The edges of the cycle, which end where it began. Empty for an anomaly without a cycle. */
   readonly cycle: readonly Dependency[];
@@ -121,10 +124,7 @@ export interface TransactionViolation {
 /** The result of `checkTransactions`. */
 export interface TransactionVerdict extends ConsistencyVerdict<TransactionViolation> {
   readonly model: TransactionModel;
-  /**
-   * Number of anomalies of each kind. For cycles, one is counted for each group of transactions that depend on each
-   * other.
-   */
+  /** Number of anomalies of each kind. Cycles count once per strongly connected component. */
   readonly anomalies: Readonly<Partial<Record<Anomaly, number>>>;
   /** Anomalies that were found but that the model allows. */
   readonly tolerated: readonly TransactionViolation[];

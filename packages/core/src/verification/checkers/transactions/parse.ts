@@ -7,12 +7,12 @@ export const NOBODY = -1;
 /** The value of a key before the first write. */
 export const INITIAL = -1;
 
-/** Numbers keys and the elements that were written to them. */
+/** Assigns integer ids to keys and to the elements written to them. */
 export class Interned {
   readonly keyNames: string[] = [];
   /**
-   * For each element: its key, its value, its writer, its number among the writer's writes to the key, and whether it
-   * is the last of these.
+   * For each element: its key, its value, its writer, its index among that writer's writes to the key, and whether it
+   * is the last of those writes.
    */
   readonly keyOf: number[] = [];
   readonly valueOf: unknown[] = [];
@@ -71,7 +71,7 @@ export interface TransactionHistory {
 export function parseTransactions(operations: readonly RecordedOperation[]): TransactionHistory {
   const interned = new Interned();
   const own = operations.filter((operation) => operation.f === 'txn');
-  const type = typeOf(own);
+  const type = inferType(own);
   const writes = type === 'list-append' ? 'append' : 'write';
   const steps = own.map((operation, id) => {
     const found: Step[] = [];
@@ -79,7 +79,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
     for (const [f, name, value] of microOperations(operation)) {
       const key = interned.key(name);
       if (f === 'r') {
-        if (operation.outcome === 'ok') found.push(readOf(operation, type, key, value, interned));
+        if (operation.outcome === 'ok') found.push(parseRead(operation, type, key, value, interned));
         continue;
       }
       const element = interned.written(key, value, id);
@@ -99,7 +99,7 @@ export function parseTransactions(operations: readonly RecordedOperation[]): Tra
 
 type MicroOperation = readonly ['append' | 'w' | 'r', unknown, unknown];
 /** Knossos writes `:read` and `:write`, and EDN's keywords begin with a colon. */
-const WORDS: ReadonlyMap<unknown, MicroOperation[0]> = new Map([
+const FUNCTION_ALIASES: ReadonlyMap<unknown, MicroOperation[0]> = new Map([
   ['append', 'append'],
   ['w', 'w'],
   ['write', 'w'],
@@ -109,13 +109,13 @@ const WORDS: ReadonlyMap<unknown, MicroOperation[0]> = new Map([
 
 /** Whether a value can only be a list of steps of a transaction. */
 export function hasSteps(value: unknown): boolean {
-  return Array.isArray(value) && value.length > 0 && value.every((each) => stepOf(each) !== null);
+  return Array.isArray(value) && value.length > 0 && value.every((each) => parseStep(each) !== null);
 }
 
-/** Returns null if it is no step of a transaction. */
-function stepOf(value: unknown): MicroOperation | null {
+/** Parses one step of a transaction, or returns null if the value is not one. */
+function parseStep(value: unknown): MicroOperation | null {
   const [word, key, argument] = Array.isArray(value) ? (value as unknown[]) : [];
-  const f = WORDS.get(typeof word === 'string' ? word.replace(/^:/, '') : word);
+  const f = FUNCTION_ALIASES.get(typeof word === 'string' ? word.replace(/^:/, '') : word);
   return f === undefined ? null : [f, key, argument];
 }
 
@@ -125,15 +125,15 @@ function microOperations(operation: RecordedOperation): readonly MicroOperation[
     throw malformedOperation(operation, 'is a txn without a list: write [["append", key, value], ["r", key, null]]');
   }
   return (value as unknown[]).map((each): MicroOperation => {
-    const step = stepOf(each);
+    const step = parseStep(each);
     if (step !== null) return step;
     const advice = 'write ["append", key, value], ["w", key, value] or ["r", key, value]';
     throw malformedOperation(operation, `has the step ${canonical(each)} in its txn: ${advice}`);
   });
 }
 
-/** Returns the type of the history by what is written, or by what is read if nothing is written. */
-function typeOf(operations: readonly RecordedOperation[]): TransactionHistory['type'] {
+/** Infers the history's type from its writes, or from its reads if there are no writes. */
+function inferType(operations: readonly RecordedOperation[]): TransactionHistory['type'] {
   let type: TransactionHistory['type'] | null = null;
   let readsLists = false;
   for (const operation of operations) {
@@ -152,7 +152,7 @@ function typeOf(operations: readonly RecordedOperation[]): TransactionHistory['t
   return type ?? (readsLists ? 'list-append' : 'register');
 }
 
-function readOf(
+function parseRead(
   operation: RecordedOperation,
   type: TransactionHistory['type'],
   key: number,

@@ -1,6 +1,6 @@
 import { addTo } from '../add-to.ts';
 import type { Dependencies, Update } from './dependencies.ts';
-import { acyclicAnomaly, elementShown, keyShown, nameOf, readShown, writeShown } from './describe.ts';
+import { acyclicAnomaly, formatElement, formatKey, describeTransaction, describeRead, describeWrite } from './describe.ts';
 import type { Findings } from './findings.ts';
 import type { Transaction } from './model.ts';
 import { INITIAL, type Interned, NOBODY, type TransactionHistory } from './parse.ts';
@@ -10,8 +10,8 @@ interface RegisterKey {
   /** The transactions that read each version. */
   readonly readers: Map<number, Transaction[]>;
   /**
-   * Final writes by the version that their transaction had read before. `blind` has the writes of transactions that had
-   * not read the key.
+   * Final writes, grouped by the version that their transaction had read. `blind` has the writes of transactions that
+   * had not read the key.
    */
   readonly replacements: Map<number, number[]>;
   readonly blind: number[];
@@ -42,12 +42,12 @@ export class RegisterAnalysis {
   /** Adds the dependencies, and the anomalies that need no cycle. Returns the updates. */
   run(allowsDirtyReads: boolean): Update[] {
     const updates: Update[] = [];
-    for (const transaction of this.#transactions) this.#sortSteps(transaction, updates);
+    for (const transaction of this.#transactions) this.#indexSteps(transaction, updates);
     for (const register of this.#keys) this.#addOrder(register, allowsDirtyReads);
     return updates;
   }
 
-  #sortSteps(transaction: Transaction, updates: Update[]): void {
+  #indexSteps(transaction: Transaction, updates: Update[]): void {
     /** For each key, the value that a read must return, and the value from before the transaction wrote the key. */
     const local = new Map<number, { due: number; replaced: number | null; isOwn: boolean }>();
     const done = new Set<number>();
@@ -67,8 +67,8 @@ export class RegisterAnalysis {
         if (!done.has(element) && this.#writerOf(element) === transaction) this.#addFuture(transaction, key, element);
         else if (state !== undefined && state.due !== element) {
           this.#findings.add('internal', () => {
-            const saw = readShown(this.#interned, transaction, key, elementShown(this.#interned, element));
-            const what = elementShown(this.#interned, state.due);
+            const saw = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
+            const what = formatElement(this.#interned, state.due);
             return acyclicAnomaly([transaction], `${saw}, but after its own steps it should have read ${what}.`);
           });
         }
@@ -82,7 +82,7 @@ export class RegisterAnalysis {
 
   #addFuture(transaction: Transaction, key: number, element: number): void {
     this.#findings.add('future-read', () => {
-      const saw = readShown(this.#interned, transaction, key, elementShown(this.#interned, element));
+      const saw = describeRead(this.#interned, transaction, key, formatElement(this.#interned, element));
       return acyclicAnomaly([transaction], `${saw}, before it wrote that itself.`);
     });
   }
@@ -92,15 +92,15 @@ export class RegisterAnalysis {
     const interned = this.#interned;
     const writer = this.#writerOf(element);
     if (writer === transaction) return;
-    const saw = (): string => readShown(interned, transaction, key, elementShown(interned, element));
+    const saw = (): string => describeRead(interned, transaction, key, formatElement(interned, element));
     if (writer === null) {
       this.#findings.add('thin-air-read', () => acyclicAnomaly([transaction], `${saw()}, which nobody wrote.`));
     } else if (writer.outcome === 'fail') {
       this.#findings.add('G1a', () =>
-        acyclicAnomaly([writer, transaction], `${saw()}, which ${nameOf(writer)} wrote and failed.`),
+        acyclicAnomaly([writer, transaction], `${saw()}, which ${describeTransaction(writer)} wrote and failed.`),
       );
     } else if (!interned.isFinal[element]) {
-      const sentence = `which ${nameOf(writer)} overwrote itself before it was done`;
+      const sentence = `which ${describeTransaction(writer)} overwrote itself before it was done`;
       this.#findings.add('G1b', () => acyclicAnomaly([writer, transaction], `${saw()}, ${sentence}.`));
     }
   }
@@ -108,17 +108,17 @@ export class RegisterAnalysis {
   #addOrder({ key, readers, replacements, blind }: RegisterKey, allowsDirtyReads: boolean): void {
     const dependencies = this.#dependencies;
     const first: number[] = [];
-    const certain = (element: number): boolean => dependencies.hasHappened(dependencies.writer(element));
-    for (const element of blind) if (certain(element)) first.push(element);
+    const isCommitted = (element: number): boolean => dependencies.hasHappened(dependencies.writer(element));
+    for (const element of blind) if (isCommitted(element)) first.push(element);
     for (const [version, elements] of replacements) {
       if (!dependencies.isLive(version)) {
-        for (const element of elements) if (certain(element)) first.push(element);
+        for (const element of elements) if (isCommitted(element)) first.push(element);
         this.#checkDirtyUpdate(key, version, elements);
         continue;
       }
       // Below PL-2, a transaction may read a version that is installed after its own.
-      for (const element of elements) if (certain(element) && !allowsDirtyReads) dependencies.follows(version, element);
-      dependencies.overwritten(readers.get(version) ?? [], version, elements.filter(certain));
+      for (const element of elements) if (isCommitted(element) && !allowsDirtyReads) dependencies.follows(version, element);
+      dependencies.overwritten(readers.get(version) ?? [], version, elements.filter(isCommitted));
     }
     dependencies.overwritten(readers.get(INITIAL) ?? [], INITIAL, first);
     for (const [version, transactions] of readers) {
@@ -128,15 +128,15 @@ export class RegisterAnalysis {
   }
 
   #checkDirtyUpdate(key: number, version: number, elements: readonly number[]): void {
-    const loser = this.#writerOf(version);
-    if (loser === null) return;
+    const abortedWriter = this.#writerOf(version);
+    if (abortedWriter === null) return;
     for (const element of elements) {
       const writer = this.#writerOf(element);
       if (writer === null || writer.outcome === 'fail') continue;
       this.#findings.add('dirty-update', () => {
-        const lost = writeShown(this.#interned, loser, version);
-        const kept = `${nameOf(writer)} read that at ${keyShown(this.#interned, key)} and replaced it`;
-        return acyclicAnomaly([loser, writer], `${lost} and failed, yet ${kept}.`);
+        const lost = describeWrite(this.#interned, abortedWriter, version);
+        const kept = `${describeTransaction(writer)} read that at ${formatKey(this.#interned, key)} and replaced it`;
+        return acyclicAnomaly([abortedWriter, writer], `${lost} and failed, yet ${kept}.`);
       });
     }
   }

@@ -14,8 +14,8 @@ export function addRealtimeOrder(builder: DigraphBuilder, transactions: readonly
     events.push({ at: operation.invokedAt, node: id, ends: false });
     if (outcome === 'ok') events.push({ at: operation.completedAt, node: id, ends: true });
   }
-  // If one transaction begins at the instant at which another ends, neither is certain to be first. So beginnings are
-  // handled before ends.
+  // If one transaction begins at the instant at which another ends, neither is certain to be first. So invocations sort
+  // before completions.
   events.sort((a, b) => a.at - b.at || Number(a.ends) - Number(b.ends));
   let junction = -1;
   let begunSince = true;

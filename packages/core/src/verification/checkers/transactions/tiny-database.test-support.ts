@@ -1,4 +1,4 @@
-/** A database of a few lines for each isolation level, run by interleaved clients, that records what they saw. */
+/** A minimal database for each isolation level. It runs interleaved clients and records their history. */
 import type { RecordedOperation } from '../recorded.ts';
 
 export type Isolation =
@@ -30,16 +30,16 @@ export interface Run {
   readonly clients: number;
   readonly transactions: number;
   readonly keys: number;
-  /** Of a hundred transactions, how many fail and how many get no answer. */
+  /** Percentages of transactions that fail and that get no response. */
   readonly fail: number;
   readonly info: number;
 }
 
-/** `pick(bound)` is the only source of chance. A register is a list whose last element counts. */
+/** `pick(bound)` is the only source of randomness. A register is modeled as a list whose last element is its value. */
 export function runTinyDatabase(run: Run, pick: (bound: number) => number): RecordedOperation[] {
   const history: RecordedOperation[] = [];
   const versions: State[] = [new Map()];
-  const clients = Array.from({ length: run.clients }, (_, process) => idle(process));
+  const clients = Array.from({ length: run.clients }, (_, process) => idleClient(process));
   let started = 0;
   let time = 0;
   let nextValue = 1;
@@ -84,8 +84,8 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
     const conflict =
       run.isolation === 'snapshot-isolation' &&
       [...client.own.keys()].some((key) => (current().get(key) ?? []).length > (client.snapshot.get(key) ?? []).length);
-    const chance = pick(100);
-    const commits = !conflict && chance >= run.fail;
+    const roll = pick(100);
+    const commits = !conflict && roll >= run.fail;
     const unknown = pick(100) < run.info;
     if (commits && run.isolation !== 'dirty-writes' && client.own.size > 0) {
       versions.push(withAppended(current(), client.own));
@@ -109,9 +109,9 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
   for (;;) {
     const busy = clients.filter((client) => client.steps.length > 0);
     const free = started < run.transactions ? clients.filter((client) => client.steps.length === 0) : [];
-    const able = oneAtATime && busy.length > 0 ? busy : [...busy, ...free];
-    if (able.length === 0) break;
-    const client = able[pick(able.length)] as Client;
+    const runnable = oneAtATime && busy.length > 0 ? busy : [...busy, ...free];
+    if (runnable.length === 0) break;
+    const client = runnable[pick(runnable.length)] as Client;
     if (client.steps.length === 0) begin(client);
     else if (client.done.length < client.steps.length) step(client);
     else end(client);
@@ -119,7 +119,7 @@ export function runTinyDatabase(run: Run, pick: (bound: number) => number): Reco
   return history.sort((a, b) => a.invokedAt - b.invokedAt);
 }
 
-function idle(process: number): Client {
+function idleClient(process: number): Client {
   const nothing = { steps: [], done: [], snapshot: new Map(), snapshotAt: 0, own: new Map() };
   return { process, ...nothing, invokedAt: 0, lastCommit: 0 };
 }

@@ -2,7 +2,7 @@ import { type Dependencies, LABELS, RW_IN_TIME, WW_IN_TIME } from './dependencie
 import type { TimeOrder, Transaction } from './model.ts';
 import { INITIAL, type TransactionHistory } from './parse.ts';
 
-/** Maximum number of transactions to search for those on which one transaction builds. */
+/** Maximum number of ancestors, along wr edges, to visit from one transaction. */
 const MAX_ANCESTORS = 64;
 
 interface Version {
@@ -45,37 +45,37 @@ export function addVersionOrder(
     }
     return writers;
   });
-  const isLater = ({ readers, element }: Version, later: Version): void => {
+  const addOrder = ({ readers, element }: Version, later: Version): void => {
     dependencies.replaced(readers, element, later.element, LABELS.rw);
   };
-  const isLaterInTime = ({ readers, element }: Version, later: Version): void => {
+  const addTimeOrder = ({ readers, element }: Version, later: Version): void => {
     dependencies.replaced(readers, element, later.element, RW_IN_TIME);
   };
-  const isLaterByRead = (version: Version, later: Version): void => {
-    isLaterInTime(version, later);
-    // The order in time already connects writers that do not overlap.
-    if (begins(version) < later.writer.operation.completedAt && begins(later) < version.writer.operation.completedAt)
+  const addReadOrder = (version: Version, later: Version): void => {
+    addTimeOrder(version, later);
+    // Real-time edges already connect writers that do not overlap.
+    if (startOf(version) < later.writer.operation.completedAt && startOf(later) < version.writer.operation.completedAt)
       dependencies.follows(version.element, later.element, WW_IN_TIME);
   };
   for (const ofKey of byKey) {
     if (ofKey.length < 2) continue;
-    addByCause(ofKey, sources, isLater);
-    if (timeOrder === 'process') addByProcess(ofKey, isLaterInTime);
-    if (timeOrder === 'realtime') addByTime(ofKey, isLaterInTime, isLaterByRead);
+    addByCause(ofKey, sources, addOrder);
+    if (timeOrder === 'process') addByProcess(ofKey, addTimeOrder);
+    if (timeOrder === 'realtime') addByTime(ofKey, addTimeOrder, addReadOrder);
   }
 }
 
-type IsLater = (version: Version, later: Version) => void;
+type AddOrder = (version: Version, later: Version) => void;
 
-/** For each writer of the key, finds the nearest other writers of the key among the transactions on which it builds. */
-function addByCause(ofKey: readonly Version[], sources: readonly ReadonlySet<Transaction>[], isLater: IsLater): void {
+/** For each writer of the key, finds the nearest other writers of the key among its ancestors along wr edges. */
+function addByCause(ofKey: readonly Version[], sources: readonly ReadonlySet<Transaction>[], addOrder: AddOrder): void {
   const ofWriter = new Map(ofKey.map((version) => [version.writer, version]));
   for (const later of ofKey) {
     const found = new Set([later.writer]);
     for (const transaction of found) {
       const version = ofWriter.get(transaction);
       if (version !== undefined && version !== later) {
-        isLater(version, later);
+        addOrder(version, later);
         continue;
       }
       for (const source of sources[transaction.id] ?? []) if (found.size < MAX_ANCESTORS) found.add(source);
@@ -83,45 +83,48 @@ function addByCause(ofKey: readonly Version[], sources: readonly ReadonlySet<Tra
   }
 }
 
-function addByProcess(ofKey: readonly Version[], isLater: IsLater): void {
+function addByProcess(ofKey: readonly Version[], addOrder: AddOrder): void {
   const last = new Map<number, Version>();
   for (const version of ofKey) {
     const { process } = version.writer.operation;
     const before = last.get(process);
-    if (before?.writer.outcome === 'ok') isLater(before, version);
+    if (before?.writer.outcome === 'ok') addOrder(before, version);
     last.set(process, version);
   }
 }
 
-/** `ofKey` is in order of invocation. Later versions follow through the order in time. */
-function addByTime(ofKey: readonly Version[], isLater: IsLater, isLaterByRead: IsLater): void {
+/**
+ * `ofKey` is in invocation order. Only the nearest later versions get an edge; the rest follow through real-time edges.
+ */
+function addByTime(ofKey: readonly Version[], addOrder: AddOrder, addReadOrder: AddOrder): void {
   const ended = ofKey.filter(({ writer }) => writer.outcome === 'ok');
   ended.sort((a, b) => a.writer.operation.completedAt - b.writer.operation.completedAt);
   let next = 0;
   for (const version of ended) {
     const { completedAt } = version.writer.operation;
-    while (next < ofKey.length && begins(ofKey[next]) <= completedAt) next++;
+    while (next < ofKey.length && startOf(ofKey[next]) <= completedAt) next++;
     let firstEnd = Number.POSITIVE_INFINITY;
-    for (let at = next; at < ofKey.length && begins(ofKey[at]) <= firstEnd; at++) {
+    for (let at = next; at < ofKey.length && startOf(ofKey[at]) <= firstEnd; at++) {
       const later = ofKey[at] as Version;
       firstEnd = Math.min(firstEnd, later.writer.operation.completedAt);
-      isLater(version, later);
+      addOrder(version, later);
     }
   }
   for (const later of ofKey) {
     const lastRead = Math.max(...later.readers.slice(-1).map(({ operation }) => operation.invokedAt));
-    // The writers that had ended by then, from the last one back to the first that ended before another began.
+    // Walks back through the writers that completed before the last read, until one precedes an already visited writer
+    // in real time.
     let lastBegin = Number.NEGATIVE_INFINITY;
     for (let at = endedBefore(ended, lastRead) - 1; at >= 0; at--) {
       const version = ended[at] as Version;
       if (version.writer.operation.completedAt < lastBegin) break;
       lastBegin = Math.max(lastBegin, version.writer.operation.invokedAt);
-      if (version !== later) isLaterByRead(version, later);
+      if (version !== later) addReadOrder(version, later);
     }
   }
 }
 
-function begins(version: Version | undefined): number {
+function startOf(version: Version | undefined): number {
   return version?.writer.operation.invokedAt ?? Number.POSITIVE_INFINITY;
 }
 
