@@ -19,7 +19,7 @@ interface Example {
   readonly lines: readonly string[];
 }
 
-function examples(): Example[] {
+function parseExamples(): Example[] {
   const found: Example[] = [];
   const [, catalogue = ''] = text('docs/CHECKERS.md').split('\n## Anomalies\n');
   for (const section of catalogue.split(/^## /m).slice(1)) {
@@ -39,7 +39,7 @@ function examples(): Example[] {
   return found;
 }
 
-function operationsOf(lines: readonly string[]): VersionedOperation[] {
+function parseOperations(lines: readonly string[]): VersionedOperation[] {
   return lines.map((line, at) => {
     const match = /^(\d+) (ok|fail|info) (?:(\d+)-(\d+) )?(?:(\w+) (\w+) )?(.+?)(?: version (\d+))?$/.exec(line);
     expect(match, `"${line}" is an operation`).not.toBeNull();
@@ -57,7 +57,7 @@ function operationsOf(lines: readonly string[]): VersionedOperation[] {
   });
 }
 
-/** The names of all that the right checker finds. */
+/** Returns the names of all anomalies that the section's checker finds. */
 function found({ section, name, language }: Example, operations: readonly VersionedOperation[]): string[] {
   switch (section) {
     case 'Transactions': {
@@ -81,22 +81,22 @@ function found({ section, name, language }: Example, operations: readonly Versio
 
 describe('the anomalies in docs/CHECKERS.md', () => {
   test('explains every anomaly of transactions', () => {
-    const names = examples()
+    const names = parseExamples()
       .filter(({ section }) => section === 'Transactions')
       .map(({ name }) => name);
     expect(names.sort()).toEqual([...ANOMALIES].sort());
   });
 
-  test.each(examples().map((example) => [example.name, example] as const))(
+  test.each(parseExamples().map((example) => [example.name, example] as const))(
     'the history of %s shows it, and every line is needed',
     (name, example) => {
-      expect(found(example, operationsOf(example.lines))).toContain(name);
+      expect(found(example, parseOperations(example.lines))).toContain(name);
       for (let left = 0; left < example.lines.length; left++) {
         const fewer = found(
           example,
-          operationsOf(example.lines).filter((_, at) => at !== left),
+          parseOperations(example.lines).filter((_, at) => at !== left),
         );
-        // Where a write is left out its reads come out of thin air, which is another matter.
+        // Removing a write turns its reads into thin-air reads, which is a different anomaly.
         const other = fewer.some((each) => /thin-?air/i.test(each)) && !/thin-?air/i.test(name);
         if (!other) expect(fewer, `without "${example.lines[left]}"`).not.toContain(name);
       }

@@ -104,15 +104,15 @@ export function toSpans(events: readonly HistoryEvent[], length = events.length)
 
 /** Whether the history of one object is linearizable. */
 export function isLinearizable(events: readonly HistoryEvent[], naive: Naive, length = events.length): boolean {
-  const place = (rest: readonly Span[], state: unknown): boolean => {
+  const canLinearize = (rest: readonly Span[], state: unknown): boolean => {
     if (rest.every((span) => !span.must)) return true;
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
       const next = naive.apply(state, span);
-      return next !== null && place([...rest.slice(0, i), ...rest.slice(i + 1)], next.state);
+      return next !== null && canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], next.state);
     });
   };
-  return place(toSpans(events, length), naive.initial);
+  return canLinearize(toSpans(events, length), naive.initial);
 }
 
 /** One way in which an operation can be invoked and end. */

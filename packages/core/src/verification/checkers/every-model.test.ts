@@ -25,14 +25,14 @@ import { type KeySearchResult, KeySearch, type SearchOptions } from './lineariza
 
 /**
  * POLDER_CAMPAIGN=100000 npx vitest run --project long --testTimeout 3600000
- * packages/core/src/verification/checkers/every-model.test.ts runs so many random histories of each kind for each
+ * packages/core/src/verification/checkers/every-model.test.ts runs that many random histories of each kind for each
  * model.
  */
 const CAMPAIGN = Number(process.env['POLDER_CAMPAIGN'] ?? 0);
 const RANDOM_RUNS = CAMPAIGN || 1000;
 const CLIENT_RUNS = CAMPAIGN === 0 ? 40 : Math.ceil(CAMPAIGN / 20);
 
-interface Seen {
+interface VerdictCounts {
   valid: number;
   invalid: number;
   unknown: number;
@@ -40,8 +40,8 @@ interface Seen {
 
 const MODELS = Object.keys(KINDS);
 
-/** A first value for each model, as a read returns it. */
-const FIRST: Readonly<Record<string, unknown>> = {
+/** An initial value for each model, as a read returns it. */
+const INITIAL_VALUES: Readonly<Record<string, unknown>> = {
   register: 1,
   'cas-register': 1,
   'append-log': [1],
@@ -56,7 +56,7 @@ function naiveOf(model: string): Naive {
   return NAIVE[model] as Naive;
 }
 
-function agree(model: string, events: readonly HistoryEvent[], seen: Seen): void {
+function expectAgreement(model: string, events: readonly HistoryEvent[], seen: VerdictCounts): void {
   const naive = naiveOf(model);
   const verdict = checkLinearizable(events, { model });
   seen[verdict.result]++;
@@ -70,38 +70,41 @@ function agree(model: string, events: readonly HistoryEvent[], seen: Seen): void
   const { prefixLength } = verdict.violation;
   const shortest = !isLinearizable(events, naive, prefixLength) && isLinearizable(events, naive, prefixLength - 1);
   if (!shortest) expect.fail(`${model}: ${prefixLength} is not the shortest prefix\n${formatHistory(events)}`);
-  const complaint = complaintOfOrder(verdict.violation, events, naive);
+  const complaint = validateOrder(verdict.violation, events, naive);
   if (complaint !== null) expect.fail(`${model}: ${complaint}\n${formatHistory(events)}`);
 }
 
-/** null when it is legal, keeps real time, and holds everything that had returned before the violation. */
-function complaintOfOrder(
+/**
+ * Describes what is wrong with a violation's order, or returns null if it is legal, respects real time, and contains
+ * every operation that returned before the violation.
+ */
+function validateOrder(
   { order, prefixLength }: Violation,
   events: readonly HistoryEvent[],
   naive: Naive,
 ): string | null {
   const processes = order.map((operation) => operation.process);
-  const told = `the order of processes ${processes}`;
-  if (new Set(processes).size !== processes.length) return `${told} has one twice`;
+  const subject = `the order of processes ${processes}`;
+  if (new Set(processes).size !== processes.length) return `${subject} has one twice`;
   const spans = toSpans(events, prefixLength - 1);
   const spanOf = new Map(spans.map((span) => [events[span.from]?.process as number, span]));
   let state = naive.initial;
   for (const [i, { process, invokedAt }] of order.entries()) {
     const span = spanOf.get(process);
-    if (span === undefined) return `${told} has one that was not invoked: ${process}`;
+    if (span === undefined) return `${subject} has one that was not invoked: ${process}`;
     const next = naive.apply(state, span);
-    if (next === null) return `${told} is not legal at ${process}`;
+    if (next === null) return `${subject} is not legal at ${process}`;
     state = next.state;
-    if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${told} is not that of real time`;
+    if (order.slice(i + 1).some((other) => other.completedAt < invokedAt)) return `${subject} is not that of real time`;
   }
   for (const [process, span] of spanOf) {
-    if (span.must && !processes.includes(process)) return `${told} lacks ${process}`;
+    if (span.must && !processes.includes(process)) return `${subject} lacks ${process}`;
   }
   return null;
 }
 
-/** The streaming checker says at each event what brute force says of the history up to there. */
-function agreeStreaming(model: string, events: readonly HistoryEvent[], reads: number): void {
+/** Asserts that after each event the streaming checker agrees with brute force on the prefix so far. */
+function expectStreamingAgreement(model: string, events: readonly HistoryEvent[], reads: number): void {
   const checker = new LinearizabilityChecker(model);
   for (let i = 0; i < reads; i++) {
     const begun = { index: i, process: 1000 + i, type: 'invoke', f: 'read', key: '', value: null, time: 0 } as const;
@@ -121,13 +124,13 @@ function agreeStreaming(model: string, events: readonly HistoryEvent[], reads: n
   expect(checker.verdict().result).not.toBe('invalid');
 }
 
-function picked(model: string, codes: readonly number[]): Kind[] {
+function pickKinds(model: string, codes: readonly number[]): Kind[] {
   const kinds = KINDS[model] as readonly Kind[];
   return codes.map((code) => kinds[code % kinds.length] as Kind);
 }
 
-/** A shape from a list of numbers: each opens the next operation or ends one that is open. */
-function shapeOf(count: number, choices: readonly number[]): number[] {
+/** Builds an interleaving from random choices: each either invokes the next operation or completes an open one. */
+function buildShape(count: number, choices: readonly number[]): number[] {
   const shape: number[] = [];
   const open: number[] = [];
   let begun = 0;
@@ -143,8 +146,11 @@ function shapeOf(count: number, choices: readonly number[]): number[] {
   return shape;
 }
 
-/** The same history with one answer changed to another one. A lock answers nothing: there, no refusal is one. */
-function withOtherAnswer(events: readonly HistoryEvent[], pick: Pick): HistoryEvent[] {
+/**
+ * Returns the history with one result replaced by another. Locks return no results, so there every failure becomes a
+ * success.
+ */
+function withAlteredResult(events: readonly HistoryEvent[], pick: Pick): HistoryEvent[] {
   const answers = events.filter((event) => event.type === 'ok' && (event.f === 'read' || event.f === 'dequeue'));
   const [victim, other] = [answers[pick(answers.length)], answers[pick(answers.length)]];
   return events.map((event): HistoryEvent => {
@@ -153,16 +159,16 @@ function withOtherAnswer(events: readonly HistoryEvent[], pick: Pick): HistoryEv
   });
 }
 
-const randomHistory = (model: string, most: number): fc.Arbitrary<HistoryEvent[]> =>
+const randomHistory = (model: string, maxCount: number): fc.Arbitrary<HistoryEvent[]> =>
   fc
-    .integer({ min: 3, max: most })
+    .integer({ min: 3, max: maxCount })
     .chain((count) =>
       fc.tuple(
         fc.array(fc.nat(1000), { minLength: count, maxLength: count }),
         fc.array(fc.nat(1000), { minLength: 2 * count, maxLength: 2 * count }),
       ),
     )
-    .map(([codes, choices]) => buildHistory(shapeOf(codes.length, choices), picked(model, codes)));
+    .map(([codes, choices]) => buildHistory(buildShape(codes.length, choices), pickKinds(model, codes)));
 
 describe.each(MODELS)('%s (L1)', (model) => {
   test('the verdict, its prefix and its order are right on every history of up to three operations (D6)', () => {
@@ -172,7 +178,7 @@ describe.each(MODELS)('%s (L1)', (model) => {
       for (const shape of shapes(count)) {
         for (let code = 0; code < kinds ** count; code++) {
           const codes = Array.from({ length: count }, (_, i) => Math.floor(code / kinds ** i) % kinds);
-          agree(model, buildHistory(shape, picked(model, codes)), seen);
+          expectAgreement(model, buildHistory(shape, pickKinds(model, codes)), seen);
         }
       }
     }
@@ -180,18 +186,18 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(seen.invalid).toBeGreaterThan(500);
   });
 
-  test('the verdict is that of brute force on random histories of up to seven operations', () => {
+  test('the verdict matches brute force on random histories of up to seven operations', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
-      fc.property(randomHistory(model, 7), (events) => agree(model, events, seen)),
+      fc.property(randomHistory(model, 7), (events) => expectAgreement(model, events, seen)),
       { seed: 7, numRuns: RANDOM_RUNS },
     );
     expect(seen.invalid).toBeGreaterThan(RANDOM_RUNS / 20);
     expect(seen.valid).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
-  test('an object that was not empty at first has the verdict of brute force', () => {
-    const first = FIRST[model];
+  test('the verdict matches brute force with a non-empty initial value', () => {
+    const first = INITIAL_VALUES[model];
     const naive = { ...naiveOf(model), initial: first };
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     fc.assert(
@@ -236,14 +242,14 @@ describe.each(MODELS)('%s (L1)', (model) => {
     expect(Math.min(seen.valid, seen.invalid)).toBeGreaterThan(RANDOM_RUNS / 20);
   });
 
-  test('a search that forgets what is long ago gives the same verdicts (L1)', () => {
+  test('a search that evicts old rounds gives the same verdicts (L1)', () => {
     const plain = modelNamed(model);
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
       const kinds = KINDS[model] as readonly Kind[];
       const right = generateHistory(naiveOf(model), kinds, pick, 100, model === 'queue' ? 2 : 4);
-      for (const events of [right, withOtherAnswer(right, pick)]) {
+      for (const events of [right, withAlteredResult(right, pick)]) {
         const columns = toColumns(events, plain, String);
         const searchWith = (options: SearchOptions): KeySearchResult | null =>
           new KeySearch(events, columns, columns.events[0] as Int32Array, plain, options).run(100_000);
@@ -259,15 +265,15 @@ describe.each(MODELS)('%s (L1)', (model) => {
   test('the streaming checker is right after every event of random histories (L6)', () => {
     fc.assert(
       fc.property(randomHistory(model, 6), fc.boolean(), (events, crowded) => {
-        // Reads that never return take places: with 40 of them the others need a second word of bits.
-        agreeStreaming(model, events, crowded && 'read' in modelNamed(model).functions ? 40 : 0);
+        // Reads that never return occupy slots. With 40 of them, the other operations need a second bitmask word.
+        expectStreamingAgreement(model, events, crowded && 'read' in modelNamed(model).functions ? 40 : 0);
       }),
       { seed: 11, numRuns: RANDOM_RUNS },
     );
   });
 
-  test('what clients of a correct object saw is valid, as a whole and event by event (L3)', () => {
-    // Logs and queues remember every order, so that many clients at once take many states.
+  test('histories of a correct object are valid for both the batch and the streaming checker (L3)', () => {
+    // The states of logs and queues record the order of operations, so high concurrency causes a state explosion.
     const mayGiveUp = ['queue', 'append-log', 'text'].includes(model);
     const clients = model === 'queue' ? 2 : mayGiveUp ? 4 : 7;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
@@ -291,23 +297,23 @@ describe.each(MODELS)('%s (L1)', (model) => {
     }
   });
 
-  test('an altered answer is found by both, or by neither (L3)', () => {
+  test('the batch and streaming checkers agree on a history with an altered result (L3)', () => {
     let found = 0;
     for (let seed = 0; seed < CLIENT_RUNS; seed++) {
       const pick = createPicker(seed);
       const events = generateHistory(naiveOf(model), KINDS[model] as readonly Kind[], pick, 40, model === 'queue' ? 2 : 4);
-      const altered = withOtherAnswer(events, pick);
+      const altered = withAlteredResult(events, pick);
       const verdict = checkLinearizable(altered, { model });
       const checker = new LinearizabilityChecker(model);
       for (const event of altered) checker.add(event);
       const streamed = checker.verdict().result;
-      // Not knowing what will be read or dequeued, the stream gives up on these sooner.
+      // The streaming checker cannot see future results, so it gives up sooner on these models.
       if (streamed === 'unknown' && ['queue', 'append-log', 'text'].includes(model)) continue;
       if (streamed !== verdict.result)
         expect.fail(`seed ${seed}: ${streamed} as it came, else ${verdict.result}\n${formatHistory(altered)}`);
       if (verdict.violation !== undefined) {
         found++;
-        const complaint = complaintOfOrder(verdict.violation, altered, naiveOf(model));
+        const complaint = validateOrder(verdict.violation, altered, naiveOf(model));
         if (complaint !== null) expect.fail(`seed ${seed}: ${complaint}\n${formatHistory(altered)}`);
       }
     }

@@ -5,7 +5,7 @@ import { checkLinearizable, formatHistory, type HistoryEvent, parseHistory, read
 const LINE = { index: 0, process: 1, type: 'invoke', f: 'write', key: 'a', value: 1, time: 0 };
 const READ = { index: 0, process: 1, type: 'invoke', f: 'read', key: 'a', time: 0 };
 
-function errorOf(action: () => unknown): { code: string; message: string } {
+function catchError(action: () => unknown): { code: string; message: string } {
   try {
     action();
   } catch (error) {
@@ -16,8 +16,8 @@ function errorOf(action: () => unknown): { code: string; message: string } {
   throw new Error('nothing was thrown');
 }
 
-function parsing(...lines: unknown[]): { code: string; message: string } {
-  return errorOf(() => {
+function parseAndCatch(...lines: unknown[]): { code: string; message: string } {
+  return catchError(() => {
     const { events, where } = readHistory(lines.map((line) => JSON.stringify(line)).join('\n'), 'jsonl');
     checkLinearizable(events, { where });
   });
@@ -51,21 +51,21 @@ const MALFORMED: [string, unknown[], RegExp][] = [
 
 for (const [name, lines, message] of MALFORMED) {
   test(`${name} is refused with the line and what to do (H1)`, () => {
-    const error = parsing(...lines);
+    const error = parseAndCatch(...lines);
     expect(error.code).toBe('MalformedHistory');
     expect(error.message).toMatch(message);
   });
 }
 
-test('a line cut short is rejected with its number, counting empty lines (H1)', () => {
-  const error = errorOf(() => parseHistory(`${JSON.stringify(LINE)}\n\n{"index":1,"pro`));
+test('a truncated line is rejected with its line number, counting empty lines (H1)', () => {
+  const error = catchError(() => parseHistory(`${JSON.stringify(LINE)}\n\n{"index":1,"pro`));
   expect(error.code).toBe('MalformedHistory');
   expect(error.message).toMatch(/^line 3 is not JSON: /);
 });
 
-test('the checker rejects events that do not fit together, and names the position (H2)', () => {
+test('the checker rejects unpaired events, and names the position (H2)', () => {
   const events = [{ ...LINE, type: 'ok' }] as HistoryEvent[];
-  expect(errorOf(() => checkLinearizable(events)).message).toMatch(/^the event at position 0 completes/);
+  expect(catchError(() => checkLinearizable(events)).message).toMatch(/^the event at position 0 completes/);
 });
 
 test('a process may continue after an operation of unknown outcome (H3)', () => {
@@ -101,7 +101,7 @@ test.each<[string, unknown, unknown, unknown]>([
   ],
   ['a nested Set', { tags: new Set([1]) }, { tags: new Set([1]) }, { tags: new Set() }],
   ['a BigInt', 2n ** 60n, 2n ** 60n, 2n ** 60n + 1n],
-])('compares %s by its content, also after it was written to a file', (_, written, same, other) => {
+])('compares %s by content, also after a round trip through a file', (_, written, same, other) => {
   const verdicts = [same, other].map((read) => {
     const steps = [
       ['invoke', 'write', written],

@@ -3,8 +3,11 @@ import type { HistoryEvent } from './history.ts';
 import { checkLinearizable } from './linearizable.ts';
 import { LinearizabilityChecker } from './linearizable-stream.ts';
 
-/** Additions of unknown outcome, and then reads. Thousands of selections of the additions have the same sum. */
-function counted(additions: number, reads: readonly number[], key = 'x'): HistoryEvent[] {
+/**
+ * Returns a counter history: additions of unknown outcome, then reads. Thousands of subsets of the additions have the
+ * same sum.
+ */
+function counterHistory(additions: number, reads: readonly number[], key = 'x'): HistoryEvent[] {
   const operations = [
     ...Array.from({ length: additions }, (_, i) => ({
       f: 'add',
@@ -20,7 +23,7 @@ function counted(additions: number, reads: readonly number[], key = 'x'): Histor
   ]);
 }
 
-function streamed(history: readonly HistoryEvent[], maxStates: number) {
+function checkStreaming(history: readonly HistoryEvent[], maxStates: number) {
   const checker = new LinearizabilityChecker('counter', { maxStates });
   for (const event of history) checker.add(event);
   return checker.verdict();
@@ -33,16 +36,16 @@ test.each([
     'a whole history',
     (history: HistoryEvent[]) => checkLinearizable(history, { model: 'counter', maxStates: MAX_STATES }),
   ],
-  ['a stream', (history: HistoryEvent[]) => streamed(history, MAX_STATES)],
-])('L4: %s is undecided sooner if its states take many comparisons, and an easy one is still decided', (_, judge) => {
-  const { result, reason, states } = judge(counted(400, [300, 200]));
+  ['a stream', (history: HistoryEvent[]) => checkStreaming(history, MAX_STATES)],
+])('L4: %s gives up sooner on states that need many comparisons, but still decides an easy case', (_, check) => {
+  const { result, reason, states } = check(counterHistory(400, [300, 200]));
   expect(result).toBe('unknown');
   expect(reason).toContain('raise maxStates');
   expect(states).toBeLessThan(MAX_STATES);
-  expect(judge(counted(10, [20, 10])).result).toBe('invalid');
+  expect(check(counterHistory(10, [20, 10])).result).toBe('invalid');
 });
 
 test('L4: a stream that has given up on one key still finds a violation of another', () => {
-  const other = counted(0, [7], 'y').map((event) => ({ ...event, process: 1_000, index: event.index + 1_000 }));
-  expect(streamed([...counted(400, [300, 200, 100]), ...other], 1_000).violation?.key).toBe('y');
+  const other = counterHistory(0, [7], 'y').map((event) => ({ ...event, process: 1_000, index: event.index + 1_000 }));
+  expect(checkStreaming([...counterHistory(400, [300, 200, 100]), ...other], 1_000).violation?.key).toBe('y');
 });

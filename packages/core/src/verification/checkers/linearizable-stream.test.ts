@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { createPicker } from './clients.test-support.ts';
 import { checkLinearizable, type HistoryEvent, IMPOSSIBLE, LinearizabilityChecker, type Model } from './index.ts';
 
-type Short = [number, HistoryEvent['type'], string, unknown?];
+type EventTuple = [number, HistoryEvent['type'], string, unknown?];
 
-function history(...events: Short[]): HistoryEvent[] {
+function history(...events: EventTuple[]): HistoryEvent[] {
   return events.map(([process, type, f, value = null], index) => ({
     index,
     process,
@@ -21,7 +21,7 @@ function stream(events: readonly HistoryEvent[], checker = new LinearizabilityCh
   return checker;
 }
 
-test('a violation is reported with the event that makes it unavoidable, and remains (L6)', () => {
+test('a violation is reported at the event that makes it unavoidable, and stays reported (L6)', () => {
   const events = history(
     [1, 'invoke', 'write', 1],
     [1, 'ok', 'write', 1],
@@ -48,15 +48,15 @@ test('an operation that fails after its effect was seen is itself the violation 
   expect(violation?.sentence).toContain('was told at event 3 that its write of 1 had failed');
 });
 
-test('an answer that comes late is compared with everything since its operation began (L6)', () => {
-  const slow: Short[] = [[9, 'invoke', 'read']];
+test('a late response is checked against every state since its invocation (L6)', () => {
+  const slow: EventTuple[] = [[9, 'invoke', 'read']];
   for (let i = 1; i <= 200; i++) slow.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
   expect(stream(history(...slow, [9, 'ok', 'read', 57])).verdict().result).toBe('valid');
   expect(stream(history(...slow, [9, 'ok', 'read', 201])).verdict().result).toBe('invalid');
 });
 
-test('an answer that fits the present may come from the past, if a later answer shows it (L6)', () => {
-  const steps: Short[] = [
+test('a read that matches the current state is linearized earlier if a later response requires it (L6)', () => {
+  const steps: EventTuple[] = [
     [1, 'invoke', 'decrement'],
     [2, 'invoke', 'increment'],
     [2, 'info', 'increment'],
@@ -69,7 +69,8 @@ test('an answer that fits the present may come from the past, if a later answer 
     [1, 'ok', 'decrement'],
     [5, 'ok', 'read', -1],
   ];
-  // Only if process 5 read between the two of processes 4 and 3 can the doubtful increment have shown.
+  // The indeterminate increment can have been visible only if process 5 read between the operations of processes 4 and
+  // 3.
   const seen = (value: number): HistoryEvent[] => history(...steps, [6, 'ok', 'read', value]);
   for (const value of [-1, 0, 1, 2]) {
     const expected = checkLinearizable(seen(value), { model: 'counter' }).result;
@@ -79,7 +80,7 @@ test('an answer that fits the present may come from the past, if a later answer 
 });
 
 test('an operation that is open for too long makes the verdict unknown, but hides no violation (D6, L6)', () => {
-  const events: Short[] = [[9, 'invoke', 'read']];
+  const events: EventTuple[] = [[9, 'invoke', 'read']];
   for (let i = 1; i <= 50; i++) events.push([1, 'invoke', 'write', i], [1, 'ok', 'write', i]);
   events.push([9, 'ok', 'read', 0], [2, 'invoke', 'read'], [2, 'ok', 'read', 50]);
   const options = { maxOpenReturns: 10 };
@@ -91,33 +92,33 @@ test('an operation that is open for too long makes the verdict unknown, but hide
 test('the memory does not grow with the length of the history (L6)', () => {
   const pick = createPicker(5);
   const checker = new LinearizabilityChecker('register');
-  const most: number[] = [];
+  const peaks: number[] = [];
   const open: { process: number; f: string; value: number | null }[] = [];
-  let [present, index, kept] = [null as number | null, 0, 0];
+  let [current, index, kept] = [null as number | null, 0, 0];
   const add = (process: number, type: HistoryEvent['type'], f: string, value: unknown): void => {
     expect(checker.add({ index, process, type, f, key: '', value, time: index })).toBeNull();
     index++;
     kept = Math.max(kept, checker.kept);
   };
-  // Five clients; every write has a value of its own, so that there are ever new states to forget.
+  // Five clients. Every write has a unique value, so that there are always new states to discard.
   for (let begun = 0; begun < 40_000; begun++) {
     const f = pick(2) === 0 ? 'read' : 'write';
     const process = begun % 5;
     const one = open.findIndex((each) => each.process === process);
     const [ended] = one < 0 ? [] : open.splice(one, 1);
     if (ended !== undefined) add(process, 'ok', ended.f, ended.value);
-    const value = f === 'read' ? present : begun;
+    const value = f === 'read' ? current : begun;
     add(process, 'invoke', f, f === 'read' ? null : value);
     open.push({ process, f, value });
-    present = value;
+    current = value;
     if (begun % 10_000 === 9999) {
-      most.push(kept);
+      peaks.push(kept);
       kept = 0;
     }
   }
   expect(checker.verdict().result).toBe('valid');
-  expect(most).toHaveLength(4);
-  expect(Math.max(...most)).toBeLessThan(400);
+  expect(peaks).toHaveLength(4);
+  expect(Math.max(...peaks)).toBeLessThan(400);
 });
 
 test('a stream without events, or without successes, is not valid (D5)', () => {
@@ -128,7 +129,7 @@ test('a stream without events, or without successes, is not valid (D5)', () => {
   });
 });
 
-test('the model is chosen as soon as the operations show it, and errors name the event', () => {
+test('the model is inferred from the operations, and errors name the event', () => {
   const counter = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', 3]);
   expect(stream(counter).verdict()).toMatchObject({ result: 'invalid', model: 'counter' });
   const elements = history([1, 'invoke', 'add', 2], [1, 'ok', 'add', 2], [1, 'invoke', 'read'], [1, 'ok', 'read', [2]]);

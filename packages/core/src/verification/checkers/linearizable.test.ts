@@ -5,16 +5,16 @@ import { checkLinearizable, firstValuesSeen, formatHistory, type HistoryEvent, p
 type Kind = { f: HistoryEvent['f']; value: unknown; outcome: 'ok' | 'fail' | 'info' };
 type Pick = (bound: number) => number;
 
-/** One event in short: process, type, f, value; key "a". */
-type Short = readonly [number, HistoryEvent['type'], HistoryEvent['f'], unknown?, string?];
+/** An event as a tuple: process, type, f, value and key, which defaults to "a". */
+type EventTuple = readonly [number, HistoryEvent['type'], HistoryEvent['f'], unknown?, string?];
 
-function history(...events: Short[]): HistoryEvent[] {
+function history(...events: EventTuple[]): HistoryEvent[] {
   return events.map(([process, type, f, value, key], index) => {
     return { index, process, type, f, key: key ?? 'a', value: value ?? null, time: index };
   });
 }
 
-/** Knows nothing of the checker: every subset of the unknown operations, in every order. */
+/** A reference checker that tries every subset of the indeterminate operations, in every order. */
 function bruteForce(events: readonly HistoryEvent[]): boolean {
   return [...new Set(events.map((event) => event.key))].every((key) => {
     const spans: { f: string; value: unknown; from: number; to: number; must: boolean }[] = [];
@@ -28,18 +28,18 @@ function bruteForce(events: readonly HistoryEvent[]): boolean {
       if (!must && event.f === 'read') continue;
       spans.push({ f: event.f, value, from, to: must ? after : Number.POSITIVE_INFINITY, must });
     }
-    const place = (rest: typeof spans, value: unknown): boolean => {
+    const canLinearize = (rest: typeof spans, value: unknown): boolean => {
       if (rest.every((span) => !span.must)) return true;
       return rest.some((span, i) => {
         if (rest.some((other) => other.to < span.from)) return false;
         const others = rest.filter((_, j) => j !== i);
-        if (span.f === 'read') return span.value === value && place(others, value);
-        if (span.f === 'write') return place(others, span.value);
+        if (span.f === 'read') return span.value === value && canLinearize(others, value);
+        if (span.f === 'write') return canLinearize(others, span.value);
         const [old, next] = span.value as [unknown, unknown];
-        return old === value && place(others, next);
+        return old === value && canLinearize(others, next);
       });
     };
-    return place(spans, null);
+    return canLinearize(spans, null);
   });
 }
 
@@ -59,7 +59,10 @@ const KINDS: Kind[] = [
   { f: 'write', value: 1, outcome: 'fail' },
 ];
 
-/** Every way in which so many intervals can lie, as the numbers of operations: first its invocation, then its end. */
+/**
+ * Returns every interleaving of this many operations. Each operation's number appears twice: for its invocation, then
+ * its completion.
+ */
 function shapes(operations: number): number[][] {
   const all: number[][] = [];
   const extend = (shape: number[], invoked: number, open: number[]): void => {
@@ -88,7 +91,7 @@ function build(shape: readonly number[], kinds: readonly Kind[], keys: readonly 
   });
 }
 
-function agree(events: readonly HistoryEvent[], replay: string): 'valid' | 'invalid' | 'unknown' {
+function expectAgreement(events: readonly HistoryEvent[], replay: string): 'valid' | 'invalid' | 'unknown' {
   const verdict = checkLinearizable(events);
   if (verdict.result === 'unknown') {
     expect(
@@ -103,7 +106,7 @@ function agree(events: readonly HistoryEvent[], replay: string): 'valid' | 'inva
   return verdict.result;
 }
 
-/** Operations that failed later are known not to have happened, so they are taken out of the prefix too. */
+/** Operations that fail later are known not to have happened, so they are removed from the prefix too. */
 function checkPrefix(events: readonly HistoryEvent[], length: number, context: string): void {
   const failed = new Set(events.filter((event) => event.type === 'fail').map((event) => event.process));
   const prefix = (end: number): HistoryEvent[] => events.slice(0, end).filter((event) => !failed.has(event.process));
@@ -111,7 +114,10 @@ function checkPrefix(events: readonly HistoryEvent[], length: number, context: s
   expect(bruteForce(prefix(length - 1)), `one event fewer does not: ${context}`).toBe(true);
 }
 
-/** Clients of a register that is linearizable by construction; an unknown operation may happen, late or never. */
+/**
+ * Generates a register history that is linearizable by construction. An indeterminate operation may take effect late or
+ * never.
+ */
 function simulate(pick: Pick, operations: number, clients: number): HistoryEvent[] {
   const events: HistoryEvent[] = [];
   const registers = new Map<string, unknown>();
@@ -167,14 +173,14 @@ function picker(seed: number): Pick {
   return (bound) => scaled(draw(seed, 1, 0, n++), bound);
 }
 
-describe('the answer is that of brute force (L1)', () => {
+describe('the verdict matches brute force (L1)', () => {
   test('on every history of up to three operations', () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     for (const count of [1, 2, 3]) {
       for (const shape of shapes(count)) {
         for (let code = 0; code < KINDS.length ** count; code++) {
           const kinds = shape.slice(0, count).map((_, i) => KINDS[Math.floor(code / KINDS.length ** i) % KINDS.length]);
-          seen[agree(build(shape, kinds as Kind[]), `shape ${shape} code ${code}`)]++;
+          seen[expectAgreement(build(shape, kinds as Kind[]), `shape ${shape} code ${code}`)]++;
         }
       }
     }
@@ -199,7 +205,7 @@ describe('the answer is that of brute force (L1)', () => {
           shape.push(...open.splice(pick(open.length), 1));
         }
       }
-      seen[agree(build(shape, kinds, keys), `seed ${seed}`)]++;
+      seen[expectAgreement(build(shape, kinds, keys), `seed ${seed}`)]++;
     }
     expect(seen.valid).toBeGreaterThan(3000);
     expect(seen.invalid).toBeGreaterThan(3000);
@@ -207,16 +213,16 @@ describe('the answer is that of brute force (L1)', () => {
 });
 
 describe('unknown outcomes (L2)', () => {
-  const timedOut: Short[] = [
+  const timedOut: EventTuple[] = [
     [1, 'invoke', 'write', 1],
     [1, 'info', 'write', 1],
   ];
-  const read = (process: number, value: unknown): Short[] => [
+  const read = (process: number, value: unknown): EventTuple[] => [
     [process, 'invoke', 'read'],
     [process, 'ok', 'read', value],
   ];
 
-  test('a timed-out write may have happened, so a read of it is right (D6)', () => {
+  test('a timed-out write may have happened, so a read of it is valid (D6)', () => {
     expect(checkLinearizable(history(...timedOut, ...read(2, 1))).result).toBe('valid');
   });
 
@@ -231,9 +237,9 @@ describe('unknown outcomes (L2)', () => {
     expect(verdict.operations.write).toEqual({ ok: 0, fail: 0, info: 1 });
   });
 
-  test('a timed-out write happens once at most', () => {
+  test('a timed-out write takes effect at most once', () => {
     expect(checkLinearizable(history(...timedOut, ...read(2, 1), ...read(2, null))).result).toBe('invalid');
-    const overwritten: Short[] = [
+    const overwritten: EventTuple[] = [
       [3, 'invoke', 'write', 2],
       [3, 'ok', 'write', 2],
     ];
@@ -248,7 +254,7 @@ describe('unknown outcomes (L2)', () => {
   });
 });
 
-describe('histories of clients (L3)', () => {
+describe('client histories (L3)', () => {
   test.each([
     [{ a: 1, b: undefined }, { a: 1 }, 'valid'],
     [new Date(1), '1970-01-01T00:00:00.001Z', 'valid'],
@@ -261,7 +267,7 @@ describe('histories of clients (L3)', () => {
       [0, 'invoke', 'read'],
       [0, 'ok', 'read', read],
     );
-    // A cas needs another search.
+    // Adding a cas forces the general search instead of the zone check.
     const more = history([1, 'invoke', 'cas', [7, 8]]).map((event) => ({ ...event, index: events.length }));
     for (const each of [events, [...events, ...more]]) {
       expect(checkLinearizable(each).result).toBe(result);
@@ -311,7 +317,7 @@ describe('histories of clients (L3)', () => {
     );
   });
 
-  test('an acknowledged write that is taken out of the history is rejected when somebody read it', () => {
+  test('removing an acknowledged write that was read makes the history invalid', () => {
     const events = simulate(picker(7), 300, 5);
     const seen = events.find((event) => event.type === 'ok' && event.f === 'read' && event.value !== null);
     const lost = events.find((event) => event.f === 'write' && event.type === 'ok' && event.value === seen?.value);
@@ -321,7 +327,7 @@ describe('histories of clients (L3)', () => {
     expect(checkLinearizable(without).result).toBe('invalid');
   });
 
-  test('two clients that swap the same value cannot both succeed', () => {
+  test('two cas operations that expect the same value cannot both succeed', () => {
     const { result } = checkLinearizable(
       history(
         [1, 'invoke', 'cas', [null, 1]],
@@ -348,7 +354,7 @@ describe('histories of clients (L3)', () => {
   });
 });
 
-describe('an operation that changes nothing is not placed just for that reason (L7)', () => {
+describe('a no-op is not linearized eagerly (L7)', () => {
   test('a write of the current value may have overwritten another one first', () => {
     const { result } = checkLinearizable(
       history(
@@ -379,12 +385,12 @@ describe('an operation that changes nothing is not placed just for that reason (
     expect(checkLinearizable(events).result).toBe('valid');
   });
 
-  test('operations in progress are told apart even if there are more of them than a word has bits', () => {
-    const open = Array.from({ length: 70 }, (_, i): Short => [i, 'invoke', 'cas', [i === 0 ? null : i, i + 1]]);
-    const ends = Array.from({ length: 70 }, (_, i): Short => [i, 'ok', 'cas', [i === 0 ? null : i, i + 1]]);
+  test('more than 32 concurrent operations are kept distinct', () => {
+    const open = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'invoke', 'cas', [i === 0 ? null : i, i + 1]]);
+    const ends = Array.from({ length: 70 }, (_, i): EventTuple => [i, 'ok', 'cas', [i === 0 ? null : i, i + 1]]);
     expect(checkLinearizable(history(...open, ...ends)).result).toBe('valid');
     expect(checkLinearizable(history(...open.slice(1), ...ends.slice(1))).result).toBe('invalid');
-    const twice: Short[] = [
+    const twice: EventTuple[] = [
       [99, 'invoke', 'cas', [35, 36]],
       [99, 'ok', 'cas', [35, 36]],
     ];
@@ -411,16 +417,16 @@ describe('a verdict never claims more than was seen (L4)', () => {
     expect(checkLinearizable(bad, { minimumOk: 2 }).result).toBe('invalid');
   });
 
-  test('a search that needs more than maxStates says unknown and names the key', () => {
-    const writes = Array.from({ length: 12 }, (_, i): Short => [i, 'invoke', 'write', i % 6]);
-    const ends = Array.from({ length: 12 }, (_, i): Short => [i, 'ok', 'write', i % 6]);
+  test('a search that exceeds maxStates returns unknown and names the key', () => {
+    const writes = Array.from({ length: 12 }, (_, i): EventTuple => [i, 'invoke', 'write', i % 6]);
+    const ends = Array.from({ length: 12 }, (_, i): EventTuple => [i, 'ok', 'write', i % 6]);
     const verdict = checkLinearizable(history(...writes, ...ends), { maxStates: 50 });
     expect(verdict.result).toBe('unknown');
     expect(verdict.reason).toContain('key "a": no answer within 50 states');
   });
 
-  test('the same unknown write a hundred times costs no more than once', () => {
-    const events: Short[] = [];
+  test('a hundred identical indeterminate writes cost no more than one', () => {
+    const events: EventTuple[] = [];
     for (let i = 0; i < 100; i++) events.push([i, 'invoke', 'write', 1], [i, 'info', 'write', 1]);
     for (let i = 0; i < 100; i++) {
       events.push(
@@ -432,7 +438,7 @@ describe('a verdict never claims more than was seen (L4)', () => {
     }
     expect(checkLinearizable(history(...events))).toMatchObject({ result: 'valid' });
     expect(checkLinearizable(history(...events)).states).toBeLessThan(2000);
-    const oneMore: Short[] = [
+    const oneMore: EventTuple[] = [
       [200, 'invoke', 'write', 2],
       [200, 'ok', 'write', 2],
       [200, 'invoke', 'read'],
@@ -442,7 +448,7 @@ describe('a verdict never claims more than was seen (L4)', () => {
   });
 
   test('unknown writes that nobody read cost nothing', () => {
-    const events: Short[] = [];
+    const events: EventTuple[] = [];
     for (let i = 0; i < 1000; i++) events.push([i, 'invoke', 'write', i], [i, 'info', 'write', i]);
     for (let i = 0; i < 100; i++) {
       events.push([2000, 'invoke', 'write', -i - 1], [2000, 'ok', 'write', -i - 1]);
@@ -452,12 +458,12 @@ describe('a verdict never claims more than was seen (L4)', () => {
   });
 });
 
-test('a history survives being written and read (L5)', () => {
+test('a history round-trips through formatHistory and parseHistory (L5)', () => {
   const events = simulate(picker(3), 200, 4);
   expect(parseHistory(formatHistory(events))).toEqual(events);
 });
 
-describe('objects that were not empty before the first event (L9)', () => {
+describe('initial values (L9)', () => {
   const used = history(
     [0, 'invoke', 'read'],
     [0, 'ok', 'read', 0],
@@ -467,7 +473,7 @@ describe('objects that were not empty before the first event (L9)', () => {
     [2, 'ok', 'read', 'old', 'b'],
   );
 
-  test('have the value that is given for all or for one key', () => {
+  test('can be given for all keys or per key', () => {
     expect(checkLinearizable(used, { firstValue: 0, firstValues: new Map([['b', 'old']]) }).result).toBe('valid');
     expect(checkLinearizable(used, { firstValue: 0 })).toMatchObject({ result: 'invalid', violation: { key: 'b' } });
     expect(() => checkLinearizable(used.slice(0, 2), { model: 'counter', firstValue: 'x' })).toThrow(
@@ -475,7 +481,7 @@ describe('objects that were not empty before the first event (L9)', () => {
     );
   });
 
-  test('are named as an assumption, unless an earlier answer shows that they were empty', () => {
+  test('are reported as an assumption, unless an earlier operation reveals or replaces them', () => {
     expect(checkLinearizable(used).assumed).toBe('key "a" held no value at first');
     const shown = history([0, 'invoke', 'read'], [0, 'ok', 'read', null], ...[[1, 'invoke', 'read'] as const], [
       1,
@@ -497,14 +503,14 @@ describe('objects that were not empty before the first event (L9)', () => {
     expect(checkLinearizable(added).assumed).toBe('key "a" was 0 at first');
   });
 
-  test('show their first value in answers that no change so far can have caused', () => {
+  test('are inferred from responses that no write so far can explain', () => {
     expect(firstValuesSeen(used)).toEqual(
       new Map<string, unknown>([
         ['a', 0],
         ['b', 'old'],
       ]),
     );
-    const written: Short[] = [
+    const written: EventTuple[] = [
       [0, 'invoke', 'write', 1],
       [1, 'invoke', 'read'],
       [2, 'invoke', 'cas', [7, 8]],
@@ -516,11 +522,11 @@ describe('objects that were not empty before the first event (L9)', () => {
     expect(firstValuesSeen(appended)).toEqual(new Map());
   });
 
-  test('explain every recording that begins in the middle', () => {
+  test('make every recording that starts mid-run valid once they are inferred', () => {
     let used = 0;
     for (let seed = 0; seed < 300; seed++) {
       const events = simulate(picker(seed), 60, 2);
-      // Nothing is in progress here, also no operation that may still happen.
+      // Cut where nothing is in flight, not even an indeterminate operation.
       let open = 0;
       const quiet = events.map(({ type }) => (open += type === 'invoke' ? 1 : type === 'info' ? 0 : -1) === 0);
       const rest = events.slice(quiet.lastIndexOf(true, events.length / 2) + 1);
@@ -532,7 +538,7 @@ describe('objects that were not empty before the first event (L9)', () => {
   });
 });
 
-test('the words of a store mean those of a register, whose empty text is no value', () => {
+test('get and put are aliases of read and write, and an empty string means no value', () => {
   const events = history(
     [0, 'invoke', 'get'],
     [0, 'ok', 'get', ''],

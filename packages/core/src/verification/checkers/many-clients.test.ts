@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { createPicker } from './clients.test-support.ts';
 import { type Call, checkLinearizable, type HistoryEvent, IMPOSSIBLE, type Model } from './index.ts';
 
-/** As somebody writes it who only wants it to be right: without hints. */
+/** A plain custom model, without optimization hints. */
 const TEXT: Model<string> = {
   name: 'text',
   functions: {
@@ -28,7 +28,7 @@ test.each([1, 2, 3])('a log of 50 clients that append and read takes few states 
   expect(states).toBeLessThan(60 * 1_000);
 });
 
-test.each([1, 2, 3])('an answer that lacks an append is found among 50 clients, seed %i', (seed) => {
+test.each([1, 2, 3])('a read that misses an append is detected among 50 clients, seed %i', (seed) => {
   const events = textLog(createPicker(seed), 50, 10, 1_000);
   const long = events.filter(({ type, f, value }) => type === 'ok' && f === 'get' && `${value}`.split('y').length > 4);
   const victim = long[Math.floor(long.length / 2)] as HistoryEvent;
@@ -39,32 +39,32 @@ test.each([1, 2, 3])('an answer that lacks an append is found among 50 clients, 
   expect(violation?.prefixLength).toBeLessThanOrEqual(victim.index + 1);
 });
 
-/** Values that come out of a queue in the opposite order: many orders of the enqueues are to be tried. */
-function difficult(key: string, clients: number, first: number): HistoryEvent[] {
+/** Returns a history that dequeues in reverse invocation order, so the search must try many orders of the enqueues. */
+function hardQueueHistory(key: string, clients: number, first: number): HistoryEvent[] {
   const each = Array.from({ length: clients }, (_, i) => i);
-  const say = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): HistoryEvent => {
+  const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): HistoryEvent => {
     return { index: 0, process: first + process, type, f, key, value, time: 0 };
   };
   return [
-    ...each.map((i) => say(i, 'invoke', 'enqueue', i)),
-    ...each.map((i) => say(i, 'ok', 'enqueue', i)),
-    ...each.flatMap((i) => [say(i, 'invoke', 'dequeue', null), say(i, 'ok', 'dequeue', clients - 1 - i)]),
+    ...each.map((i) => emit(i, 'invoke', 'enqueue', i)),
+    ...each.map((i) => emit(i, 'ok', 'enqueue', i)),
+    ...each.flatMap((i) => [emit(i, 'invoke', 'dequeue', null), emit(i, 'ok', 'dequeue', clients - 1 - i)]),
   ];
 }
 
 test('a log to which 50 clients append is checked by the order that reads show (L8)', () => {
   const pick = createPicker(5);
   const [events, log, open]: [HistoryEvent[], number[], number[]] = [[], [], []];
-  const say = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
+  const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
   for (let value = 0; value < 1_000; value++) {
-    say(value, 'invoke', 'append', value);
+    emit(value, 'invoke', 'append', value);
     open.push(value);
     if (open.length < 50) continue;
     const [next] = open.splice(pick(open.length), 1) as [number];
     log.push(next);
-    say(next, 'ok', 'append', next);
+    emit(next, 'ok', 'append', next);
   }
   const read = (value: readonly number[]): HistoryEvent[] => [
     { index: events.length, process: 9_999, type: 'invoke', f: 'read', key: '', value: null, time: 0 },
@@ -85,14 +85,14 @@ test.each(['first', 'last'])('an obvious violation that comes %s does not wait f
     { ...call, type: 'invoke', value: null },
     { ...call, type: 'ok', value: 'ghost' },
   ];
-  const hard = difficult('difficult', 12, 0);
+  const hard = hardQueueHistory('difficult', 12, 0);
   const events = place === 'first' ? [...plain, ...hard] : [...hard, ...plain];
   const verdict = checkLinearizable(events.map((event, index) => ({ ...event, index })));
   expect(verdict).toMatchObject({ result: 'invalid', violation: { key: 'plain' } });
   expect(verdict.states).toBeLessThan(30_000);
 });
 
-test('of the violations of several keys the first one is named', () => {
+test('the earliest violation across keys is reported', () => {
   const call = { index: 0, process: 0, f: 'dequeue', time: 0 };
   const events = ['a', 'b', 'c'].flatMap((key): HistoryEvent[] => [
     { ...call, key, type: 'invoke', value: null },

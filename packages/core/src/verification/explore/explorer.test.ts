@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Explorer, explore } from './explorer.ts';
 import type { Model } from './model.ts';
 
-/** A machine drawn at random: `edges[s]` are the states that its actions lead to, or null. */
+/** A random state machine. `edges[s]` has the successor of state s for each action, or null. */
 interface Machine {
   readonly initial: readonly number[];
   readonly edges: readonly (readonly (number | null)[])[];
@@ -20,7 +20,7 @@ const machines: fc.Arbitrary<Machine> = fc.record({
   goal: fc.nat(SIZE),
 });
 
-function modelOf(machine: Machine): Model<number, number> {
+function toModel(machine: Machine): Model<number, number> {
   return {
     initial: () => machine.initial,
     actions: (state) => (machine.edges[state] ?? []).map((_, action) => action),
@@ -32,7 +32,7 @@ function modelOf(machine: Machine): Model<number, number> {
   };
 }
 
-/** The least number of actions to each state, depth first, going again wherever a shorter way turns up. */
+/** Computes each state's minimum depth by depth-first search, revisiting a state whenever a shorter path is found. */
 function naiveDepths(machine: Machine): Map<number, number> {
   const depths = new Map<number, number>();
   const walk = (state: number, depth: number): void => {
@@ -57,7 +57,7 @@ describe('explore', () => {
     fc.assert(
       fc.property(machines, fc.boolean(), (machine, exact) => {
         const naive = naiveDepths({ ...machine, bad: -1 });
-        const walk = explore(modelOf({ ...machine, bad: -1 }), { exact });
+        const walk = explore(toModel({ ...machine, bad: -1 }), { exact });
         expect(walk.states).toBe(naive.size);
         expect(walk.depth).toBe(Math.max(...naive.values()));
         const transitions = [...naive.keys()].flatMap((state) => machine.edges[state]?.filter((to) => to !== null));
@@ -73,7 +73,7 @@ describe('explore', () => {
     fc.assert(
       fc.property(machines, (machine) => {
         const depth = naiveDepths(machine).get(machine.bad);
-        const { violation, complete, stoppedBy } = explore(modelOf(machine));
+        const { violation, complete, stoppedBy } = explore(toModel(machine));
         expect(violation === null).toBe(depth === undefined);
         if (violation === null) return;
         expect({ complete, stoppedBy }).toEqual({ complete: false, stoppedBy: 'violation' });
@@ -95,7 +95,7 @@ describe('explore', () => {
       fc.property(machines, (machine) => {
         const harmless = { ...machine, bad: -1 };
         const depth = naiveDepths(harmless).get(machine.goal);
-        const [reached] = explore(modelOf(harmless)).reached;
+        const [reached] = explore(toModel(harmless)).reached;
         expect(reached?.actions.length).toBe(depth);
         if (reached !== undefined) expect(replay(machine, reached.actions, machine.goal)).toBe(true);
       }),
@@ -104,7 +104,7 @@ describe('explore', () => {
   });
 });
 
-/** Counts up to `end`; from the end there is only standing still. */
+/** A model that counts up to `end`, where only a self-loop remains. */
 function counter(end: number, broken = -1): Model<number, 'count' | 'stand'> {
   return {
     initial: () => [0],
@@ -118,38 +118,38 @@ function counter(end: number, broken = -1): Model<number, 'count' | 'stand'> {
   };
 }
 
-describe('the limits of a walk', () => {
-  it('stop it at maxStates, and it reports that it is not complete (E6)', () => {
+describe('a limited exploration', () => {
+  it('stops at maxStates and is reported as incomplete (E6)', () => {
     const walk = explore(counter(100), { maxStates: 5 });
     expect(walk).toMatchObject({ states: 5, complete: false, stoppedBy: 'maxStates', unreached: ['seven'] });
     expect(explore(counter(4), { maxStates: 5 })).toMatchObject({ states: 5, complete: true });
   });
 
-  it('stop it at maxDepth, and it reports that it is not complete (E6)', () => {
+  it('stops at maxDepth and is reported as incomplete (E6)', () => {
     const walk = explore(counter(100), { maxDepth: 5 });
     expect(walk).toMatchObject({ states: 6, depth: 5, complete: false, stoppedBy: 'maxDepth' });
     expect(explore(counter(100, 5), { maxDepth: 5 }).violation?.actions).toHaveLength(5);
     expect(explore(counter(100, 6), { maxDepth: 5 }).violation).toBeNull();
   });
 
-  it('report progress, and onProgress may end the walk (E6)', () => {
-    const told: number[] = [];
-    const walk = explore(counter(100_000), { onProgress: ({ states }) => told.push(states) < 3 });
-    expect(told).toHaveLength(3);
-    expect(walk).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: told[2] });
+  it('reports progress, and stops if onProgress returns false (E6)', () => {
+    const reported: number[] = [];
+    const walk = explore(counter(100_000), { onProgress: ({ states }) => reported.push(states) < 3 });
+    expect(reported).toHaveLength(3);
+    expect(walk).toMatchObject({ complete: false, stoppedBy: 'onProgress', states: reported[2] });
   });
 
-  it('do not change a walk that is done in pieces (E6)', () => {
-    const pieces = new Explorer(counter(50));
+  it('gives the same result when advanced incrementally (E6)', () => {
+    const explorer = new Explorer(counter(50));
     let calls = 1;
-    while (!pieces.advance(7)) calls++;
+    while (!explorer.advance(7)) calls++;
     expect(calls).toBeGreaterThan(5);
-    expect(pieces.result()).toEqual(explore(counter(50)));
+    expect(explorer.result()).toEqual(explore(counter(50)));
   });
 });
 
-describe('a state from which no other state follows', () => {
-  it('is checked by what must hold at the end, even if an action leads back to it (E7)', () => {
+describe('a terminal state', () => {
+  it('is checked against the atEnd properties, even if it has a self-loop (E7)', () => {
     expect(explore(counter(8))).toMatchObject({ complete: true, violation: null });
     expect(explore(counter(9)).violation).toMatchObject({
       property: 'even',
@@ -163,9 +163,7 @@ describe('a state from which no other state follows', () => {
   });
 });
 
-/**
- * Three equal workers, each a small random machine that also sees how many are in state 0; they are interchangeable.
- */
+/** Three interchangeable workers. Each is a small random machine that also sees how many workers are in state 0. */
 function workers(
   edges: readonly (readonly number[])[],
   bad: number,

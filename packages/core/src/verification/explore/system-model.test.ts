@@ -1,4 +1,4 @@
-/** A protocol that is not Raft: one election, once. The member with a majority of votes leads, forever. */
+/** A toy protocol with a single election. The member with a majority of votes leads forever. */
 import { describe, expect, it } from 'vitest';
 import { assert } from '../../base/assert.ts';
 import type { ByteReader, ByteWriter } from '../../base/bytes.ts';
@@ -18,13 +18,13 @@ const codec: Codec<Message> = {
 interface Rules {
   readonly remembersItsVote: boolean;
   readonly waitsForItsDisk: boolean;
-  /** Rather than their answers. */
+  /** Whether to count distinct voters rather than grant messages. */
   readonly countsVoters: boolean;
-  /** It holds that there is no second leader, and says so when one asks it. */
+  /** Whether a leader asserts that no other member requests its vote. */
   readonly asserts: boolean;
 }
 
-const SOUND: Rules = { remembersItsVote: true, waitsForItsDisk: true, countsVoters: true, asserts: false };
+const CORRECT_RULES: Rules = { remembersItsVote: true, waitsForItsDisk: true, countsVoters: true, asserts: false };
 
 class Elector implements Replica<Message> {
   readonly #rules: Rules;
@@ -49,7 +49,7 @@ class Elector implements Replica<Message> {
       for (const peer of this.#members) if (peer !== this.#member) this.#send(peer, 'ask');
       if (!this.#rules.remembersItsVote || !this.#rules.waitsForItsDisk) this.#count(this.#member);
     }
-    // This machine persists nothing but its one vote.
+    // The vote is the only record that this replica persists.
     if (event.type === 'persisted' && this.#votedFor === this.#member) this.#count(this.#member);
     if (event.type !== 'receive') return;
     if (event.message === 'ask') {
@@ -109,7 +109,7 @@ function election(rules: Partial<Rules> = {}, symmetric = true, size = 3): Explo
   return {
     members,
     codec,
-    create: (member, outbox) => new Elector({ ...SOUND, ...rules }, member, members, outbox),
+    create: (member, outbox) => new Elector({ ...CORRECT_RULES, ...rules }, member, members, outbox),
     directoryOf: (member) => member,
     disk: () => ({ ...disk, directories: new Map(), registered: true }),
     symmetric,
@@ -125,16 +125,16 @@ function election(rules: Partial<Rules> = {}, symmetric = true, size = 3): Explo
   };
 }
 
-const NOTHING: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
+const ZERO_BOUNDS: SystemBounds = { timeouts: 0, proposals: 0, crashes: 0, duplicates: 0, drops: 0, persists: 'immediate' };
 const walk = (system: ExplorableSystem<Message>, bounds: Partial<SystemBounds>) =>
-  explore(new SystemModel(system, { ...NOTHING, ...bounds }));
+  explore(new SystemModel(system, { ...ZERO_BOUNDS, ...bounds }));
 
-describe('a custom protocol that only implements the interface of replicas', () => {
+describe('a custom protocol that only implements the Replica interface', () => {
   it('has one leader despite losses, delays, duplicates, reordering and crashes (E16)', () => {
     const bounds = { timeouts: 3, crashes: 2, duplicates: 2, drops: 1, persists: 'delayed' } as const;
-    const walked = walk(election(), bounds);
-    expect(walked).toMatchObject({ complete: true, violation: null, unreached: [] });
-    expect(walked.states).toBeGreaterThan(10_000);
+    const result = walk(election(), bounds);
+    expect(result).toMatchObject({ complete: true, violation: null, unreached: [] });
+    expect(result.states).toBeGreaterThan(10_000);
   });
 
   it('shows a forgotten vote only if members may crash (E16)', () => {
@@ -170,7 +170,7 @@ describe('a custom protocol that only implements the interface of replicas', () 
     });
   });
 
-  it('gives the same verdict if members act in the order of their names (E12)', () => {
+  it('gives the same verdict with symmetry reduction (E12)', () => {
     for (const rules of [{}, { remembersItsVote: false }, { countsVoters: false }]) {
       const bounds = { timeouts: 2, crashes: 2, duplicates: 1 };
       const [all, some] = [walk(election(rules, false), bounds), walk(election(rules), bounds)];
@@ -181,7 +181,7 @@ describe('a custom protocol that only implements the interface of replicas', () 
   });
 
   it('replays each counterexample with new replicas (E17)', () => {
-    const bounds = { ...NOTHING, timeouts: 3, crashes: 2 };
+    const bounds = { ...ZERO_BOUNDS, timeouts: 3, crashes: 2 };
     const { violation } = explore(new SystemModel(election({ remembersItsVote: false }), bounds));
     const model = new SystemModel(election({ remembersItsVote: false }), bounds);
     let [state] = model.initial();

@@ -16,7 +16,7 @@ function encodings(count: number): Uint8Array[] {
 }
 
 describe('the set of visited states', () => {
-  it('numbers states in order, finds each again, and knows from which one it was discovered (E2)', () => {
+  it('numbers states in order, finds each again, and records its parent (E2)', () => {
     const all = encodings(30_000);
     for (const visited of [new VisitedFingerprints(), new VisitedEncodings()]) {
       all.forEach((encoding, i) => {
@@ -38,14 +38,14 @@ describe('the set of visited states', () => {
       if (i < 100_000 || i % 1_000 !== 0) continue;
       const bytes = visited.memoryBytes / visited.size;
       expect(bytes).toBeGreaterThan(17);
-      // A page that was just begun counts whole.
+      // A newly allocated page counts in full.
       expect(bytes).toBeLessThan(26);
     }
   });
 });
 
 describe('a fingerprint', () => {
-  it('collides by chance in each half for similar encodings, and never as a whole (E10)', () => {
+  it('has the expected collision rate in each half for similar encodings, and no full collision (E10)', () => {
     const fingerprint = new Fingerprint();
     const count = 300_000;
     const [low, high, both] = [new Set<number>(), new Set<number>(), new Set<string>()];

@@ -8,7 +8,7 @@ import { type CausalModel, checkCausal } from './index.ts';
 
 const MODELS: readonly CausalModel[] = ['CC', 'CCv', 'CM'];
 
-/** Sessions as the paper draws them: `w x 1` and `r x 1`, where 0 is the initial value. */
+/** Parses sessions in the paper's notation: `w x 1` and `r x 1`, where 0 is the initial value. */
 function sessions(...lines: string[]): RecordedOperation[] {
   const operations = lines.flatMap((line, process) =>
     line.split(', ').map((step): OperationTuple => {
@@ -19,29 +19,29 @@ function sessions(...lines: string[]): RecordedOperation[] {
   return recorded(...operations);
 }
 
-function verdicts(history: readonly RecordedOperation[]): string {
+function satisfiedModels(history: readonly RecordedOperation[]): string {
   return MODELS.filter((model) => checkCausal(history, { model }).result === 'valid').join(' ');
 }
 
 describe('Bouajjani et al., figure 2', () => {
   test('(a) CM but not CCv', () => {
-    expect(verdicts(sessions('w x 1, r x 2', 'w x 2, r x 1'))).toBe('CC CM');
+    expect(satisfiedModels(sessions('w x 1, r x 2', 'w x 2, r x 1'))).toBe('CC CM');
   });
 
   test('(b) CCv but not CM', () => {
-    expect(verdicts(sessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2'))).toBe('CC CCv');
+    expect(satisfiedModels(sessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2'))).toBe('CC CCv');
   });
 
   test('(c) CC but neither CM nor CCv', () => {
-    expect(verdicts(sessions('w x 1', 'w x 2, r x 1, r x 2'))).toBe('CC');
+    expect(satisfiedModels(sessions('w x 1', 'w x 2, r x 1, r x 2'))).toBe('CC');
   });
 
   test('(d) all three, though not sequentially consistent', () => {
-    expect(verdicts(sessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe('CC CCv CM');
+    expect(satisfiedModels(sessions('w x 1, r y 0, w y 1, r x 1', 'w x 2, r y 0, w y 2, r x 2'))).toBe('CC CCv CM');
   });
 
   test('(e) none', () => {
-    expect(verdicts(sessions('w x 1, w y 1', 'r y 1, w x 2', 'r x 2, r x 1'))).toBe('');
+    expect(satisfiedModels(sessions('w x 1, w y 1', 'r y 1, w x 2', 'r x 2, r x 1'))).toBe('');
   });
 });
 
@@ -54,7 +54,7 @@ describe('bad patterns', () => {
     ['CyclicCF', 'CCv', sessions('w x 1, r x 2', 'w x 2, r x 1')],
     ['WriteHBInitRead', 'CM', sessions('w z 1, w x 1, w y 1', 'w x 2, r z 0, r y 1, r x 2')],
     ['CyclicHB', 'CM', sessions('w x 1', 'w x 2, r x 1, r x 2')],
-  ])('%s is named, with its operations, in a sentence', (pattern, model, history) => {
+  ])('reports %s with its operations and a message', (pattern, model, history) => {
     const [violation, ...others] = checkCausal(history, { model }).violations;
     expect(others).toEqual([]);
     expect(violation?.pattern).toBe(pattern);
@@ -62,7 +62,7 @@ describe('bad patterns', () => {
     expect(violation?.sentence).toMatch(/^[A-Z].*event \d+.*\.$/);
   });
 
-  test('a violation by a stale read says how its reader knew of the newer value', () => {
+  test('a stale read is explained by the causal path from the newer write', () => {
     const history = sessions('w x 1, w x 2, w y 1', 'r y 1, w z 1', 'r z 1, r x 1');
     expect(checkCausal(history).violations[0]?.sentence).toBe(
       'Process 2\'s read of 1 at "x" (event 12) is stale: the read comes causally after process 0\'s write of 2 at "x" ' +
@@ -76,7 +76,7 @@ describe('bad patterns', () => {
 
 const steps = fc.record({ process: fc.nat(2), write: fc.boolean(), key: fc.nat(1), pick: fc.nat(5), odd: fc.nat(15) });
 
-/** Short histories whose reads return anything that is written; some writes are unknown or fail. */
+/** Generates short histories whose reads return any written value. Some writes are indeterminate or fail. */
 function histories(length: number): fc.Arbitrary<RecordedOperation[]> {
   return fc.array(steps, { minLength: 2, maxLength: length }).map((chosen) => {
     const written: number[][] = [[], []];
@@ -111,7 +111,7 @@ describe('against the definitions', () => {
     TIMEOUT_MS,
   );
 
-  test.each(MODELS)('%s: every history of two sessions with up to two operations of one key, and of 1 + 3', (model) => {
+  test.each(MODELS)('%s: agrees on every one-key history of two sessions with 1+1 to 2+2 or 1+3 steps', (model) => {
     let count = 0;
     for (const shape of [
       [0, 1],
@@ -144,7 +144,10 @@ function allHistories(shape: readonly number[]): RecordedOperation[][] {
   return all.map((short) => recorded(...short));
 }
 
-/** Replicas that deliver each other's writes in causal order; `lastWins`: by one clock, else in order of arrival. */
+/**
+ * Simulates replicas with causal delivery. With `lastWins`, conflicts resolve by Lamport timestamp, otherwise by
+ * arrival order.
+ */
 function runReplicas(seed: number, lastWins: boolean, operations: number): RecordedOperation[] {
   let draws = 0;
   const pick = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
@@ -192,23 +195,23 @@ function runReplicas(seed: number, lastWins: boolean, operations: number): Recor
 
 describe('stores', () => {
   test(
-    'causal delivery is causal memory; with one order of writes it is convergent',
+    'causal delivery is causal memory; with last-writer-wins it is causally convergent',
     () => {
-      let onlyOne = 0;
+      let divergentCount = 0;
       for (let seed = 0; seed < runs(120); seed++) {
         const arrival = runReplicas(seed, false, 60);
         expect(checkCausal(arrival, { model: 'CM' }).result, `seed ${seed}`).toBe('valid');
         expect(checkCausal(runReplicas(seed, true, 60), { model: 'CCv' }).result, `seed ${seed}`).toBe('valid');
-        if (checkCausal(arrival, { model: 'CCv' }).result === 'invalid') onlyOne++;
+        if (checkCausal(arrival, { model: 'CCv' }).result === 'invalid') divergentCount++;
       }
-      expect(onlyOne).toBeGreaterThan(20);
+      expect(divergentCount).toBeGreaterThan(20);
     },
     TIMEOUT_MS,
   );
 });
 
-describe('what cannot be judged', () => {
-  test('nothing, nothing that succeeded, and no reads are unknown (D5)', () => {
+describe('edge cases and inconclusive histories', () => {
+  test('a history without operations, successes or reads is unknown (D5)', () => {
     for (const history of [[], recorded([0, 'write', 1, 'x', 'info']), recorded([0, 'write', 1])]) {
       expect(checkCausal(history)).toMatchObject({ result: 'unknown', violations: [] });
     }
@@ -221,7 +224,7 @@ describe('what cannot be judged', () => {
     expect(checkCausal(recorded([0, 'write', null], [1, 'read', null])).reason).toContain('the initial value');
   });
 
-  test('a history too large for its bound is unknown', () => {
+  test('a history that exceeds maxCells is unknown', () => {
     const verdict = checkCausal(sessions('w x 1', 'r x 1'), { maxCells: 3 });
     expect(verdict).toMatchObject({ result: 'unknown' });
     expect(verdict.reason).toContain('raise maxCells');
@@ -240,12 +243,12 @@ describe('what cannot be judged', () => {
     for (const model of MODELS) expect(checkCausal(back, { model }).result).toBe('invalid');
   });
 
-  test('a read of a write that failed comes out of thin air', () => {
+  test('a read of a failed write is a thin-air read', () => {
     const history = recorded([0, 'write', 1, 'x', 'fail'], [1, 'read', 1]);
     expect(checkCausal(history).violations[0]?.sentence).toContain('the only operation to write that had failed');
   });
 
-  test('a cas is a read and then a write; an unknown one that was seen has read too', () => {
+  test('a cas is a read and then a write; an indeterminate cas whose write was observed has also read', () => {
     expect(checkCausal(recorded([0, 'cas', [null, 1]], [1, 'cas', [1, 2], 'x', 'info'], [2, 'read', 2])).result).toBe(
       'valid',
     );
@@ -259,7 +262,7 @@ describe('what cannot be judged', () => {
     expect(checkCausal(recorded([1, 'cas', [7, 2], 'x', 'info'], [2, 'read', null])).result).toBe('valid');
   });
 
-  test('another function is rejected', () => {
+  test('an unsupported function is rejected', () => {
     expect(() => checkCausal(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

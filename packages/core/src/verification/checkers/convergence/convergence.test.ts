@@ -16,7 +16,7 @@ describe('final reads', () => {
     expect(checkConvergence(history)).toEqual({ result: 'valid', reason: null, violations: [], keys: 1 });
   });
 
-  test('a difference says who holds what', () => {
+  test('a difference lists each value with its holders', () => {
     const history = recorded(
       [0, 'write', 1],
       [1, 'write', 2],
@@ -34,7 +34,7 @@ describe('final reads', () => {
   });
 
   test(
-    'the verdict is that of comparing the last reads pair by pair',
+    'the verdict matches a pairwise comparison of the last reads',
     () => {
       const step = fc.tuple(fc.nat(2), fc.boolean(), fc.nat(2), fc.nat(1));
       const seen = { valid: 0, invalid: 0, unknown: 0 };
@@ -65,7 +65,7 @@ describe('final reads', () => {
     TIMEOUT_MS,
   );
 
-  test('a write of unknown outcome may explain a difference, unless the caller says that it cannot (D6)', () => {
+  test('a write of unknown outcome may explain a difference, unless `settled` is set (D6)', () => {
     const history = recorded([0, 'write', 1], [1, 'write', 2, 'x', 'info'], [0, 'read', 1], [1, 'read', 2]);
     expect(checkConvergence(history)).toMatchObject({ result: 'unknown', violations: [] });
     expect(checkConvergence(history, { settled: true }).result).toBe('invalid');
@@ -94,7 +94,7 @@ describe('final reads', () => {
 });
 
 describe('replica states', () => {
-  test('are compared key by key, and the difference is told by what is in it', () => {
+  test('are compared key by key, and the message names the differing elements', () => {
     const { result, violations } = checkReplicaStates([
       {
         name: 'a',
@@ -134,7 +134,7 @@ describe('replica states', () => {
     ).toContain('the same in another order');
   });
 
-  test('a key that one replica lacks is a difference; objects are equal whatever the order of their members', () => {
+  test('a missing key is a difference, but the order of object properties is not', () => {
     expect(
       checkReplicaStates([
         { name: 'a', entries: [['x', 1]] },

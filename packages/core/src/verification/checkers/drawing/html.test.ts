@@ -19,8 +19,8 @@ const DRAWING: HistoryDrawing = {
 
 const count = (text: string, part: string): number => text.split(part).length - 1;
 
-/** The names of all elements, and of all attributes, that a page has: hostile input must not add to these. */
-function vocabulary(html: string): { elements: string[]; attributes: string[] } {
+/** Returns the element and attribute names in a page. Malicious input must not add any. */
+function markupNames(html: string): { elements: string[]; attributes: string[] } {
   const elements = new Set<string>();
   const attributes = new Set<string>();
   for (const [, name, rest] of html.matchAll(/<([a-z!][a-z0-9]*)((?:\s+[a-zA-Z-]+(?:="[^"]*")?)*)\s*\/?>/gi)) {
@@ -30,8 +30,8 @@ function vocabulary(html: string): { elements: string[]; attributes: string[] } 
   return { elements: [...elements].sort(), attributes: [...attributes].sort() };
 }
 
-describe('a history as a page', () => {
-  it('has a lane for each process and each member, and a mark with its words for each operation and fault', () => {
+describe('drawHtml', () => {
+  it('has a lane for each process and each member, and a labelled marker for each operation and fault', () => {
     const html = drawHtml(DRAWING);
     for (const lane of ['m1', 'm2', 'm3', 'p0', 'p1']) expect(html).toContain(`>${lane}<`);
     expect(count(html, 'class="operation ')).toBe(4);
@@ -44,7 +44,7 @@ describe('a history as a page', () => {
     expect(html).toContain('nobody knows whether it happened');
   });
 
-  it('marks the violation, leads to it with a link, and lists the longest legal order', () => {
+  it('marks the violation, links to it, and lists the longest legal order', () => {
     const html = drawHtml(DRAWING);
     expect(html).toContain('id="operation-4" class="mark bad"');
     expect(count(html, 'class="operation ok bad"')).toBe(1);
@@ -53,7 +53,7 @@ describe('a history as a page', () => {
     expect(drawHtml({ operations: DRAWING.operations })).not.toContain('Jump to the first error');
   });
 
-  it('gives each label a row of its own, in order of time, also where faults overlap', () => {
+  it('gives each label its own row, in time order, even where faults overlap', () => {
     const rows = [...drawHtml(DRAWING).matchAll(/<text class="label" x="\S+" y="(\S+)">([^<]*)</g)];
     expect(rows.map(([, , label]) => label)).toEqual([
       'm1 leads, term 4',
@@ -69,7 +69,7 @@ describe('a history as a page', () => {
     for (const [i, y] of ys.entries()) expect(y - (ys[i - 1] ?? 0)).toBeGreaterThan(16);
   });
 
-  it('tells the story, and draws its messages', () => {
+  it('renders the story and its message diagram', () => {
     const messages = [{ from: 1, to: 2, sentUs: 0, receivedUs: 9, label: 'vote?' }];
     const diagram = { members: [1, 2], messages, changes: [] };
     const story = {
@@ -107,21 +107,21 @@ describe('a history as a page', () => {
     expect(html).toContain('__proto__');
     const inAttribute = operation(0, 'write', 1, 0, 1, { key: `" onfocus="alert(3)` });
     expect(drawHtml({ operations: [inAttribute] })).not.toContain('" onfocus=');
-    const { elements, attributes } = vocabulary(html);
-    expect(elements.filter((name) => !vocabulary(drawHtml(DRAWING)).elements.includes(name))).toEqual([]);
-    expect(attributes.filter((name) => !vocabulary(drawHtml(DRAWING)).attributes.includes(name))).toEqual([]);
+    const { elements, attributes } = markupNames(html);
+    expect(elements.filter((name) => !markupNames(drawHtml(DRAWING)).elements.includes(name))).toEqual([]);
+    expect(attributes.filter((name) => !markupNames(drawHtml(DRAWING)).attributes.includes(name))).toEqual([]);
   });
 
   it('stays well formed whatever the keys and values are', () => {
-    const known = vocabulary(drawHtml({ ...DRAWING, notes: ['a note'] }));
+    const known = markupNames(drawHtml({ ...DRAWING, notes: ['a note'] }));
     const nasty = fc.string({
       unit: fc.constantFrom('<', '>', '"', "'", '&', '/', ' ', 'g', '=', '\u202e', '`', '\n'),
     });
     fc.assert(
-      fc.property(fc.array(fc.tuple(nasty, nasty), { minLength: 1, maxLength: 6 }), (made) => {
-        const operations = sequence(made.length, (i) => ({ key: made[i]?.[0] ?? '', value: made[i]?.[1] }));
-        const html = drawHtml({ operations, notes: [made[0]?.[0] ?? ''] });
-        const { elements, attributes } = vocabulary(html);
+      fc.property(fc.array(fc.tuple(nasty, nasty), { minLength: 1, maxLength: 6 }), (pairs) => {
+        const operations = sequence(pairs.length, (i) => ({ key: pairs[i]?.[0] ?? '', value: pairs[i]?.[1] }));
+        const html = drawHtml({ operations, notes: [pairs[0]?.[0] ?? ''] });
+        const { elements, attributes } = markupNames(html);
         for (const name of elements) expect(known.elements).toContain(name);
         for (const name of attributes) expect(known.attributes).toContain(name);
         for (const name of ['g', 'title', 'text', 'svg', 'p', 'span']) {

@@ -37,8 +37,8 @@ const ELECTION: SpaceTimeDrawing = {
 
 const count = (text: string, part: string): number => text.split(part).length - 1;
 
-describe('messages as text', () => {
-  it('run down in time, with the delay of each arrival, the losses, and the changes of members', () => {
+describe('drawSpaceTimeText', () => {
+  it('lists arrivals with their latency, losses and state changes in time order', () => {
     expect(drawSpaceTimeText(ELECTION)).toMatchInlineSnapshot(`
       "          m1        m2        m3
       0         ║         │         │    m1 leads, term 1
@@ -57,7 +57,7 @@ describe('messages as text', () => {
     `);
   });
 
-  it('fit into a narrow terminal that knows only ASCII; the earliest are left out and counted', () => {
+  it('fits a narrow ASCII-only terminal, and omits and counts the earliest rows', () => {
     const text = drawSpaceTimeText({ ...ELECTION, widthColumns: 44, ascii: true, maxMoments: 5 });
     expect(text).toMatchInlineSnapshot(`
       "          m1     m2     m3
@@ -73,7 +73,7 @@ describe('messages as text', () => {
     expect(Math.max(...text.split('\n').map(displayWidth))).toBeLessThanOrEqual(44);
   });
 
-  it('show an arrival before the change that it causes, and this before the message that follows', () => {
+  it('orders simultaneous events: arrival, then state change, then send', () => {
     const lines = drawSpaceTimeText(ELECTION).split('\n');
     const at = (words: string): number => lines.findIndex((line) => line.includes(words));
     expect(at('vote yes')).toBeLessThan(at('m2 leads, term 2'));
@@ -81,8 +81,8 @@ describe('messages as text', () => {
   });
 });
 
-describe('messages as SVG', () => {
-  it('have an arrow each, from where they were sent to where they arrived, and lost ones a cross', () => {
+describe('drawSpaceTimeSvg', () => {
+  it('draws an arrow for each delivered message and a cross for each lost one', () => {
     const svg = drawSpaceTimeSvg(ELECTION);
     expect(count(svg, 'marker-end="url(#head)"')).toBe(4);
     expect(count(svg, 'class="cross"')).toBe(2);
@@ -90,7 +90,7 @@ describe('messages as SVG', () => {
     expect(svg).toContain('<title>append 1, term 1: m1 to m3, sent at 1 ms, lost</title>');
   });
 
-  it('have arrows that never go back in time, even if a message takes no time', () => {
+  it('draws arrows forward in time, even with zero latency', () => {
     const svg = drawSpaceTimeSvg({
       ...ELECTION,
       messages: [...ELECTION.messages, message(3, 1, 9_000, 9_000, 'at once')],
@@ -100,7 +100,7 @@ describe('messages as SVG', () => {
     for (const [, from, to] of arrows) expect(Number(to)).toBeGreaterThan(Number(from));
   });
 
-  it('show that a member is down, even if it stopped before the first line', () => {
+  it('shows that a member is down, even if it stopped before the first line', () => {
     expect(drawSpaceTimeSvg(ELECTION)).toContain('class="span down"');
     const late = drawSpaceTimeSvg({ ...ELECTION, maxMoments: 3 });
     expect(late).toContain('9 earlier lines');
@@ -108,7 +108,7 @@ describe('messages as SVG', () => {
     expect(count(late, 'class="span candidate"')).toBe(1);
   });
 
-  it('show malicious labels as text', () => {
+  it('shows malicious labels as text', () => {
     const hostile = '</title><script>alert(1)</script>"\u202e';
     const svg = drawSpaceTimeSvg({
       members: [1, 2],
@@ -120,7 +120,7 @@ describe('messages as SVG', () => {
     expect(svg).toContain('&lt;script&gt;');
   });
 
-  it('give the same bytes for the same drawing', () => {
+  it('gives the same bytes for the same drawing', () => {
     expect(drawSpaceTimeSvg(structuredClone(ELECTION))).toBe(drawSpaceTimeSvg(ELECTION));
     expect(drawSpaceTimeText(structuredClone(ELECTION))).toBe(drawSpaceTimeText(ELECTION));
   });

@@ -46,8 +46,8 @@ const SEEN_THEN_GONE: HistoryDrawing = {
   notes: ['Replay: polder hunt --seed 7'],
 };
 
-describe('a history as text', () => {
-  it('shows who did what and when, and points at the operation that no order can place', () => {
+describe('drawText', () => {
+  it('draws a bar per operation, and marks the one that cannot be linearized', () => {
     expect(drawText(STALE_READ)).toMatchInlineSnapshot(`
       "                       time ───────────────────────────────────────────────────▸
         p0 write x 1         ├───────────┤
@@ -123,11 +123,11 @@ describe('a history as text', () => {
     expect(Math.max(...lines.map(displayWidth))).toBeLessThanOrEqual(80);
   });
 
-  it('is never wider than asked, whatever keys and values are, and every operation has one line', () => {
+  it('never exceeds widthColumns, whatever keys and values are, and every operation has one line', () => {
     const anything = fc.oneof(fc.string({ unit: 'grapheme' }), fc.jsonValue());
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), anything), { maxLength: 20 }), (made) => {
-        const operations = sequence(made.length, (i) => ({ key: made[i]?.[0] ?? '', value: made[i]?.[1] }));
+      fc.property(fc.array(fc.tuple(fc.string({ unit: 'binary' }), anything), { maxLength: 20 }), (pairs) => {
+        const operations = sequence(pairs.length, (i) => ({ key: pairs[i]?.[0] ?? '', value: pairs[i]?.[1] }));
         const text = drawText({ operations, widthColumns: 60 });
         expect(Math.max(...text.split('\n').map(displayWidth))).toBeLessThanOrEqual(60);
         expect(text.split('\n')).toHaveLength(2 + operations.length);
@@ -136,12 +136,12 @@ describe('a history as text', () => {
     );
   });
 
-  it('shows control characters, and those that change the writing direction, as codes', () => {
+  it('escapes control and bidi characters', () => {
     const text = drawText({ operations: [operation(0, 'write', '\u202ea\n', 0, 1, { key: '__proto__' })] });
     expect(text).toContain('write __proto__ "\\u{202e}a\\n"');
   });
 
-  it('knows that some characters take two columns and some none', () => {
+  it('aligns wide and combining characters', () => {
     const keys = ['abcd', '日本', 'e\u0301xyz'];
     const operations = keys.map((key, i) => operation(i, 'write', 1, 2 * i, 2 * i + 1, { key }));
     expect(drawText({ operations, widthColumns: 50 })).toMatchInlineSnapshot(`
@@ -153,7 +153,7 @@ describe('a history as text', () => {
     `);
   });
 
-  it('marks where a long value was cut, also in ASCII', () => {
+  it('marks a truncated value, in ASCII mode too', () => {
     const text = drawText({ operations: [operation(0, 'write', 'a'.repeat(40), 0, 1)], ascii: true });
     expect(text).toContain(`write x ${'a'.repeat(17)}~`);
   });
@@ -163,7 +163,7 @@ describe('a history as text', () => {
   });
 });
 
-describe('a long history as text', () => {
+describe('drawText with a long history', () => {
   const last = operation(0, 'read', 'old', 400, 401);
   const sentence = 'Nobody can have read that.';
 
@@ -184,7 +184,7 @@ describe('a long history as text', () => {
     `);
   });
 
-  it('leaves out other keys first, because they say nothing about this one', () => {
+  it('omits operations on other keys first', () => {
     const operations = [...sequence(200, (i) => ({ key: i % 50 === 0 ? 'x' : 'y' })), last];
     const text = drawText({ operations, violation: { operation: last, sentence }, maxOperations: 10 });
     expect(text).not.toContain(' y ');

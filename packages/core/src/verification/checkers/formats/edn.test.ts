@@ -26,7 +26,7 @@ describe('two values are equal exactly when EDN says so (F2)', () => {
     ['#_ discarded 1', '1 ; a comment'],
     ['[1 #_ #_ 2 3 4]', '[1\u00a04]'],
     ['##Inf', '1e999'],
-  ])('%s is %s', (one, other) => {
+  ])('%s equals %s', (one, other) => {
     expect(canonical(read(one))).toBe(canonical(read(other)));
   });
 
@@ -86,7 +86,7 @@ describe('two values are equal exactly when EDN says so (F2)', () => {
     '#"a"',
   ];
 
-  test('all of these are different', () => {
+  test('similar-looking values stay distinct', () => {
     const seen = new Map<string, string>();
     for (const text of different) {
       const value = canonical(read(text));

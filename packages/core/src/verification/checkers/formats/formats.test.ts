@@ -9,7 +9,7 @@ import {
 } from '../index.ts';
 import { EdnReader } from './edn.ts';
 
-/** The same small history in each format: a write that timed out and is read, and a swap that fails. */
+/** The same small history in each format: a timed-out write that is then read, and a failed cas. */
 const LOG = `INFO  jepsen.core - Run starting
 INFO  jepsen.util - 0	:invoke	:write	3
 INFO  jepsen.util - :nemesis	:info	:start	nil
@@ -39,7 +39,7 @@ const JSONL = `{"process":0,"type":"invoke","f":"write","value":3}
 {"process":2,"type":"fail","f":"cas","value":null}
 `;
 
-function short(events: readonly HistoryEvent[]): unknown[] {
+function toTuples(events: readonly HistoryEvent[]): unknown[] {
   return events.map(({ process, type, f, value }) => [
     process,
     type,
@@ -49,7 +49,7 @@ function short(events: readonly HistoryEvent[]): unknown[] {
 }
 
 describe('a history means the same in each format (F1)', () => {
-  const expected = short(readHistory(JSONL, 'jsonl').events);
+  const expected = toTuples(readHistory(JSONL, 'jsonl').events);
 
   test.each([
     ['jsonl', JSONL],
@@ -60,7 +60,7 @@ describe('a history means the same in each format (F1)', () => {
   ])('%s is detected from its content and read', (format, text) => {
     expect(formatOf(text)).toBe(format);
     const { events } = readHistory(text);
-    expect(short(events)).toEqual(expected);
+    expect(toTuples(events)).toEqual(expected);
     expect(events.map((event) => event.index)).toEqual([0, 1, 2, 3, 4, 5]);
     expect(checkLinearizable(events)).toMatchObject({ result: 'valid', model: 'cas-register', keys: 1 });
   });
@@ -105,12 +105,12 @@ describe('EDN (F2)', () => {
     ['{:type :invoke :f :read}', /^line 1 has no :process/],
     ['{:process 0 :type :ok :f :read :value 1}', /^line 1 completes an operation that process 0 never invoked/],
     ['{:process [1] :type :invoke :f :read :value 1}', /^line 1 has no process/],
-  ])('hostile text %# is rejected with its line (F3)', (text, message) => {
+  ])('malformed text %# is rejected with its line (F3)', (text, message) => {
     expect(() => readHistory(text, 'edn')).toThrow(message);
   });
 });
 
-describe('hostile files are rejected with the line (F3)', () => {
+describe('malformed files are rejected with a line number (F3)', () => {
   test.each([
     ['log', 'nothing of the kind', /^the file holds no operation as Jepsen logs them/],
     ['log', 'INFO  jepsen.util - 0\t:invoke\t:cas\t[0 1', /^line 1 has a value that cannot be read/],
@@ -126,7 +126,7 @@ describe('hostile files are rejected with the line (F3)', () => {
     expect(() => readHistory(text, format)).toThrow(message);
   });
 
-  test('a complaint of the model names the line, too', () => {
+  test('a validation error from the model also names the line', () => {
     const { events, where } = readHistory('\n\n{"process":0,"type":"invoke","f":"cas","value":[1]}', 'jsonl');
     expect(() => checkLinearizable(events, { where })).toThrow(/^line 3 is a cas without its two values/);
     const { events: log, where: ofLog } = readHistory('x\njepsen.util - 0\t:invoke\t:sing\tnil');
@@ -134,7 +134,7 @@ describe('hostile files are rejected with the line (F3)', () => {
   });
 });
 
-test('integers beyond 2^53 stay apart, and are shown with all their digits (F1)', () => {
+test('integers beyond 2^53 stay distinct, and are shown with all their digits (F1)', () => {
   const lines = (read: string): string => `{"process":0,"type":"invoke","f":"write","value":9007199254740993}
 {"process":0,"type":"ok","f":"write","value":9007199254740993}
 {"process":1,"type":"invoke","f":"read","time":1700000000000000001}
@@ -178,7 +178,7 @@ describe("Jepsen's values (F4)", () => {
     expect(() => readHistory(mixed)).toThrow('line 1 has no key, but line 2 has one');
   });
 
-  test('a set in an answer becomes a list of its elements, but a set that is written does not', () => {
+  test('a set in a result becomes a list of its elements, but a set that is written does not', () => {
     const grown = edn(
       [0, 'invoke', 'add', '1'],
       [0, 'ok', 'add', '1'],
@@ -197,7 +197,7 @@ describe("Jepsen's values (F4)", () => {
     expect(checkLinearizable(readHistory(written('[1 2]')).events).result).toBe('invalid');
   });
 
-  test('transactions are those of checkTransactions', () => {
+  test('parsed transactions can be passed to checkTransactions', () => {
     const skew = edn(
       [0, 'invoke', 'txn', '[[:r :x nil] [:append :y 1]]'],
       [1, 'invoke', 'txn', '[[:r :y nil] [:append :x 2]]'],
@@ -211,7 +211,7 @@ describe("Jepsen's values (F4)", () => {
     ['a', 'b', 'ab'],
     [':a', '1/2', ':a1/2'],
     ['"', '\\', '"\\'],
-  ])('texts are joined as they are: %s and %s', (first, second, both) => {
+  ])('strings are appended without EDN quoting: %s and %s', (first, second, both) => {
     const text = edn(
       [0, 'invoke', 'put', JSON.stringify(first)],
       [0, 'ok', 'put', JSON.stringify(first)],
@@ -248,8 +248,8 @@ describe("Jepsen's values (F4)", () => {
   });
 });
 
-describe('what is left out is counted, and what may have been an event makes verdicts uncertain (F5)', () => {
-  test('the nemesis, and lines above and below the events', () => {
+describe('skipped lines are counted, and one that may be an event makes the verdict uncertain (F5)', () => {
+  test('nemesis events, header lines and footer lines are skipped', () => {
     const { leftOut, doubt, events } = readHistory(
       `Run 7\n{"process":"nemesis","type":"info","f":"start"}\n${JSONL}\nend\n`,
     );
@@ -261,13 +261,13 @@ describe('what is left out is counted, and what may have been an event makes ver
     expect([doubt, events.length]).toEqual([null, 6]);
   });
 
-  test('two runs in one file are recognized by the index that starts again', () => {
+  test('two runs in one file are recognized by the restarting index', () => {
     const run = '{:index 0 :process 0 :type :invoke :f :read}\n{:index 1 :process 0 :type :ok :f :read :value nil}\n';
     expect(readHistory(run).doubt).toBeNull();
     expect(readHistory(run + run).doubt).toMatch(/^line 3 has the index 0 after 1: if the file holds several runs/);
   });
 
-  test('columns with blanks, colours or the quotes of a spreadsheet are read, and a damaged line is named', () => {
+  test('columns with spaces, ANSI colours or spreadsheet quotes are parsed, and a damaged line is reported', () => {
     const columns =
       '0       :invoke :write  "a"\n\u001b[32m0\t:ok\u001b[0m\t:write\t"a"\n"0"\t":invoke"\t":write"\t"""b"""';
     expect(readHistory(columns).events.map(({ type, value }) => [type, value])).toEqual([
@@ -284,7 +284,7 @@ describe('the histories of polder maelstrom (F6)', () => {
   const event = (type: string, f: string, value: unknown, result?: unknown): string =>
     JSON.stringify({ time: 1, process: 0, type, f, value, ...(type === 'invoke' ? {} : { result, error: null }) });
 
-  test('the answer is in the result, and the key in the value', () => {
+  test('the response is read from `result`, and the key from `value`', () => {
     const text = [
       event('invoke', 'write', { key: 3, value: 1 }),
       event('ok', 'write', { key: 3, value: 1 }, null),
@@ -299,7 +299,7 @@ describe('the histories of polder maelstrom (F6)', () => {
     ]);
   });
 
-  test('a workload with its own rules is rejected with the reason', () => {
+  test('an unsupported workload is rejected with the reason', () => {
     const text = `${event('invoke', 'broadcast', 1)}\n${event('ok', 'broadcast', 1, null)}`;
     expect(() => readHistory(text)).toThrow(/^line 2 is "broadcast" of a run of polder maelstrom/);
   });

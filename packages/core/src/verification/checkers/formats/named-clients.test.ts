@@ -49,14 +49,14 @@ test.each([
   expect(readHistory(formatHistory(events)).events.map(clientOf)).toEqual([client, client]);
 });
 
-test('a name never shares a process with a number, also with one that comes later', () => {
+test('a named client never gets the process number of a numbered client, even a later one', () => {
   const { events } = readHistory(
     jsonLines(['ann', 'write', 1], [0, 'write', 2], ['bob', 'write', 3], ['2', 'write', 4]),
   );
   expect(pairOperations(events).map(({ process }) => process)).toEqual([1, 0, 3, 2]);
 });
 
-test('a nemesis that does what clients do casts doubt on the verdict', () => {
+test('a nemesis that invokes client functions makes the verdict uncertain', () => {
   const doubtAfter = (f: string) => readHistory(jsonLines(['nemesis', f, 1], ['ann', 'write', 2])).doubt;
   expect([doubtAfter('partition'), doubtAfter('write')]).toEqual([
     null,
@@ -64,7 +64,7 @@ test('a nemesis that does what clients do casts doubt on the verdict', () => {
   ]);
 });
 
-test('the sentences of all checkers use the names', () => {
+test('the messages of all checkers use client names', () => {
   const rows: Row[] = [
     ['ann', 'write', 1],
     ['bob', 'read', 1],

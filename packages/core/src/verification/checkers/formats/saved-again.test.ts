@@ -5,7 +5,7 @@ import { PolderError } from '../../../base/error.ts';
 import { canonical } from '../history.ts';
 import { checkLinearizable, type HistoryEvent, readHistory } from '../index.ts';
 
-/** Values that are easily taken for each other. */
+/** Values that a parser could easily confuse. */
 const VALUE = fc.constantFrom<unknown>(null, 0, 1, '1', 'é', 'è', '', 'nil', ':a', [1, null], '9007199254740993', -5);
 const OPERATION = fc.record({
   process: fc.nat(2),
@@ -73,7 +73,7 @@ const ENCODED: Readonly<Record<string, (text: string) => Uint8Array | string>> =
 const oneOf = <Value>(choices: Readonly<Record<string, Value>>): fc.Arbitrary<string> =>
   fc.constantFrom(...Object.keys(choices));
 
-test('a history means the same however it was written and saved (F1)', () => {
+test('a history parses the same in any layout, line ending and encoding (F1)', () => {
   fc.assert(
     fc.property(HISTORY, oneOf(FORMS), oneOf(SAVED), oneOf(ENCODED), (events, form, saved, encoded) => {
       const text = (SAVED[saved] as (text: string) => string)(
@@ -90,7 +90,7 @@ test('a history means the same however it was written and saved (F1)', () => {
   );
 });
 
-test('whatever is done to a file, reading it gives its own events or a code (F3)', () => {
+test('a randomly corrupted file either parses or throws MalformedHistory (F3)', () => {
   const edit = fc.record({
     at: fc.nat(),
     gone: fc.nat(5),

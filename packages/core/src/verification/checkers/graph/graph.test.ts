@@ -11,8 +11,8 @@ type Arrow = readonly [from: number, to: number, label: number];
 const PLAIN_NODES = 5;
 const JUNCTIONS = 2;
 
-/** A junction's way in and way out have one label, as they do wherever junctions are used. */
-function graphOf(arrows: readonly Arrow[], junctions: readonly (readonly [number[], number[], number])[]): Digraph {
+/** A junction's incoming and outgoing edges share one label, as in all real uses of junctions. */
+function buildGraph(arrows: readonly Arrow[], junctions: readonly (readonly [number[], number[], number])[]): Digraph {
   const builder = new DigraphBuilder(PLAIN_NODES);
   for (const [from, to, label] of arrows) builder.addEdge(from, to, label);
   for (const [before, after, label] of junctions) {
@@ -37,11 +37,11 @@ const graphs = fc
       before.flatMap((from) => after.filter((to) => !before.includes(to)).map((to): Arrow => [from, to, by])),
     );
     const all = [...arrows, ...through].filter(([from, to]) => from !== to);
-    return { graph: graphOf(arrows, junctions), arrows: all };
+    return { graph: buildGraph(arrows, junctions), arrows: all };
   });
 
-/** Closed walks up to a length, by trying them all. */
-function shortestByTrying(arrows: readonly Arrow[], { start, rest, apart = 0 }: CycleShape): number | null {
+/** Returns the length of the shortest closed walk of this shape, by brute force. */
+function bruteForceShortest(arrows: readonly Arrow[], { start, rest, apart = 0 }: CycleShape): number | null {
   for (let length = 2; length <= 2 * PLAIN_NODES; length++) {
     for (const first of arrows) {
       if ((first[2] & start) === 0) continue;
@@ -60,7 +60,7 @@ function shortestByTrying(arrows: readonly Arrow[], { start, rest, apart = 0 }: 
   return null;
 }
 
-function shortestFound(graph: Digraph, shape: CycleShape): Edge[] | null {
+function searchShortest(graph: Digraph, shape: CycleShape): Edge[] | null {
   const { of, cyclic } = findComponents(graph, shape.start | shape.rest);
   const search = new CycleSearch(graph, 1_000_000);
   const all = cyclic.map((members) => search.shortest(members, of, shape, search.levels(shape)));
@@ -75,12 +75,12 @@ describe('cycles', () => {
     ['with exactly one edge of a kind', { start: DOTTED, rest: SOLID | DASHED }],
     ['with edges that keep apart', { start: DOTTED, rest: SOLID | DOTTED, apart: DOTTED }],
   ])(
-    'the shortest cycle %s is found, as by trying all walks',
+    'the shortest cycle %s matches brute force',
     (_, shape) => {
       fc.assert(
         fc.property(graphs, ({ graph, arrows }) => {
-          const cycle = shortestFound(graph, shape);
-          expect(cycle?.length ?? null).toBe(shortestByTrying(arrows, shape));
+          const cycle = searchShortest(graph, shape);
+          expect(cycle?.length ?? null).toBe(bruteForceShortest(arrows, shape));
           for (const [at, edge] of (cycle ?? []).entries()) {
             expect(edge.to).toBe(cycle?.[(at + 1) % cycle.length]?.from);
             expect(arrows.some(([from, to, by]) => from === edge.from && to === edge.to && by === edge.label)).toBe(
@@ -122,7 +122,7 @@ describe('cycles', () => {
   );
 
   test(
-    'an edge leads to a higher level, unless it lies on a cycle or behind one',
+    'an edge leads to a higher level, unless it is on or downstream of a cycle',
     () => {
       fc.assert(
         fc.property(graphs, ({ graph, arrows }) => {
@@ -139,7 +139,7 @@ describe('cycles', () => {
     TIMEOUT_MS,
   );
 
-  test('a path of a million nodes needs no stack', () => {
+  test('a path of a million nodes does not overflow the stack', () => {
     const builder = new DigraphBuilder(1_000_000);
     for (let at = 1; at < 1_000_000; at++) builder.addEdge(at - 1, at, SOLID);
     expect(findComponents(builder.build(), SOLID).cyclic).toEqual([]);

@@ -25,21 +25,21 @@ test('equal sets are the same object, in whatever order and however often elemen
   }
 });
 
-test('a set of many elements is judged without being copied for each of them', () => {
+test('a large set is checked without a copy per element', () => {
   const [clients, adds] = [10, 10_000];
   const events: HistoryEvent[] = [];
-  const say = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
+  const emit = (process: number, type: 'invoke' | 'ok', f: string, value: unknown): void => {
     events.push({ index: events.length, process, type, f, key: '', value, time: 0 });
   };
   for (let i = 0; i < adds + clients; i++) {
-    if (i >= clients) say(i % clients, 'ok', 'add', i - clients);
-    if (i < adds) say(i % clients, 'invoke', 'add', i);
+    if (i >= clients) emit(i % clients, 'ok', 'add', i - clients);
+    if (i < adds) emit(i % clients, 'invoke', 'add', i);
   }
   const all = Array.from({ length: adds }, (_, i) => i);
-  say(clients, 'invoke', 'read', null);
-  say(clients, 'ok', 'read', all.toReversed());
+  emit(clients, 'invoke', 'read', null);
+  emit(clients, 'ok', 'read', all.toReversed());
   expect(checkLinearizable(events, { model: 'set' }).result).toBe('valid');
-  say(clients, 'invoke', 'read', null);
-  say(clients, 'ok', 'read', all.slice(1));
+  emit(clients, 'invoke', 'read', null);
+  emit(clients, 'ok', 'read', all.slice(1));
   expect(checkLinearizable(events, { model: 'set' }).result).toBe('invalid');
 });

@@ -6,21 +6,21 @@ import { type Pick, createPicker } from '../clients.test-support.ts';
 import { checkKv, formatHistory, type HistoryEvent, type KvAnswered, type KvAsked } from '../index.ts';
 import { matches, KvState } from './kv-state.ts';
 
-/** The project's own store, asked in the checker's words. */
+/** Polder's own store, adapted to the checker's request format. */
 class Store {
   readonly #machine = new KvStateMachine();
   #sequence = 0;
 
   execute(asked: KvAsked): KvAnswered {
     const origin = { member: 1, boot: 1, sequence: ++this.#sequence, acknowledgedThrough: 0 };
-    const command = encodeKvRequest(requestOf(asked));
+    const command = encodeKvRequest(toRequest(asked));
     const result = this.#machine.apply({ term: 1, index: this.#machine.appliedIndex() + 1, origin, command });
     if (result?.type !== 'ok') throw new Error('the store refused');
-    return { ...answerOf(result.response as ResponseOp), revision: result.response.header.revision };
+    return { ...toResponse(result.response as ResponseOp), revision: result.response.header.revision };
   }
 }
 
-function requestOf(asked: KvAsked): KvRequest & RequestOp {
+function toRequest(asked: KvAsked): KvRequest & RequestOp {
   switch (asked.f) {
     case 'put':
       return { type: 'put', key: utf8(asked.key), value: utf8(asked.value) };
@@ -44,12 +44,12 @@ function requestOf(asked: KvAsked): KvRequest & RequestOp {
             return { ...of, target, modRevision: Number(operand) };
         }
       });
-      return { type: 'txn', compare, success: asked.success.map(requestOf), failure: asked.failure.map(requestOf) };
+      return { type: 'txn', compare, success: asked.success.map(toRequest), failure: asked.failure.map(toRequest) };
     }
   }
 }
 
-function answerOf(response: ResponseOp): KvAnswered {
+function toResponse(response: ResponseOp): KvAnswered {
   switch (response.type) {
     case 'put':
       return {};
@@ -64,7 +64,7 @@ function answerOf(response: ResponseOp): KvAnswered {
     case 'deleteRange':
       return { deleted: response.deleted };
     case 'txn':
-      return { succeeded: response.succeeded, responses: response.responses.map(answerOf) };
+      return { succeeded: response.succeeded, responses: response.responses.map(toResponse) };
   }
 }
 
@@ -102,7 +102,7 @@ const txn = fc.record({
   success: branch,
   failure: branch,
 });
-/** Its inner compare sees the state before the put that comes first. */
+/** A nested transaction, whose inner compare sees the state before the preceding put. */
 const nested = fc.tuple(txn, comparing, fc.nat(2)).map(([inner, result, operand]): KvAsked => {
   const compare = [{ key: 'd', target: 'version' as const, result, operand }];
   const success: KvAsked[] = [
@@ -116,9 +116,10 @@ const request: fc.Arbitrary<KvAsked> = fc.oneof(put, range, deleteRange, txn);
 type Outcome = 'ok' | 'info';
 
 /**
- * Concurrent clients of the store; each operation takes effect between its invocation and its end, or later, or never.
+ * Generates a history of concurrent clients. Each operation takes effect before it returns or, if it times out, later
+ * or never.
  */
-function clients(pick: Pick, requests: readonly KvAsked[], most: number, infoPercent: number): HistoryEvent[] {
+function generateHistory(pick: Pick, requests: readonly KvAsked[], concurrency: number, infoPercent: number): HistoryEvent[] {
   const store = new Store();
   const events: HistoryEvent[] = [];
   type Running = { process: number; asked: KvAsked; answer: KvAnswered | null };
@@ -130,13 +131,13 @@ function clients(pick: Pick, requests: readonly KvAsked[], most: number, infoPer
   for (let begun = 0; begun < requests.length || running.length > 0; ) {
     const late = lost[pick(10)];
     if (late !== undefined && late.answer === null) late.answer = store.execute(late.asked);
-    if (begun < requests.length && running.length < most && pick(2) === 0) {
+    if (begun < requests.length && running.length < concurrency && pick(2) === 0) {
       const asked = requests[begun] as KvAsked;
       emit(begun, 'invoke', asked.f, asked);
       running.push({ process: begun++, asked, answer: null });
       continue;
     }
-    const at = pick(most);
+    const at = pick(concurrency);
     const one = running[at];
     if (one === undefined) continue;
     const outcome: Outcome | null = pick(100) < infoPercent ? 'info' : one.answer === null ? null : 'ok';
@@ -151,8 +152,11 @@ function clients(pick: Pick, requests: readonly KvAsked[], most: number, infoPer
   return events;
 }
 
-/** Every order and every subset of the unknown, knowing nothing of revisions but that they count changes. */
-function explained(events: readonly HistoryEvent[], length = events.length): boolean {
+/**
+ * A reference checker that tries every subset of the indeterminate operations in every order. It only assumes that
+ * revisions count changes.
+ */
+function isLinearizable(events: readonly HistoryEvent[], length = events.length): boolean {
   const spans = events.slice(0, length).flatMap((invoke, from) => {
     if (invoke.type !== 'invoke') return [];
     const to = events.findIndex((other, at) => at > from && other.process === invoke.process);
@@ -163,19 +167,19 @@ function explained(events: readonly HistoryEvent[], length = events.length): boo
     const answer = must ? (end.value as KvAnswered) : null;
     return [{ asked, answer, from, to: must ? to : Number.POSITIVE_INFINITY, must }];
   });
-  const place = (rest: typeof spans, state: KvState): boolean => {
+  const canLinearize = (rest: typeof spans, state: KvState): boolean => {
     if (rest.every((span) => !span.must)) return true;
     return rest.some((span, i) => {
       if (rest.some((other) => other.to < span.from)) return false;
       const { state: after, answer } = state.apply(span.asked);
       if (span.answer !== null && !matches(span.answer, answer)) return false;
-      return place([...rest.slice(0, i), ...rest.slice(i + 1)], after);
+      return canLinearize([...rest.slice(0, i), ...rest.slice(i + 1)], after);
     });
   };
-  return place(spans, new KvState(1));
+  return canLinearize(spans, new KvState(1));
 }
 
-test('the checker knows what the store answers to any request (V1)', () => {
+test('KvState predicts the response of the real store to any request (V1)', () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(request, nested), { maxLength: 12 }), (requests) => {
       const store = new Store();
@@ -192,26 +196,26 @@ test('the checker knows what the store answers to any request (V1)', () => {
   );
 });
 
-describe('the answer is that of brute force (V2)', () => {
+describe('the verdict matches brute force (V2)', () => {
   const history = fc.tuple(fc.array(request, { minLength: 2, maxLength: 5 }), fc.nat(1_000_000));
 
-  test('on what concurrent clients of the store saw, some of them timed out (D6)', () => {
+  test('on histories of concurrent clients with timeouts (D6)', () => {
     fc.assert(
       fc.property(history, ([requests, seed]) => {
-        const events = clients(createPicker(seed), requests, 3, 12);
+        const events = generateHistory(createPicker(seed), requests, 3, 12);
         if (!events.some((event) => event.type === 'ok')) return;
         expect(checkKv(events).result, formatHistory(events)).toBe('valid');
-        expect(explained(events)).toBe(true);
+        expect(isLinearizable(events)).toBe(true);
       }),
       { seed: 5, numRuns: 400 },
     );
   });
 
-  test('on the same with an answer altered, and the prefix is the shortest', () => {
+  test('on histories with an altered response, and the reported prefix is the shortest', () => {
     let invalid = 0;
     fc.assert(
       fc.property(history, fc.nat(100), fc.nat(100), ([requests, seed], which, how) => {
-        const events = clients(createPicker(seed), requests, 3, 12);
+        const events = generateHistory(createPicker(seed), requests, 3, 12);
         const answers = events.filter((event) => event.type === 'ok');
         const victim = answers[which % answers.length];
         const other = answers[how % answers.length];
@@ -223,12 +227,12 @@ describe('the answer is that of brute force (V2)', () => {
         };
         const altered = events.map((event) => (event === victim ? { ...event, value: changed } : event));
         const verdict = checkKv(altered);
-        expect(verdict.result === 'valid', formatHistory(altered)).toBe(explained(altered));
+        expect(verdict.result === 'valid', formatHistory(altered)).toBe(isLinearizable(altered));
         if (verdict.violation === undefined) return;
         invalid++;
         const { prefixLength } = verdict.violation;
-        expect(explained(altered, prefixLength), `${prefixLength} of ${formatHistory(altered)}`).toBe(false);
-        expect(explained(altered, prefixLength - 1), `${prefixLength} of ${formatHistory(altered)}`).toBe(true);
+        expect(isLinearizable(altered, prefixLength), `${prefixLength} of ${formatHistory(altered)}`).toBe(false);
+        expect(isLinearizable(altered, prefixLength - 1), `${prefixLength} of ${formatHistory(altered)}`).toBe(true);
       }),
       { seed: 9, numRuns: 800 },
     );
@@ -237,21 +241,21 @@ describe('the answer is that of brute force (V2)', () => {
 });
 
 describe('histories of a store (V3)', () => {
-  type Short = [number, HistoryEvent['type'], string, unknown];
-  const history = (...events: Short[]): HistoryEvent[] =>
+  type EventTuple = [number, HistoryEvent['type'], string, unknown];
+  const history = (...events: EventTuple[]): HistoryEvent[] =>
     events.map(([process, type, f, value], index) => ({ index, process, type, f, key: '', value, time: index }));
-  const putA = (process: number, value: string, revision?: number): Short[] => [
+  const putA = (process: number, value: string, revision?: number): EventTuple[] => [
     [process, 'invoke', 'put', { key: 'a', value }],
     revision === undefined ? [process, 'info', 'put', null] : [process, 'ok', 'put', { revision }],
   ];
-  const readA = (process: number, revision: number, value: string | null, mod: number, more = {}): Short[] => [
+  const readA = (process: number, revision: number, value: string | null, mod: number, more = {}): EventTuple[] => [
     [process, 'invoke', 'range', { key: 'a', ...more }],
     [process, 'ok', 'range', { revision, kvs: value === null ? [] : [{ key: 'a', value, modRevision: mod }] }],
   ];
 
   test('a long history with many unknown writes is valid, and one lost write is not', () => {
     const requests = fc.sample(request, { seed: 1, numRuns: 400 });
-    const events = clients(createPicker(1), requests, 5, 3);
+    const events = generateHistory(createPicker(1), requests, 5, 3);
     expect(events.some((event) => event.type === 'info')).toBe(true);
     const verdict = checkKv(events);
     expect(verdict.reason ?? verdict.violation?.sentence ?? '').toBe('');
@@ -267,7 +271,7 @@ describe('histories of a store (V3)', () => {
     expect(checkKv(history(...putA(2, 'y', 3))).violation?.sentence).toContain('no write can have made revision 2');
   });
 
-  test('an answer that shows what a revision changed leaves one explanation, however many writes are unknown', () => {
+  test('a read that reveals what a revision changed narrows many indeterminate writes to one', () => {
     const unknown = Array.from({ length: 30 }, (_, i) => putA(i, `v${i}`)).flat();
     const reads = Array.from({ length: 30 }, (_, i) => readA(100 + i, i + 2, `v${i}`, i + 2)).flat();
     const verdict = checkKv(history(...unknown, ...reads));
@@ -288,20 +292,20 @@ describe('histories of a store (V3)', () => {
     expect(violation?.sentence).toContain("process 2's put of event 2 had returned at revision 3 before that began");
   });
 
-  test('a serializable read may be old, but not wrong', () => {
+  test('a serializable read may be stale, but not wrong', () => {
     const old = (value: string): HistoryEvent[] =>
       history(...putA(1, 'x', 2), ...putA(2, 'y', 3), ...readA(3, 2, value, 2, { serializable: true }));
     expect(checkKv(old('x')).result).toBe('valid');
     expect(checkKv(old('y')).result).toBe('invalid');
   });
 
-  test('two writes cannot have made one revision', () => {
+  test('two writes cannot create the same revision', () => {
     const { result, violation } = checkKv(history(...putA(1, 'x', 2), ...putA(2, 'y', 2)));
     expect(result).toBe('invalid');
     expect(violation?.sentence).toContain('claimed by two writes');
   });
 
-  test('a transaction is one change, and its compare holds', () => {
+  test('a transaction creates one revision, and its compare is checked', () => {
     const asked = {
       compare: [{ key: 'a', target: 'mod', result: 'equal', operand: 2 }],
       success: [{ f: 'put', key: 'a', value: 'z' }],
@@ -317,8 +321,8 @@ describe('histories of a store (V3)', () => {
     expect(checkKv([])).toMatchObject({ result: 'unknown', reason: expect.stringContaining('only 0 operations') });
   });
 
-  test('a request or answer of the wrong shape is rejected with its place (V4)', () => {
-    const refused: [Short[], RegExp][] = [
+  test('a malformed request or response is rejected with its position (V4)', () => {
+    const refused: [EventTuple[], RegExp][] = [
       [[[1, 'invoke', 'write', 1]], /^the event at position 0 has the unknown f "write"/],
       [[[1, 'invoke', 'put', { key: 'a' }]], /^the event at position 0 is a put without its "value"/],
       [

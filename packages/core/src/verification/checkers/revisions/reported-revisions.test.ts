@@ -2,25 +2,25 @@ import { beforeEach, expect, test } from 'vitest';
 import { type Told, type ToldChange, ToldRevisions } from '../index.ts';
 
 let violations: string[];
-let judge: ToldRevisions;
+let checker: ToldRevisions;
 
 beforeEach(() => {
   violations = [];
-  judge = new ToldRevisions((_, sentence) => violations.push(sentence));
+  checker = new ToldRevisions((_, sentence) => violations.push(sentence));
 });
 
 const put = (revision: number, key: string, value = `v${revision}`): ToldChange => ({ revision, key, value });
-const gone = (revision: number, key: string): ToldChange => ({ revision, key, value: null });
+const deletion = (revision: number, key: string): ToldChange => ({ revision, key, value: null });
 
 function watch(name: string, from: number | null, revision: number, atLeast = 0): void {
-  judge.add({ type: 'watch', watch: name, member: name.slice(0, 2), atLeast, from, revision });
+  checker.add({ type: 'watch', watch: name, member: name.slice(0, 2), atLeast, from, revision });
 }
 
-function tell(name: string, ...changes: readonly ToldChange[]): void {
-  judge.add({ type: 'changes', watch: name, changes, through: changes.at(-1)?.revision ?? 0 });
+function notify(name: string, ...changes: readonly ToldChange[]): void {
+  checker.add({ type: 'changes', watch: name, changes, through: changes.at(-1)?.revision ?? 0 });
 }
 
-/** `kvs`: each as [key, value, revision]. */
+/** Each element of `kvs` is [key, value, revision]. */
 function read(
   asked: Extract<Told, { type: 'read' }>['asked'],
   revision: number,
@@ -28,89 +28,89 @@ function read(
   atLeast = 0,
 ): void {
   const seen = kvs.map(([key, value, modRevision]) => ({ key, value, modRevision }));
-  judge.add({ type: 'read', member: 'm3', atLeast, asked, answer: { revision, kvs: seen } });
+  checker.add({ type: 'read', member: 'm3', atLeast, asked, answer: { revision, kvs: seen } });
 }
 
-/** Lets m1 tell of four revisions. */
-function tellFour(): void {
+/** Makes m1 report four revisions to a watch. */
+function notifyFourRevisions(): void {
   watch('m1', 2, 1);
-  tell('m1', put(2, 'a'), put(3, 'b'), put(3, 'c'));
-  tell('m1', gone(4, 'a'), put(5, 'b'));
+  notify('m1', put(2, 'a'), put(3, 'b'), put(3, 'c'));
+  notify('m1', deletion(4, 'a'), put(5, 'b'));
 }
 
-test('V5: accepts watches that are told every change once and in order, wherever they continue', () => {
-  tellFour();
+test('V5: accepts watches that receive every change once and in order, wherever they resume', () => {
+  notifyFourRevisions();
   watch('m2 new', null, 3);
-  tell('m2 new', gone(4, 'a'), put(5, 'b'));
-  watch('m2', judge.next('m2'), 5);
-  tell('m2', put(2, 'a'));
-  watch('m2', judge.next('m2'), 5);
-  tell('m2', put(3, 'c'), put(3, 'b'), gone(4, 'a'), put(5, 'b'));
-  expect([judge.next('m1'), judge.next('m2'), judge.known]).toEqual([6, 6, 5]);
+  notify('m2 new', deletion(4, 'a'), put(5, 'b'));
+  watch('m2', checker.next('m2'), 5);
+  notify('m2', put(2, 'a'));
+  watch('m2', checker.next('m2'), 5);
+  notify('m2', put(3, 'c'), put(3, 'b'), deletion(4, 'a'), put(5, 'b'));
+  expect([checker.next('m1'), checker.next('m2'), checker.known]).toEqual([6, 6, 5]);
   expect(violations).toEqual([]);
 });
 
 test.each([
-  ['misses a revision', [put(2, 'a'), gone(4, 'a')], 'm2 tells a watch of revision 3: nothing; m1 told: b=v3, c=v3'],
+  ['misses a revision', [put(2, 'a'), deletion(4, 'a')], 'm2 tells a watch of revision 3: nothing; m1 told: b=v3, c=v3'],
   ['misses a key of a revision', [put(2, 'a'), put(3, 'c')], 'revision 3: c=v3; m1 told: b=v3, c=v3'],
   ['is told another value', [put(2, 'a', 'x')], 'revision 2: a=x; m1 told: a=v2'],
   ['is told a change twice', [put(2, 'a'), put(2, 'a')], 'revision 2: a=v2, a=v2; m1 told: a=v2'],
   ['is told in another order', [put(3, 'b'), put(3, 'c'), put(2, 'a')], 'of revision 2 after 3'],
-] as const)('V5: objects if a watch %s', (_, changes, sentence) => {
-  tellFour();
+] as const)('V5: reports a watch that %s', (_, changes, sentence) => {
+  notifyFourRevisions();
   watch('m2', 2, 1);
-  tell('m2', ...changes);
+  notify('m2', ...changes);
   expect(violations.join('\n')).toContain(sentence);
 });
 
-test('V5: objects if a watch is told something that is older than the watch, or nothing of a revision', () => {
+test('V5: reports a watch that receives a change from before its start, or skips a revision', () => {
   watch('m1 new', null, 8);
-  tell('m1 new', put(8, 'a'), put(9, 'a'));
-  tell('m1 new', put(11, 'a'));
+  notify('m1 new', put(8, 'a'), put(9, 'a'));
+  notify('m1 new', put(11, 'a'));
   expect(violations).toEqual([
     'm1 tells a watch of revision 8, although the watch goes on after 8',
     'm1 tells a watch nothing of revision 10, which must have changed something',
   ]);
 });
 
-test('V5: accepts the changes of one revision in any order, but no other value', () => {
-  tellFour();
+test('V5: accepts the changes of one revision in any order, but not a different value', () => {
+  notifyFourRevisions();
   watch('m2', 3, 5);
-  tell('m2', put(3, 'c'), put(3, 'b'));
+  notify('m2', put(3, 'c'), put(3, 'b'));
   expect(violations).toEqual([]);
-  tell('m2', gone(4, 'a'), put(5, 'b', 'other'));
+  notify('m2', deletion(4, 'a'), put(5, 'b', 'other'));
   expect(violations).toEqual(['m2 tells a watch of revision 5: b=other; m1 told: b=v5']);
 });
 
-test('V5: objects if a member calls changes compacted that it could tell', () => {
-  tellFour();
-  judge.add({ type: 'compacted', watch: 'm1', from: 9 });
-  expect([violations, judge.next('m1')]).toEqual([[], 9]);
-  judge.add({ type: 'compacted', watch: 'm1', from: 7 });
+test('V5: reports a member that claims compaction of changes that it still has', () => {
+  notifyFourRevisions();
+  checker.add({ type: 'compacted', watch: 'm1', from: 9 });
+  expect([violations, checker.next('m1')]).toEqual([[], 9]);
+  checker.add({ type: 'compacted', watch: 'm1', from: 7 });
   expect(violations).toEqual(['m1 calls revision 9 compacted, but not 7']);
 });
 
-test('V6: objects if a member shows an older state than before, but not if two answers overtake each other', () => {
-  tellFour();
-  const asked = judge.newest('m3');
+test('V6: reports a member whose revision goes backwards, but not reordered concurrent responses', () => {
+  notifyFourRevisions();
+  const asked = checker.newest('m3');
   read({ key: 'b' }, 5, [['b', 'v5', 5]], asked);
   read({ key: 'b' }, 3, [['b', 'v3', 3]], asked);
   expect(violations).toEqual([]);
-  read({ key: 'b' }, 3, [['b', 'v3', 3]], judge.newest('m3'));
-  watch('m3', null, 4, judge.newest('m3'));
+  read({ key: 'b' }, 3, [['b', 'v3', 3]], checker.newest('m3'));
+  watch('m3', null, 4, checker.newest('m3'));
   expect(violations).toEqual([
     'm3 answers a read at revision 3, after it had shown 5',
     'm3 accepts a watch at revision 4, after it had shown 5, so it will tell old changes as new ones',
   ]);
 });
 
-test('V6: accepts old reads, but no new watch, from a member that says that it has not caught up', () => {
-  tellFour();
+test('V6: accepts stale reads, but no new watch, from a member that announces that it is behind', () => {
+  notifyFourRevisions();
   read({ key: 'b' }, 5, [['b', 'v5', 5]]);
-  judge.add({ type: 'alone', member: 'm3' });
+  checker.add({ type: 'alone', member: 'm3' });
   read({ key: 'b' }, 3, [['b', 'v3', 3]], 5);
   expect(violations).toEqual([]);
-  watch('m3', judge.next('m3'), 3, 5);
+  watch('m3', checker.next('m3'), 3, 5);
   expect(violations).toEqual([]);
   watch('m3', null, 3, 5);
   expect(violations).toHaveLength(1);
@@ -119,7 +119,7 @@ test('V6: accepts old reads, but no new watch, from a member that says that it h
   expect(violations).toHaveLength(2);
 });
 
-test('V7: objects if a read shows something else than the watches told of its revision, also if they tell it later', () => {
+test('V7: reports a read that contradicts the watches, even if they report its revision later', () => {
   read({ key: 'a', end: '\u0000' }, 5, [
     ['b', 'v5', 5],
     ['c', 'v3', 3],
@@ -130,7 +130,7 @@ test('V7: objects if a read shows something else than the watches told of its re
   ]);
   read({ key: 'a' }, 4, []);
   read({ key: 'b', revision: 4 }, 5, [['b', 'v5', 5]]);
-  tellFour();
+  notifyFourRevisions();
   read({ key: 'a', revision: 2 }, 5, []);
   expect(violations).toEqual([
     'm3 answers that at revision 4 there was b=v5 of revision 5, but watches told of b=v3 of revision 3',
@@ -139,13 +139,13 @@ test('V7: objects if a read shows something else than the watches told of its re
 });
 
 test('continues from its saved state', () => {
-  tellFour();
+  notifyFourRevisions();
   watch('m2 new', null, 7);
-  tell('m2 new', put(8, 'd'));
+  notify('m2 new', put(8, 'd'));
   read({ key: 'd' }, 8, []);
-  judge = new ToldRevisions((_, sentence) => violations.push(sentence), JSON.parse(JSON.stringify(judge.state)));
-  expect([judge.known, judge.next('m2 new'), judge.newest('m3')]).toEqual([5, 9, 8]);
-  tell('m1', put(6, 'a'), put(7, 'a'), put(8, 'd'));
+  checker = new ToldRevisions((_, sentence) => violations.push(sentence), JSON.parse(JSON.stringify(checker.state)));
+  expect([checker.known, checker.next('m2 new'), checker.newest('m3')]).toEqual([5, 9, 8]);
+  notify('m1', put(6, 'a'), put(7, 'a'), put(8, 'd'));
   expect(violations).toEqual([
     'm3 answers that at revision 8 there was nothing, but watches told of d=v8 of revision 8',
   ]);

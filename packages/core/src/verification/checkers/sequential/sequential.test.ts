@@ -6,14 +6,14 @@ import { recorded, type OperationTuple, subsets, TIMEOUT_MS, trials } from '../r
 import type { RecordedOperation } from '../recorded.ts';
 import { checkSequential } from './index.ts';
 
-/** Knows nothing of the checker: every choice of the unknown operations, every interleaving. */
+/** A reference checker that tries every subset of the indeterminate operations, in every interleaving. */
 function isSequential(history: readonly RecordedOperation[]): boolean {
   const must = history.filter(({ outcome }) => outcome === 'ok');
   const may = history.filter(({ outcome, f }) => outcome === 'info' && f !== 'read');
-  return subsets(may).some((happened) => place([...must, ...happened], new Map()));
+  return subsets(may).some((happened) => canOrder([...must, ...happened], new Map()));
 }
 
-function place(rest: readonly RecordedOperation[], state: ReadonlyMap<string, unknown>): boolean {
+function canOrder(rest: readonly RecordedOperation[], state: ReadonlyMap<string, unknown>): boolean {
   if (rest.length === 0) return true;
   return rest.some((next) => {
     const before = (other: RecordedOperation): boolean =>
@@ -21,9 +21,9 @@ function place(rest: readonly RecordedOperation[], state: ReadonlyMap<string, un
     if (rest.some(before)) return false;
     const value = state.get(next.key) ?? null;
     const others = rest.filter((other) => other !== next);
-    if (next.f === 'read') return value === next.value && place(others, state);
+    if (next.f === 'read') return value === next.value && canOrder(others, state);
     const [old, left] = next.f === 'cas' ? (next.value as unknown[]) : [value, next.value];
-    return old === value && place(others, new Map(state).set(next.key, left));
+    return old === value && canOrder(others, new Map(state).set(next.key, left));
   });
 }
 
@@ -48,7 +48,7 @@ const histories = fc.array(steps, { minLength: 2, maxLength: 7 }).map((all) =>
 
 describe('sequential consistency', () => {
   test(
-    'the answer is that of every interleaving, tried one by one',
+    'the verdict matches brute force over all interleavings',
     () => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
@@ -60,7 +60,7 @@ describe('sequential consistency', () => {
           expect(result, violations[0]?.sentence).toBe(isSequential(history) ? 'valid' : 'invalid');
           if (order !== null)
             expect(
-              place(
+              canOrder(
                 order.map((each, at) => ({ ...each, process: 0, invokedAt: at })),
                 new Map(),
               ),
@@ -73,7 +73,7 @@ describe('sequential consistency', () => {
     TIMEOUT_MS,
   );
 
-  test('every history of two processes with two operations each, of two values at one key', () => {
+  test('matches brute force on every one-key history of two processes with two operations each', () => {
     const kinds: OperationTuple[] = [null, 1, 2].map((value): OperationTuple => [0, 'read', value]);
     kinds.push(
       [0, 'write', 1],
@@ -100,7 +100,7 @@ describe('sequential consistency', () => {
   });
 
   test(
-    'what is sequentially consistent is causally consistent in all three ways',
+    'a sequentially consistent history also satisfies CC, CCv and CM',
     () => {
       fc.assert(
         fc.property(histories, (history) => {
@@ -127,7 +127,7 @@ describe('sequential consistency', () => {
     expect(violations[0]?.stuck.length).toBeGreaterThan(0);
   });
 
-  test('a stale read is fine, and so are two processes that see writes late; two that see them in two orders are not', () => {
+  test('stale reads are valid, but two processes that see writes in different orders are not', () => {
     expect(checkSequential(recorded([0, 'write', 1], [1, 'read', null])).result).toBe('valid');
     const writes: OperationTuple[] = [
       [0, 'write', 1],
@@ -138,7 +138,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(orders).result).toBe('invalid');
   });
 
-  test('an unknown write may come late, even after its own process has read that it is not there (D6)', () => {
+  test('an unknown write may come late, even after a read of its own process missed it (D6)', () => {
     const history = recorded([0, 'write', 1, 'x', 'info'], [0, 'read', null], [1, 'read', 1], [0, 'read', 1]);
     expect(checkSequential(history).result).toBe('valid');
     expect(checkSequential(recorded([0, 'write', 1, 'x', 'fail'], [1, 'read', 1])).violations[0]?.sentence).toContain(
@@ -173,7 +173,7 @@ describe('sequential consistency', () => {
     expect(verdict.reason).toContain('raise maxStates');
   });
 
-  test('ten thousand operations on a store that answers late are placed without search', () => {
+  test('ten thousand operations with stale reads are ordered within the default limit', () => {
     let draws = 0;
     const pick = (bound: number): number => scaled(draw(1, 0, 0, draws++), bound);
     const log: (readonly [string, number])[] = [];
@@ -193,7 +193,7 @@ describe('sequential consistency', () => {
     expect(checkSequential(recorded(...operations))).toMatchObject({ result: 'valid' });
   });
 
-  test('another function is rejected', () => {
+  test('an unsupported function is rejected', () => {
     expect(() => checkSequential(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -12,11 +12,14 @@ const GUARANTEES: readonly SessionGuarantee[] = [
   'writes-follow-reads',
 ];
 
-/** The definitions, for one key, given which of two versions is newer: `place` is larger for a newer one. */
-function hold(
+/**
+ * Whether one key's history satisfies the guarantees by their definitions. `rank` gives the version order: larger is
+ * newer.
+ */
+function satisfies(
   history: readonly RecordedOperation[],
   guarantees: readonly SessionGuarantee[],
-  place: (operation: RecordedOperation, role: 'read' | 'write') => number,
+  rank: (operation: RecordedOperation, role: 'read' | 'write') => number,
 ): boolean {
   const does = ({ f }: RecordedOperation, role: 'read' | 'write'): boolean => f === role || f === 'cas';
   return history.every((second) =>
@@ -34,24 +37,24 @@ function hold(
         )[guarantee];
         if (!does(first, before) || !does(second, after) || second.outcome === 'fail') return true;
         if (after === 'read' && second.outcome !== 'ok') return true;
-        const [older, newer] = [place(first, before), place(second, after)];
+        const [older, newer] = [rank(first, before), rank(second, after)];
         return after === 'write' ? older < newer : older <= newer;
       });
     }),
   );
 }
 
-/** Some order of the values that were written, nothing before them all, keeps the guarantees. */
+/** Whether some order of the written values, with the initial value first, satisfies the guarantees. */
 function someOrderHolds(history: readonly RecordedOperation[], guarantees: readonly SessionGuarantee[]): boolean {
   const written = history
     .filter(({ f, outcome }) => f !== 'read' && outcome !== 'fail')
     .map(({ f, value }) => (f === 'cas' ? (value as unknown[])[1] : value));
   return permutations(written).some((order) => {
-    const place = (value: unknown): number => (value === null ? -1 : order.indexOf(value));
+    const rank = (value: unknown): number => (value === null ? -1 : order.indexOf(value));
     const swaps = history.filter(({ f, outcome }) => f === 'cas' && outcome === 'ok');
-    if (swaps.some(({ value }) => place((value as unknown[])[0]) >= place((value as unknown[])[1]))) return false;
-    return hold(history, guarantees, ({ f, value }, role) =>
-      place(f === 'cas' ? (value as unknown[])[role === 'read' ? 0 : 1] : value),
+    if (swaps.some(({ value }) => rank((value as unknown[])[0]) >= rank((value as unknown[])[1]))) return false;
+    return satisfies(history, guarantees, ({ f, value }, role) =>
+      rank(f === 'cas' ? (value as unknown[])[role === 'read' ? 0 : 1] : value),
     );
   });
 }
@@ -95,7 +98,7 @@ const versionHistories = fc
 
 describe('session guarantees against their definitions', () => {
   test(
-    'values written once: each choice of guarantees holds if some order of the versions keeps them',
+    'unique values: a set of guarantees holds exactly if some version order satisfies it',
     () => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
@@ -117,17 +120,17 @@ describe('session guarantees against their definitions', () => {
   );
 
   test(
-    'versions: each guarantee is broken exactly when a pair of its kind goes back',
+    'versions: a guarantee is violated exactly if a pair of operations that it orders goes backwards',
     () => {
       fc.assert(
         fc.property(versionHistories, (history) => {
           const { result, violations } = checkSessions(history);
-          const place = ({ version }: VersionedOperation): number => version ?? -1;
+          const rank = ({ version }: VersionedOperation): number => version ?? -1;
           const keys = ['x', 'y'].map((key) => history.filter((operation) => operation.key === key));
-          // Without any version a key is judged by its values.
+          // A key without any version is checked by its values.
           const tagged = keys.filter((ofKey) => ofKey.some(({ version }) => version !== undefined));
           for (const guarantee of GUARANTEES) {
-            const holds = tagged.every((ofKey) => hold(ofKey, [guarantee], place));
+            const holds = tagged.every((ofKey) => satisfies(ofKey, [guarantee], rank));
             expect(violations.some(({ guarantees }) => guarantees.includes(guarantee))).toBe(!holds);
           }
           if (violations.length > 0) expect(result).toBe('invalid');
@@ -146,7 +149,7 @@ describe('session guarantees against their definitions', () => {
 });
 
 test(
-  'what is causally convergent keeps all four guarantees',
+  'a causally convergent history satisfies all four guarantees',
   () => {
     const seen = { valid: 0, invalid: 0, unknown: 0 };
     const keys = fc.array(fc.nat(1), { minLength: 8, maxLength: 8 });
@@ -202,7 +205,7 @@ describe('Terry et al., each guarantee broken alone', () => {
   });
 });
 
-describe('what cannot be judged', () => {
+describe('edge cases and inconclusive histories', () => {
   test('a history without operations or without successful reads is unknown (D5)', () => {
     for (const history of [[], recorded([0, 'write', 1]), recorded([0, 'read', null, 'x', 'info'])]) {
       expect(checkSessions(history)).toMatchObject({ result: 'unknown', violations: [] });
@@ -218,7 +221,7 @@ describe('what cannot be judged', () => {
     );
   });
 
-  test('values written twice, and versions at some operations only, are unknown with the reason', () => {
+  test('duplicate values or partial versions make the verdict unknown, with the reason', () => {
     expect(checkSessions(recorded([0, 'write', 1], [1, 'write', 1], [0, 'read', 1])).reason).toContain(
       'write the same',
     );
@@ -233,11 +236,11 @@ describe('what cannot be judged', () => {
     expect(checkSessions(tagged).result).toBe('valid');
   });
 
-  test('a read of what nobody wrote is named', () => {
+  test('a thin-air read is reported', () => {
     expect(checkSessions(recorded([0, 'read', 7])).violations[0]?.sentence).toContain('no operation can have written');
   });
 
-  test('another function is rejected', () => {
+  test('an unsupported function is rejected', () => {
     expect(() => checkSessions(recorded([0, 'enqueue', 1]))).toThrow('use read, write or cas');
   });
 });

@@ -7,7 +7,7 @@ import { checkTransactions } from './index.ts';
 
 const KEYS = ['x', 'y'];
 
-/** Transactions of a few steps, whose reads mostly show a prefix of one order of the key's appends. */
+/** Generates short transactions whose reads mostly show a prefix of one fixed order of the key's appends. */
 const listHistories = fc
   .record({
     shapes: fc.array(
@@ -55,7 +55,7 @@ function shuffled<Item>(items: readonly Item[], mixing: readonly number[]): Item
 
 describe('transactions against brute force', () => {
   test(
-    'a history that is called invalid has no serial order, and one that is fully observed and has none is called so',
+    'serializability: the check is sound, and complete for fully observed histories',
     () => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
@@ -75,7 +75,7 @@ describe('transactions against brute force', () => {
   );
 
   test(
-    'the same in real time',
+    'strict serializability: the check is sound, and complete for fully observed histories',
     () => {
       const seen = { valid: 0, invalid: 0, unknown: 0 };
       fc.assert(
@@ -95,7 +95,7 @@ describe('transactions against brute force', () => {
   );
 });
 
-/** All ways to take some of the items in some order. */
+/** Returns every permutation of every subset of the items. */
 function selections(items: readonly number[]): number[][] {
   return [
     [],
@@ -127,7 +127,7 @@ function* allHistories(): Generator<RecordedOperation[]> {
   }
 }
 
-test('every history of two transactions with two steps each is judged as by brute force', () => {
+test('the verdict matches brute force on every history of two transactions with two steps each', () => {
   const seen = { valid: 0, invalid: 0, unknown: 0 };
   for (const history of allHistories()) {
     for (const strict of [false, true]) {
@@ -143,7 +143,7 @@ test('every history of two transactions with two steps each is judged as by brut
   expect(seen.invalid).toBeGreaterThan(2_000);
 });
 
-/** Registers with values written once, whose reads return anything that was written or nothing. */
+/** Generates register histories with unique values, whose reads return any written value or null. */
 const registerHistories = fc
   .array(
     fc.record({
@@ -177,7 +177,7 @@ const registerHistories = fc
   });
 
 describe('registers against brute force', () => {
-  test('a write that an overlapping update has lost shows in a later read', () => {
+  test('a later read reveals a write lost to an overlapping update', () => {
     const txn = (process: number, invokedAt: number, completedAt: number, ...value: unknown[]): RecordedOperation => ({
       process,
       f: 'txn',
@@ -198,7 +198,7 @@ describe('registers against brute force', () => {
   });
 
   test.each([false, true])(
-    'what is called invalid has no serial order, and a missed anomaly comes with a caveat (strict: %s)',
+    'an invalid verdict is sound, and a missed anomaly comes with a caveat (strict: %s)',
     (strict) => {
       const seen = { valid: 0, invalid: 0, unknown: 0, missed: 0 };
       fc.assert(
@@ -217,7 +217,7 @@ describe('registers against brute force', () => {
         trials(4_000),
       );
       expect(Math.min(seen.valid, seen.invalid, seen.unknown)).toBeGreaterThan(100);
-      // What is missed hangs on the order of writes that nobody read before overwriting them.
+      // The missed anomalies depend on the order of blind writes.
       expect(seen.missed).toBeLessThan(seen.invalid / 4);
     },
     TIMEOUT_MS,

@@ -43,7 +43,7 @@ test.each<[string, TransactionModel, string]>([
   ['G2-item', 'serializable', '0: r x null, w y 1; 1: r y null, w x 1'],
   ['a stale read of the writer', 'strong-session-serializable', '0: w x 1; 0: r x null'],
   ['a stale read of another client', 'strict-serializable', '0: w x 1; 1: r x null'],
-])('%s is forbidden from %s on', (_, weakest, history) => {
+])('%s is forbidden at %s and above', (_, weakest, history) => {
   const results = LEVELS.map((model) => checkTransactions(parse(history), { model }).result);
   expect(results).toEqual(LEVELS.map((__, at) => (at < LEVELS.indexOf(weakest) ? 'valid' : 'invalid')));
 });

@@ -9,17 +9,17 @@ function txns(...values: unknown[][]): RecordedOperation[] {
   return recorded(...values.map((value, process) => [process, 'txn', value, ''] as const));
 }
 
-function atOnce(...values: unknown[][]): RecordedOperation[] {
+function concurrent(...values: unknown[][]): RecordedOperation[] {
   return txns(...values).map((operation) => ({ ...operation, invokedAt: operation.process, completedAt: 100 }));
 }
 
-function anomaliesOf(history: readonly RecordedOperation[], model?: TransactionModel): string[] {
+function findAnomalies(history: readonly RecordedOperation[], model?: TransactionModel): string[] {
   return Object.keys(checkTransactions(history, model === undefined ? {} : { model }).anomalies).sort();
 }
 
 const RUN = { clients: 4, transactions: 24, keys: 3, fail: 10, info: 10 };
 
-/** Every anomaly that a tiny database of the isolation shows over many runs, judged by a model. */
+/** Runs a tiny database with this isolation many times, and collects the verdicts and anomalies under `model`. */
 function survey(isolation: Isolation, model: TransactionModel, type: 'list-append' | 'register' = 'list-append') {
   const results = { valid: 0, invalid: 0, unknown: 0 };
   const anomalies = new Set<string>();
@@ -36,11 +36,11 @@ function survey(isolation: Isolation, model: TransactionModel, type: 'list-appen
 describe.each(['list-append', 'register'] as const)(
   'tiny databases, %s: histories are classified as the theory says',
   (type) => {
-    test('one transaction at a time shows no anomaly, not even in real time', () => {
+    test('serial execution shows no anomaly, even under strict serializability', () => {
       expect(survey('serial', 'strict-serializable', type)).toMatchObject({ results: { invalid: 0 }, anomalies: [] });
     });
 
-    test('stale read-only transactions are serializable, but not in real time', () => {
+    test('stale read-only transactions are serializable, but not strictly serializable', () => {
       expect(survey('stale-reads', 'serializable', type)).toMatchObject({ results: { invalid: 0 }, anomalies: [] });
       const { results, anomalies } = survey('stale-reads', 'strict-serializable', type);
       expect(results.invalid).toBeGreaterThan(10);
@@ -48,7 +48,7 @@ describe.each(['list-append', 'register'] as const)(
       expect(survey('stale-reads', 'strong-session-serializable', type).results.invalid).toBeGreaterThan(10);
     });
 
-    test('reads that are never older than what the session saw keep the order of each process, not real time', () => {
+    test('session-consistent reads are strong session serializable, but not strictly serializable', () => {
       expect(survey('session-reads', 'strong-session-serializable', type)).toMatchObject({ results: { invalid: 0 } });
       expect(survey('session-reads', 'strict-serializable', type).results.invalid).toBeGreaterThan(10);
     });
@@ -92,7 +92,7 @@ describe('examples from the literature', () => {
         ['r', 'y', [5, 8]],
       ],
     );
-    expect(anomaliesOf(history)).toContain('G0');
+    expect(findAnomalies(history)).toContain('G0');
     const violation = checkTransactions(history, { model: 'read-uncommitted' }).violations[0];
     expect(violation).toMatchObject({ anomaly: 'G0', cycle: [{ type: 'ww' }, { type: 'ww' }] });
     expect(violation?.sentence).toContain('T1 appended 2 to "x" and T2 appended 5 after it');
@@ -100,12 +100,12 @@ describe('examples from the literature', () => {
 
   test('Adya, G1a: a read of a transaction that aborted', () => {
     const history = recorded([0, 'txn', [['w', 'x', 10]], '', 'fail'], [1, 'txn', [['r', 'x', 10]], '']);
-    expect(anomaliesOf(history)).toEqual(['G1a']);
+    expect(findAnomalies(history)).toEqual(['G1a']);
   });
 
   test('Adya, G1b: a read of what its writer overwrote before committing', () => {
     expect(
-      anomaliesOf(
+      findAnomalies(
         txns(
           [
             ['w', 'x', 1],
@@ -116,7 +116,7 @@ describe('examples from the literature', () => {
       ),
     ).toContain('G1b');
     expect(
-      anomaliesOf(
+      findAnomalies(
         txns(
           [
             ['append', 'x', 1],
@@ -129,7 +129,7 @@ describe('examples from the literature', () => {
   });
 
   test('Adya, H_1c: two transactions that read each other are G1c', () => {
-    const history = atOnce(
+    const history = concurrent(
       [
         ['w', 'x', 1],
         ['r', 'y', 2],
@@ -139,7 +139,7 @@ describe('examples from the literature', () => {
         ['r', 'x', 1],
       ],
     );
-    expect(anomaliesOf(history)).toEqual(['G1c']);
+    expect(findAnomalies(history)).toEqual(['G1c']);
   });
 
   test('Adya, H_1 and H_2: seeing x before and y after a transfer is read skew', () => {
@@ -176,14 +176,14 @@ describe('examples from the literature', () => {
       ],
     );
     for (const history of [h1, h2]) {
-      expect(anomaliesOf(history)).toEqual(['G-single']);
+      expect(findAnomalies(history)).toEqual(['G-single']);
       expect(checkTransactions(history, { model: 'read-committed' })).toMatchObject({ result: 'valid' });
       expect(checkTransactions(history, { model: 'snapshot-isolation' })).toMatchObject({ result: 'invalid' });
     }
   });
 
   test('Berenson et al., H4: two withdrawals from one balance are a lost update', () => {
-    const history = atOnce(
+    const history = concurrent(
       [['w', 'x', 100]],
       [
         ['r', 'x', 100],
@@ -194,11 +194,11 @@ describe('examples from the literature', () => {
         ['w', 'x', 120],
       ],
     );
-    expect(anomaliesOf(history)).toContain('lost-update');
+    expect(findAnomalies(history)).toContain('lost-update');
   });
 
   test('Berenson et al., H5: each checks both accounts and draws from the other: write skew, which snapshots allow', () => {
-    const history = atOnce(
+    const history = concurrent(
       [
         ['w', 'x', 50],
         ['w', 'y', 50],
@@ -223,7 +223,7 @@ describe('examples from the literature', () => {
   });
 
   test('Elle, section 6.1 (TiDB): an append that missed another one which came first is read skew', () => {
-    const history = atOnce(
+    const history = concurrent(
       [
         ['append', 34, 2],
         ['append', 34, 1],
@@ -236,7 +236,7 @@ describe('examples from the literature', () => {
       [['append', 34, 5]],
       [['r', 34, [2, 1, 5, 4]]],
     );
-    expect(anomaliesOf(history)).toEqual(['G-single']);
+    expect(findAnomalies(history)).toEqual(['G-single']);
     expect(
       checkTransactions(history)
         .violations[0]?.cycle.map(({ type }) => type)
@@ -245,7 +245,7 @@ describe('examples from the literature', () => {
   });
 
   test('Cerone and Gotsman: a long fork is no snapshot, though no two transactions contradict each other', () => {
-    const history = atOnce(
+    const history = concurrent(
       [['append', 'x', 1]],
       [['append', 'y', 2]],
       [
@@ -257,22 +257,22 @@ describe('examples from the literature', () => {
         ['r', 'y', [2]],
       ],
     );
-    expect(anomaliesOf(history)).toEqual(['G-nonadjacent']);
+    expect(findAnomalies(history)).toEqual(['G-nonadjacent']);
     expect(checkTransactions(history, { model: 'snapshot-isolation' }).result).toBe('invalid');
   });
 });
 
-describe('what else can be wrong', () => {
-  test("a list that shows one append twice, or nobody's, or two orders", () => {
-    expect(anomaliesOf(txns([['append', 'x', 1]], [['r', 'x', [1, 1]]]))).toContain('duplicate-elements');
-    expect(anomaliesOf(txns([['append', 'x', 1]], [['r', 'x', [7]]]))).toContain('thin-air-read');
+describe('other anomalies and edge cases', () => {
+  test("duplicate elements, thin-air reads and incompatible orders are detected", () => {
+    expect(findAnomalies(txns([['append', 'x', 1]], [['r', 'x', [1, 1]]]))).toContain('duplicate-elements');
+    expect(findAnomalies(txns([['append', 'x', 1]], [['r', 'x', [7]]]))).toContain('thin-air-read');
     const orders = txns([['append', 'x', 1]], [['append', 'x', 2]], [['r', 'x', [1, 2]]], [['r', 'x', [2, 1]]]);
-    expect(anomaliesOf(orders)).toContain('incompatible-order');
+    expect(findAnomalies(orders)).toContain('incompatible-order');
   });
 
   test('a transaction that does not see its own writes is internally inconsistent', () => {
     expect(
-      anomaliesOf(
+      findAnomalies(
         txns([
           ['append', 'x', 1],
           ['r', 'x', []],
@@ -280,7 +280,7 @@ describe('what else can be wrong', () => {
       ),
     ).toEqual(['internal']);
     expect(
-      anomaliesOf(
+      findAnomalies(
         txns([
           ['w', 'x', 1],
           ['r', 'x', null],
@@ -289,7 +289,7 @@ describe('what else can be wrong', () => {
     ).toEqual(['internal']);
   });
 
-  test('a transaction that reads what it writes only later read something that was not committed', () => {
+  test('a transaction that reads its own later write is a future read', () => {
     const histories = [
       [
         ['r', 'x', [1]],
@@ -311,25 +311,25 @@ describe('what else can be wrong', () => {
       ],
     ];
     for (const history of histories) {
-      expect(anomaliesOf(txns(history))).toEqual(['future-read']);
+      expect(findAnomalies(txns(history))).toEqual(['future-read']);
       expect(checkTransactions(txns(history), { model: 'read-committed' }).result).toBe('invalid');
       expect(checkTransactions(txns(history), { model: 'read-uncommitted' }).result).toBe('valid');
     }
   });
 
   test('a transaction that reads what was appended after its own append is G1c', () => {
-    const history = atOnce(
+    const history = concurrent(
       [
         ['append', 'x', 1],
         ['r', 'x', [1, 2]],
       ],
       [['append', 'x', 2]],
     );
-    expect(anomaliesOf(history)).toContain('G1c');
+    expect(findAnomalies(history)).toContain('G1c');
     expect(checkTransactions(history, { model: 'read-committed' }).result).toBe('invalid');
   });
 
-  test('an append that failed and is seen all the same hides no dependency on what follows it', () => {
+  test('a visible aborted append does not hide dependencies on later appends', () => {
     const history = recorded(
       [0, 'txn', [['append', 'x', 1]], '', 'fail'],
       [
@@ -352,10 +352,10 @@ describe('what else can be wrong', () => {
       ],
       [3, 'txn', [['r', 'x', [1, 2]]], ''],
     );
-    expect(anomaliesOf(history)).toContain('G-single');
+    expect(findAnomalies(history)).toContain('G-single');
   });
 
-  test('an append that no read shows comes after all that reads show', () => {
+  test('an unobserved append is ordered after all observed ones', () => {
     const history = txns(
       [
         ['append', 'x', 1],
@@ -367,11 +367,11 @@ describe('what else can be wrong', () => {
       ],
       [['r', 'x', [1]]],
     );
-    expect(anomaliesOf(history)).toContain('G1c');
+    expect(findAnomalies(history)).toContain('G1c');
   });
 
   test('a long fork is found among write skews too', () => {
-    const history = atOnce(
+    const history = concurrent(
       [['append', 'x', 1]],
       [['append', 'y', 2]],
       [
@@ -394,13 +394,13 @@ describe('what else can be wrong', () => {
     ]);
   });
 
-  test('an append behind one that failed is a dirty update', () => {
+  test('an append on top of an aborted one is a dirty update', () => {
     const history = recorded(
       [0, 'txn', [['append', 'x', 1]], '', 'fail'],
       [1, 'txn', [['append', 'x', 2]], ''],
       [2, 'txn', [['r', 'x', [1, 2]]], ''],
     );
-    expect(anomaliesOf(history, 'read-uncommitted')).toEqual(['G1a', 'dirty-update']);
+    expect(findAnomalies(history, 'read-uncommitted')).toEqual(['G1a', 'dirty-update']);
   });
 
   test('a read that misses what was committed before it began is allowed, unless real time counts', () => {
@@ -446,7 +446,7 @@ describe('what else can be wrong', () => {
     expect(checkTransactions(half)).toMatchObject({ result: 'invalid', anomalies: { 'G-single': 1 } });
   });
 
-  test('nothing, or nothing that succeeded, or nothing that was read, is unknown and not valid (D5)', () => {
+  test('a history without transactions, commits or reads is unknown, not valid (D5)', () => {
     for (const history of [
       [],
       recorded([0, 'txn', [['append', 'x', 1]], '', 'info']),
@@ -458,7 +458,7 @@ describe('what else can be wrong', () => {
   });
 
   test('a search that was cut short never calls a history with cycles valid', () => {
-    const skew = atOnce(
+    const skew = concurrent(
       [
         ['r', 'x', []],
         ['append', 'y', 1],
@@ -496,7 +496,7 @@ describe('what else can be wrong', () => {
     });
   });
 
-  test('a transaction that is no list of steps is rejected with what to write instead', () => {
+  test('a malformed transaction is rejected with a usage hint', () => {
     expect(() => checkTransactions(recorded([0, 'txn', { x: 1 }, '']))).toThrow('is a txn without a list');
     expect(() => checkTransactions(txns([['cas', 'x', 1]]))).toThrow('has the step ["cas","x",1]');
     expect(() =>
@@ -509,7 +509,7 @@ describe('what else can be wrong', () => {
     ).toThrow('mixes append with w');
   });
 
-  test('a verdict names keys and values of any JSON, and cuts long lists', () => {
+  test('keys and values may be any JSON, and long lists are truncated in messages', () => {
     const long = Array.from({ length: 40 }, (_, at) => at);
     const history = txns(
       long.map((at) => ['append', ['a', 1], { at }]),
@@ -524,22 +524,22 @@ describe('what else can be wrong', () => {
   });
 });
 
-describe('registers that are written without being read', () => {
+describe('registers with blind writes', () => {
   test('a value that was overwritten before the read began is stale, in real time and within a process', () => {
     const stale = recorded(
       [0, 'txn', [['w', 'x', 1]], ''],
       [0, 'txn', [['w', 'x', 2]], ''],
       [0, 'txn', [['r', 'x', 1]], ''],
     );
-    expect(anomaliesOf(stale, 'strict-serializable')).toEqual(['G-single-realtime']);
-    expect(anomaliesOf(stale, 'strong-session-serializable')).toEqual(['G-single-process']);
+    expect(findAnomalies(stale, 'strict-serializable')).toEqual(['G-single-realtime']);
+    expect(findAnomalies(stale, 'strong-session-serializable')).toEqual(['G-single-process']);
     expect(checkTransactions(stale)).toMatchObject({ result: 'valid', anomalies: {} });
     const { violations } = checkTransactions(stale, { model: 'strict-serializable' });
     expect(violations[0]?.sentence).toContain('read "x" when its newest value was 1, without 2');
   });
 
-  test('once all writes are over the value stays the same, whichever of those made at once was the last', () => {
-    const written = atOnce([['w', 'x', 1]], [['w', 'x', 2]]);
+  test('after concurrent writes complete, either may win, but all later reads must agree', () => {
+    const written = concurrent([['w', 'x', 1]], [['w', 'x', 2]]);
     const reading = (...values: number[]): RecordedOperation[] => [
       ...written,
       ...txns(...values.map((value) => [['r', 'x', value]])).map((operation) => {
@@ -552,7 +552,7 @@ describe('registers that are written without being read', () => {
   });
 
   test('two transactions that each overwrite what the other read are write skew', () => {
-    const history = atOnce(
+    const history = concurrent(
       [
         ['w', 'x', 1],
         ['w', 'y', 1],
@@ -566,7 +566,7 @@ describe('registers that are written without being read', () => {
         ['w', 'x', 2],
       ],
     );
-    expect(anomaliesOf(history)).toEqual(['G2-item']);
+    expect(findAnomalies(history)).toEqual(['G2-item']);
     expect(checkTransactions(history, { model: 'snapshot-isolation' }).result).toBe('valid');
   });
 });

@@ -12,15 +12,15 @@ interface Step {
   readonly level: Level;
   readonly v: number | null;
   readonly fails?: boolean;
-  /** Part of this client's session; absent: of none. */
+  /** The client whose session includes this step. If absent, the step belongs to no session. */
   readonly client?: number;
 }
 
-function judged(steps: readonly Step[], check: Check = honestAnswers(new Map([['begun', -1]]))): string {
+function checkSteps(steps: readonly Step[], check: Check = honestAnswers(new Map([['begun', -1]]))): string {
   const history = steps.flatMap(
     ({ f, key = 'k', asked, degradeTo = null, level, v, fails = false, client }, i): HistoryEvent[] => {
       const common = { process: client ?? 100 + i, f, key, time: 0 };
-      const question = {
+      const request = {
         level: asked,
         v: f === 'write' ? v : null,
         token: '',
@@ -28,7 +28,7 @@ function judged(steps: readonly Step[], check: Check = honestAnswers(new Map([['
         degradeTo,
       };
       return [
-        { ...common, index: 2 * i, type: 'invoke', value: question },
+        { ...common, index: 2 * i, type: 'invoke', value: request },
         {
           ...common,
           index: 2 * i + 1,
@@ -52,12 +52,12 @@ describe('honest answers', () => {
       { f: 'read', asked: 'strong', degradeTo: 'eventual', level: 'eventual', v: null },
       { f: 'read', key: 'begun', asked: 'causal', level: 'causal', v: -1 },
     ] as const;
-    expect(judged([WRITE, ...reads])).toBe('');
+    expect(checkSteps([WRITE, ...reads])).toBe('');
   });
 
   it('never have a lower level than the client accepts', () => {
-    expect(judged([{ ...WRITE, asked: 'strong' }])).toContain('served at eventual, where its client accepts strong');
-    expect(judged([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('accepts causal');
+    expect(checkSteps([{ ...WRITE, asked: 'strong' }])).toContain('served at eventual, where its client accepts strong');
+    expect(checkSteps([{ ...WRITE, asked: 'strong', degradeTo: 'causal' }])).toContain('accepts causal');
   });
 
   it.each([
@@ -70,8 +70,8 @@ describe('honest answers', () => {
       ],
     ],
     ['was written only later', [{ f: 'read', asked: 'weak', level: 'weak', v: 1 }, WRITE]],
-  ] as const)('are not: a value that %s', (_, steps) => {
-    expect(judged(steps)).toContain('which nobody had written there');
+  ] as const)('never return a value that %s', (_, steps) => {
+    expect(checkSteps(steps)).toContain('which nobody had written there');
   });
 });
 
@@ -79,12 +79,12 @@ describe('sessions', () => {
   const written = { f: 'write', asked: 'causal', level: 'causal', v: 1, client: 1 } as const;
 
   it.each(['causal', 'strong'] as const)(
-    'see at %s what they have written, whatever level they continue with',
+    'read their own causal writes at the %s level',
     (level) => {
       const seen = { f: 'read', asked: level, level, v: 1, client: 1 } as const;
-      expect(judged([written, seen], causalSessions())).toBe('');
-      expect(judged([written, { ...seen, v: null }], causalSessions())).not.toBe('');
-      expect(judged([written, { ...seen, v: null, client: 2 }], causalSessions())).toBe('');
+      expect(checkSteps([written, seen], causalSessions())).toBe('');
+      expect(checkSteps([written, { ...seen, v: null }], causalSessions())).not.toBe('');
+      expect(checkSteps([written, { ...seen, v: null, client: 2 }], causalSessions())).toBe('');
     },
   );
 });

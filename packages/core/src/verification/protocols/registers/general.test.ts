@@ -4,25 +4,25 @@ import { type CampaignReport, unseen } from '../../simulation/search/search.ts';
 import { generalRegisters } from './searches.ts';
 
 const SEEDS = 24;
-/** A failing seed names the command that sets this. */
-const only = process.env['POLDER_SEED'];
+/** Restricts the run to one seed. A failure prints the command that sets this variable. */
+const onlySeed = process.env['POLDER_SEED'];
 
 describe('the registers under random faults', () => {
-  it('keep the promises of every level in every seed, with all levels mixed on the same keys (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
-    const range = only === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(only) };
+  it('keep the guarantees of all levels mixed on the same keys (REG1, REG2, REG3, REG4, REG5, S1, S2, S3, S4, S5, S6, S7)', () => {
+    const range = onlySeed === undefined ? { seeds: SEEDS } : { seeds: 1, from: Number(onlySeed) };
     const report = generalRegisters().run(range);
     const [violation] = report.violations;
     const replay = `POLDER_SEED=${violation?.seed} npx vitest run packages/core/src/verification/protocols/registers/general.test.ts`;
     expect(violation, `replay with: ${replay}`).toBeUndefined();
-    if (only === undefined) expectExercised(report);
+    if (onlySeed === undefined) expectExercised(report);
   });
 
-  it('stop a member whose log has lost what others have seen of it, instead of issuing its dots again (REG21)', () => {
+  it('stop a member whose log lost writes that others have seen, instead of reissuing its dots (REG21)', () => {
     const report = generalRegisters().run({ seeds: 1, from: 5 });
     expect(report).toMatchObject({ violations: [], stopped: 1, faults: { truncate: 1 } });
   });
 
-  it('fetch everything again from a member whose log has lost its last start', () => {
+  it('fetch everything again from a member whose log has lost the record of its last start', () => {
     const report = generalRegisters().run({ seeds: 1, from: 7_001_185 });
     expect(report).toMatchObject({ violations: [], faults: { truncate: 1 } });
   });
@@ -33,7 +33,7 @@ describe('the registers under random faults', () => {
     expect(trace && search.replay(trace).hash).toBe(hash);
   });
 
-  it('repeat a run from the same seed, and from a checkpoint in the middle', () => {
+  it('reproduce a run from the same seed, and from a checkpoint in the middle', () => {
     const spec = generalRegisters({}, { faultPhaseUs: 800_000 }).spec;
     const whole = runOnce(spec, 5);
     expect(runOnce(spec, 5).hash).toBe(whole.hash);

@@ -19,7 +19,7 @@ describe.each([
     expect(unseen(report)).toEqual([]);
   });
 
-  it('continues a run in the same way wherever it was saved', () => {
+  it('resumes a run identically from any saved state', () => {
     const { spec } = search();
     const hasBoth = (each: number): boolean => {
       const { replacements = 0, repairs = 0 } = new Run(spec, each).play().counts;
@@ -50,7 +50,7 @@ describe('the invariants for bad disks', () => {
 
   it('catch a store that serves damaged data', () => {
     const search = raftBadDisks({ sabotage: { ...noSabotage(), integrityRules: { isIntact: () => true } } });
-    // Most damage stops a member or shows when states are compared, before a client reads it.
+    // Most corruption stops a member or is caught by the state comparison before a client reads it.
     const { spec } = search.faults(disk.storeRot());
     const seeds = Array.from({ length: 100 }, (_, i) => i + 1);
     expect(seeds.find((seed) => new Run(spec, seed).play().violation?.rule === 'Integrity')).toBeDefined();
@@ -58,7 +58,7 @@ describe('the invariants for bad disks', () => {
 });
 
 describe('a trace of the general search', () => {
-  /** Its cluster has the newest rules since the second edition. */
+  /** Since edition 2, this seed's cluster uses the newest rules. */
   const SEED = 12;
 
   it.each([1, 2])('keeps the cluster of edition %i', (edition) => {

@@ -1,11 +1,11 @@
-/** The general search, with the newest rules and with values that a store on disk keeps in a tree of their own. */
+/** Runs the general search with the newest rules and with values that a durable store keeps in a separate tree. */
 import { describe, expect, it, vi } from 'vitest';
 import { LARGE_VALUES_TREE } from '../../../kv/index.ts';
 import { MemoryEngine } from '../../../kv/memory-engine.ts';
 import { generalRaft } from '../raft/searches.ts';
 
-describe('members that store large values apart', () => {
-  it('keep every promise under random faults, while clients replace the values and compact the history', () => {
+describe('members that store large values separately', () => {
+  it('keep every guarantee under random faults, while clients replace the values and compact the history', () => {
     const written = vi.spyOn(MemoryEngine.prototype, 'restore');
     const search = generalRaft();
     expect(search.run({ from: 8, seeds: 8 }).violations).toEqual([]);

@@ -6,13 +6,13 @@ const PROTOCOLS = ['raft', 'paxos'] as const;
 const SEEDS = 20;
 const upTo = (last: number): readonly number[] => Array.from({ length: last }, (_, i) => i + 1);
 
-describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (name) => {
+describe.each(PROTOCOLS)('%s members restarted with a different member list', (name) => {
   it.each([
     [1, 3],
     [1, 5],
     [2, 5],
     [3, 5],
-  ])('keep it if the list grows from %i to %i members, and the new ones wait to be added', (before, after) => {
+  ])('keep their data if the list grows from %i to %i members, and the new ones wait to be added', (before, after) => {
     const hosts = new Hosts(name, { seed: 7 });
     const [old, listed] = [upTo(before), upTo(after)];
     const added = listed.slice(before);
@@ -27,7 +27,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     for (const member of added) expect([hosts.waits(member), hosts.said.get(member)]).toEqual([true, ['waits']]);
     const more = [...keys, ...hosts.writeAll(1)].sort();
 
-    // They do not forget it, and so found no cluster later either.
+    // The new members remember that a cluster exists, so they do not bootstrap one later either.
     hosts.stop(listed);
     hosts.start(added, listed);
     hosts.run();
@@ -40,7 +40,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     for (const member of listed) expect([hosts.made.voters(member), hosts.keys(member)]).toEqual([listed, more]);
   });
 
-  it('keep it if the new ones have founded another cluster meanwhile, and both clusters say so', () => {
+  it('keep their data if the new members have bootstrapped another cluster, and both clusters warn', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start([1], [1]);
     hosts.run();
@@ -61,7 +61,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     expect([2, 3, 4, 5].flatMap((member) => hosts.said.get(member) ?? [])).toContain('OtherCluster');
   });
 
-  it('keep it if each of them was tried alone before they got a common list', () => {
+  it('keep their data if each first ran as a single-member cluster', () => {
     const hosts = new Hosts(name, { seed: 7 });
     const keys = upTo(3).map((member) => {
       hosts.start([member], [member]);
@@ -75,7 +75,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     for (const member of upTo(3)) expect(hosts.write(member)).not.toBeNull();
   });
 
-  it('keep it if the list shrinks: they need the others that they know', () => {
+  it('keep their data if the list shrinks, and still need a quorum of the original members', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start(upTo(3), upTo(3));
     hosts.run();
@@ -90,7 +90,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     expect(hosts.write(3)).not.toBeNull();
   });
 
-  it('keep it if the directories of all others were lost, and these found a cluster with the same list', () => {
+  it('keep their data if all others are wiped and bootstrap a new cluster with the same list', () => {
     const hosts = new Hosts(name, { seed: 7 });
     hosts.start(upTo(3), upTo(3));
     hosts.run();
@@ -110,7 +110,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     for (const member of upTo(3)) expect(hosts.keys(member)).toEqual(others);
   });
 
-  it.each(upTo(SEEDS))('keep it whatever lists they are started with, and whenever they stop (seed %i)', (seed) => {
+  it.each(upTo(SEEDS))('keep their data under random lists and crashes (seed %i)', (seed) => {
     const hosts = new Hosts(name, { seed, snapshotEntries: seed % 2 === 0 ? 5 : 1_000 });
     const random = new RandomStreams(seed);
     const below = (bound: number): number => random.below(0, 0, bound);
@@ -132,7 +132,7 @@ describe.each(PROTOCOLS)('members of %s with data, whose list no longer fits', (
     }
     hosts.start(upTo(5), upTo(5));
     hosts.run(5);
-    // A cluster that has acknowledged anything can still do so, with everything that it has.
+    // Every cluster that acknowledged a write still exists, and all its members have that write.
     for (const { key, cluster } of acknowledged) {
       const members = upTo(5).filter((id) => hosts.status(id).cluster === cluster);
       expect(members.length, `members of ${cluster}`).toBeGreaterThan(0);

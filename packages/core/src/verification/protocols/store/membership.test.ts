@@ -14,117 +14,117 @@ const PROTOCOLS = [
   { name: 'Paxos', Cluster: PaxosCluster, walk: paxosMembershipWalk, storm: paxosMembershipStorm },
 ] as const;
 
-/** Whether somebody leads, and every running member of the cluster follows. */
-function led(made: Cluster): number {
+/** Runs until there is a leader that all running voters follow, and returns it. */
+function awaitLeader(cluster: Cluster): number {
   const agreed = () => {
-    const leader = made.leader();
-    const voters = leader === 0 ? [] : made.voters(leader);
-    return voters.length > 0 && voters.every((id) => [leader, undefined].includes(made.member(id).status()?.leader));
+    const leader = cluster.leader();
+    const voters = leader === 0 ? [] : cluster.voters(leader);
+    return voters.length > 0 && voters.every((id) => [leader, undefined].includes(cluster.member(id).status()?.leader));
   };
-  expect(made.runUntil(agreed, 10 * SECOND_US)).toBe(true);
-  return made.leader();
+  expect(cluster.runUntil(agreed, 10 * SECOND_US)).toBe(true);
+  return cluster.leader();
 }
 
-function put(made: Cluster, value: string): void {
-  const id = made.propose(led(made), { type: 'put', key: utf8('k'), value: utf8(value) });
-  expect(made.runUntil(() => made.outcome(id).type !== 'pending', 10 * SECOND_US)).toBe(true);
-  expect(made.outcome(id).type).toBe('applied');
+function put(cluster: Cluster, value: string): void {
+  const id = cluster.propose(awaitLeader(cluster), { type: 'put', key: utf8('k'), value: utf8(value) });
+  expect(cluster.runUntil(() => cluster.outcome(id).type !== 'pending', 10 * SECOND_US)).toBe(true);
+  expect(cluster.outcome(id).type).toBe('applied');
 }
 
-/** Asks until it is done: a learner may have to catch up first. */
-function change(made: Cluster, done: () => boolean, ...changes: readonly string[]): void {
+/** Retries the change until `done`, because a learner may have to catch up first. */
+function change(cluster: Cluster, done: () => boolean, ...changes: readonly string[]): void {
   for (let i = 0; i < 20 && !done(); i++) {
-    made.changeMembership(led(made), ...changes);
-    made.runUntil(done, SECOND_US);
+    cluster.changeMembership(awaitLeader(cluster), ...changes);
+    cluster.runUntil(done, SECOND_US);
   }
   expect(done()).toBe(true);
 }
 
-const knows = (made: Cluster, member: number): boolean =>
-  made
+const knowsItself = (cluster: Cluster, member: number): boolean =>
+  cluster
     .member(member)
     .status()
     ?.configuration.members.some(({ id }) => id === member) === true;
 
-function grow(made: Cluster, id: number): void {
-  change(made, () => knows(made, id), `add ${id}`);
-  change(made, () => made.voters(made.leader()).includes(id), `promote ${id}`);
+function grow(cluster: Cluster, id: number): void {
+  change(cluster, () => knowsItself(cluster, id), `add ${id}`);
+  change(cluster, () => cluster.voters(cluster.leader()).includes(id), `promote ${id}`);
 }
 
-describe.each(PROTOCOLS)('a cluster whose members change by $name', ({ Cluster, walk, storm }) => {
+describe.each(PROTOCOLS)('a $name cluster with membership changes', ({ Cluster, walk, storm }) => {
   type Options = { readonly snapshotEntries?: number; readonly seed?: number; readonly mayStop?: boolean };
 
-  function started(initial: number, members: number, options: Options = {}): Cluster {
-    const made = new Cluster({ members, seed: 7, initial, trailingEntries: 5, ...options });
-    // The first request for a change only gives a leader of Paxos another ballot.
-    made.changeMembership(led(made), 'remove 99');
-    led(made);
-    return made;
+  function startCluster(initial: number, members: number, options: Options = {}): Cluster {
+    const cluster = new Cluster({ members, seed: 7, initial, trailingEntries: 5, ...options });
+    // Under Paxos, the first change request only moves the leader to a new ballot.
+    cluster.changeMembership(awaitLeader(cluster), 'remove 99');
+    awaitLeader(cluster);
+    return cluster;
   }
 
-  it('waits if it has grown from one member to two and then lost its leader, and continues when the leader is back (R15)', () => {
-    const made = started(1, 2);
-    grow(made, 2);
-    made.crash(1);
-    made.run(2 * SECOND_US);
-    expect(made.leader()).toBe(0);
-    made.restart(1);
-    put(made, 'after');
+  it('is unavailable after growing from one member to two and losing its leader, until it returns (R15)', () => {
+    const cluster = startCluster(1, 2);
+    grow(cluster, 2);
+    cluster.crash(1);
+    cluster.run(2 * SECOND_US);
+    expect(cluster.leader()).toBe(0);
+    cluster.restart(1);
+    put(cluster, 'after');
   });
 
   it('continues with three of four members if it has just grown from three to four and lost its leader (R15)', () => {
-    const made = started(3, 4);
-    grow(made, 4);
-    made.crash(led(made));
-    put(made, 'after');
+    const cluster = startCluster(3, 4);
+    grow(cluster, 4);
+    cluster.crash(awaitLeader(cluster));
+    put(cluster, 'after');
   });
 
-  it('sends a new member a snapshot with the membership if the log does not reach back (R17)', () => {
-    const made = started(3, 4, { snapshotEntries: 10 });
-    for (let i = 0; i < 30; i++) put(made, `before ${i}`);
-    grow(made, 4);
-    expect(made.invariants.snapshotsInstalled).toBeGreaterThan(0);
-    made.crash(4);
-    made.restart(4);
-    put(made, 'after');
-    made.run(SECOND_US);
-    expect(made.member(4).stateBytes()).toEqual(made.member(led(made)).stateBytes());
-    expect(made.voters(4)).toEqual([1, 2, 3, 4]);
+  it('sends a new member a snapshot with the membership if the log was compacted (R17)', () => {
+    const cluster = startCluster(3, 4, { snapshotEntries: 10 });
+    for (let i = 0; i < 30; i++) put(cluster, `before ${i}`);
+    grow(cluster, 4);
+    expect(cluster.invariants.snapshotsInstalled).toBeGreaterThan(0);
+    cluster.crash(4);
+    cluster.restart(4);
+    put(cluster, 'after');
+    cluster.run(SECOND_US);
+    expect(cluster.member(4).stateBytes()).toEqual(cluster.member(awaitLeader(cluster)).stateBytes());
+    expect(cluster.voters(4)).toEqual([1, 2, 3, 4]);
   });
 
   it('stops removed members, even those that were down, and again if they are restarted (R12)', () => {
-    const made = started(3, 3);
-    const victim = [1, 2, 3].find((id) => id !== led(made)) as number;
-    // A member without any entry does not know that it ever was one.
-    made.run(SECOND_US / 10);
-    made.crash(victim);
-    change(made, () => made.voters(made.leader()).length === 2, `remove ${victim}`);
+    const cluster = startCluster(3, 3);
+    const victim = [1, 2, 3].find((id) => id !== awaitLeader(cluster)) as number;
+    // Let the first entries replicate: a member with an empty log does not know that it ever was a member.
+    cluster.run(SECOND_US / 10);
+    cluster.crash(victim);
+    change(cluster, () => cluster.voters(cluster.leader()).length === 2, `remove ${victim}`);
     for (let i = 0; i < 2; i++) {
-      made.restart(victim);
-      expect(made.runUntil(() => !made.member(victim).alive, 5 * SECOND_US)).toBe(true);
-      expect(made.stopped.get(victim)).toMatchObject({ code: 'Removed' });
+      cluster.restart(victim);
+      expect(cluster.runUntil(() => !cluster.member(victim).alive, 5 * SECOND_US)).toBe(true);
+      expect(cluster.stopped.get(victim)).toMatchObject({ code: 'Removed' });
     }
-    put(made, 'after');
+    put(cluster, 'after');
   });
 
   it('gets a new leader without an election timeout when the leader removes itself (R16)', () => {
-    const made = started(3, 3);
-    put(made, 'before');
-    const first = led(made);
-    made.changeMembership(first, `remove ${first}`);
+    const cluster = startCluster(3, 3);
+    put(cluster, 'before');
+    const first = awaitLeader(cluster);
+    cluster.changeMembership(first, `remove ${first}`);
     // Election timeouts are 100 to 200 ms here.
-    expect(made.runUntil(() => made.leader() !== 0 && made.leader() !== first, 50_000)).toBe(true);
-    expect(made.voters(made.leader())).toHaveLength(2);
+    expect(cluster.runUntil(() => cluster.leader() !== 0 && cluster.leader() !== first, 50_000)).toBe(true);
+    expect(cluster.voters(cluster.leader())).toHaveLength(2);
   });
 
   it('rejects an added member that lost its disk and uses its old ID (R26)', () => {
-    const made = started(3, 4, { seed: 3, mayStop: true });
-    grow(made, 4);
-    made.wipe(4);
-    made.restart(4);
-    expect(made.runUntil(() => !made.member(4).alive, 5 * SECOND_US)).toBe(true);
-    expect(made.stopped.get(4)).toMatchObject({ code: 'DirectoryReplaced' });
-    put(made, 'after');
+    const cluster = startCluster(3, 4, { seed: 3, mayStop: true });
+    grow(cluster, 4);
+    cluster.wipe(4);
+    cluster.restart(4);
+    expect(cluster.runUntil(() => !cluster.member(4).alive, 5 * SECOND_US)).toBe(true);
+    expect(cluster.stopped.get(4)).toMatchObject({ code: 'DirectoryReplaced' });
+    put(cluster, 'after');
   });
 
   it('goes from one member to five, to five others, to one, while the network and processes fail', () => {
@@ -134,7 +134,7 @@ describe.each(PROTOCOLS)('a cluster whose members change by $name', ({ Cluster, 
     expect(report.counts['membershipChanges']).toBeGreaterThan(300);
   });
 
-  it('keeps its promises while members join and leave all the time', () => {
+  it('keeps its guarantees under constant membership churn', () => {
     const report = storm().run({ seeds: 30 });
     expect(report.violations).toEqual([]);
     expect(report.counts['membershipChanges']).toBeGreaterThan(100);

@@ -1,4 +1,4 @@
-/** Members get a program with newer rules one by one, while clients write and the leader changes. */
+/** Rolling upgrade: members restart with newer rules one by one, while clients write and the leader changes. */
 import { describe, expect, it } from 'vitest';
 import { equalBytes, utf8 } from '../../../base/bytes.ts';
 import { PaxosCluster } from '../paxos/protocol.ts';
@@ -9,7 +9,7 @@ const SEEDS = [1, 2, 3];
 const PROTOCOLS = { raft: SimulatedCluster, paxos: PaxosCluster };
 
 function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
-  /** What the program of each member supports. */
+  /** The rules version that each member's binary supports. */
   const supported = new Map<number, number>();
   const cluster = new PROTOCOLS[protocol]({
     ...SMALL,
@@ -35,35 +35,35 @@ function start(protocol: keyof typeof PROTOCOLS, seed: number, members = 3) {
       written++;
     }
   };
-  const replace = (member: number, version: number, whileItIsAway = 10): void => {
+  const replace = (member: number, version: number, writesWhileDown = 10): void => {
     cluster.crash(member);
-    write(members === 1 ? 0 : whileItIsAway);
+    write(members === 1 ? 0 : writesWhileDown);
     supported.set(member, version);
     cluster.restart(member);
   };
-  const agreed = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
-  /** All have applied the same. */
+  const rulesVersions = (): (number | undefined)[] => cluster.status().map((status) => status?.rules);
+  /** Waits until all members have applied the same entries, and asserts that their states are equal. */
   const settle = (): void => {
     const applied = () => cluster.status().map((status) => status?.appliedIndex);
     expect(cluster.runUntil(() => new Set(applied()).size === 1 && cluster.leader() !== 0, 10_000_000)).toBe(true);
     const [first, ...others] = cluster.ids.map((id) => cluster.member(id).stateBytes() as Uint8Array);
     expect(others.every((state) => equalBytes(state, first as Uint8Array))).toBe(true);
   };
-  return { cluster, write, replace, agreed, settle };
+  return { cluster, write, replace, agreed: rulesVersions, settle };
 }
 
 describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (protocol) => {
-  it('takes effect once every member supports it, at the same place of the log for all (K20)', () => {
+  it('takes effect once every member supports it, at the same log index on all members (K20)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreed, settle } = start(protocol, seed);
+      const { cluster, write, replace, agreed: rulesVersions, settle } = start(protocol, seed);
       write(5);
       for (const member of [1, 2, 3]) {
-        expect(agreed(), `seed ${seed}`).toEqual([0, 0, 0]);
-        // Every other time it is away for so long that it needs a snapshot.
+        expect(rulesVersions(), `seed ${seed}`).toEqual([0, 0, 0]);
+        // Except with seed 1, the member is down long enough to need a snapshot.
         replace(member, 1, seed === 1 ? 10 : 80);
         write(5);
       }
-      const isRaised = () => agreed().every((version) => version === 1);
+      const isRaised = () => rulesVersions().every((version) => version === 1);
       expect(cluster.runUntil(isRaised, 10_000_000), `seed ${seed}`).toBe(true);
       write(5);
       settle();
@@ -71,16 +71,16 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (p
     }
   });
 
-  it('stops only a member that returns to the old program (K21)', () => {
+  it('stops only a member that is downgraded to the old binary (K21)', () => {
     for (const seed of SEEDS) {
-      const { cluster, write, replace, agreed, settle } = start(protocol, seed);
+      const { cluster, write, replace, agreed: rulesVersions, settle } = start(protocol, seed);
       for (const member of [1, 2, 3]) {
         write(5);
         settle();
         replace(member, 1);
       }
       expect(
-        cluster.runUntil(() => agreed().every((version) => version === 1), 10_000_000),
+        cluster.runUntil(() => rulesVersions().every((version) => version === 1), 10_000_000),
         `seed ${seed}`,
       ).toBe(true);
       write(5);
@@ -95,10 +95,10 @@ describe.each(['raft', 'paxos'] as const)('with %s, an upgrade of the rules', (p
   });
 
   it('needs no other member in a cluster of one (K20)', () => {
-    const { cluster, write, replace, agreed } = start(protocol, 1, 1);
+    const { cluster, write, replace, agreed: rulesVersions } = start(protocol, 1, 1);
     write(5);
     replace(1, 1);
-    expect(cluster.runUntil(() => agreed()[0] === 1, 10_000_000)).toBe(true);
+    expect(cluster.runUntil(() => rulesVersions()[0] === 1, 10_000_000)).toBe(true);
     write(5);
   });
 });

@@ -3,8 +3,8 @@ import { BUGS } from '../catalog.ts';
 import { detect } from './bug.ts';
 
 /**
- * Those that the general campaign catches within a few seeds, one for each part of a member that may be broken; and
- * from which seed on, so that none is looked at again that shows nothing. The zoo's README counts from 1.
+ * Bugs that the general campaign catches quickly, one per sabotaged component, each with a starting seed that skips
+ * seeds known to find nothing. The zoo's README counts from seed 1.
  */
 const QUICK: ReadonlyMap<string, number> = new Map([
   ['s1-half-commits', 20],
@@ -25,7 +25,7 @@ const QUICK: ReadonlyMap<string, number> = new Map([
   ['wire-without-checksum', 5],
 ]);
 
-/** Needs a rare coincidence even in its own schedule: from which seed on it is asked. */
+/** Starting seeds for bugs that need a rare coincidence even in their own schedule. */
 const RARE: ReadonlyMap<string, number> = new Map([['r13-paxos-changes-on-a-guess', 140]]);
 
 describe('the zoo', () => {

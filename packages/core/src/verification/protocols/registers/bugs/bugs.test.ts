@@ -16,7 +16,7 @@ import {
   weakerWriteUnderARead,
 } from './schedules.ts';
 
-/** Those that the general campaign catches within a few seeds. */
+/** Bugs that the general campaign catches within a few seeds. */
 const QUICK = [
   'g1-counts-only-the-reached',
   'g1-half-is-a-majority',

@@ -1,4 +1,4 @@
-/** What each workload's operations mean, against the key-value store itself: one at a time, and one amid another. */
+/** Tests the semantics of each workload against the key-value store itself, both sequentially and interleaved. */
 import { describe, expect, it } from 'vitest';
 import { draw, scaled } from '../../../../base/random.ts';
 import { encodeKvRequest, KvStateMachine } from '../../../../kv/index.ts';
@@ -27,17 +27,17 @@ class Store {
   }
 }
 
-interface Done {
+interface CompletedOperation {
   readonly client: number;
   readonly f: string;
   readonly key: string;
-  /** What was asked for. */
+  /** The operation's argument. */
   readonly asked: Json;
   readonly completion: Completion;
   readonly value: Json;
 }
 
-/** Does what is left of an operation. */
+/** Runs the remaining steps of an operation. */
 function finish(
   workload: Workload<StoreRequest>,
   store: Store,
@@ -53,10 +53,10 @@ function finish(
 
 class Clients {
   readonly store = new Store();
-  readonly history: Done[] = [];
+  readonly history: CompletedOperation[] = [];
   readonly #workload: Workload<StoreRequest>;
   readonly #seed: number;
-  readonly #known: Done[] = [];
+  readonly #known: CompletedOperation[] = [];
   #draws = 0;
   #fresh = 0;
 
@@ -76,7 +76,7 @@ class Clients {
     return this.#workload.begin(choice);
   }
 
-  perform(client: number, intent: Intent = this.intent(client), answers: Json[] = []): Done {
+  perform(client: number, intent: Intent = this.intent(client), answers: Json[] = []): CompletedOperation {
     const { f, key, value: asked } = intent;
     const { completion, value } = finish(this.#workload, this.store, intent, answers);
     const done = { client, f, key, asked, completion, value };
@@ -86,22 +86,24 @@ class Clients {
   }
 }
 
-function sequential(workload: Workload<StoreRequest>, seed = 1): readonly Done[] {
+function sequential(workload: Workload<StoreRequest>, seed = 1): readonly CompletedOperation[] {
   const clients = new Clients(workload, seed);
   for (let i = 0; i < OPERATIONS; i++) clients.perform(i % 3);
   return clients.history;
 }
 
-/** How many of each kind succeeded: a history in which nothing happens shows nothing. */
-const ok = (history: readonly Done[], f: string): Done[] =>
+/**
+ * Returns the successful operations of one function. Tests count them, because a history without any proves nothing.
+ */
+const ok = (history: readonly CompletedOperation[], f: string): CompletedOperation[] =>
   history.filter((done) => done.f === f && done.completion === 'ok');
 
-describe('one operation after the other', () => {
+describe('sequential operations', () => {
   it.each([
     ['balanced', kv.registers()],
     ['read-heavy', kv.registers({ mix: READ_HEAVY })],
     ['write-heavy', kv.registers({ mix: WRITE_HEAVY, keys: 5, hot: true })],
-  ])('%s registers hold what was last written, and swap only what is there', (_, workload) => {
+  ])('%s registers hold the last written value, and a cas succeeds only if it matches', (_, workload) => {
     const history = sequential(workload);
     const registers = new Map<string, Json>();
     for (const { f, key, asked, completion, value } of history) {
@@ -166,7 +168,7 @@ describe('one operation after the other', () => {
 
   it('locks have one holder at a time, and only the holder can release them', () => {
     const history = sequential(kv.locks());
-    const holders = new Map<string, Done>();
+    const holders = new Map<string, CompletedOperation>();
     for (const done of history) {
       const { client, f, key, asked, completion } = done;
       const holder = holders.get(key);
@@ -213,7 +215,7 @@ describe('one operation after the other', () => {
     expect(ok(history, 'transfer').length).toBeGreaterThan(50);
   });
 
-  it('transactions read what was appended before them and by themselves', () => {
+  it('transactions read earlier appends and their own', () => {
     const history = sequential(kv.transactions());
     const lists = new Map<string, Json[]>();
     for (const { asked, completion, value } of history) {
@@ -229,7 +231,7 @@ describe('one operation after the other', () => {
   });
 });
 
-describe('an operation during which another one happens', () => {
+describe('an operation interleaved with another', () => {
   const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
     ['appends', kv.appends({ keys: 1 })],
     ['counters', kv.counters({ keys: 1 })],
@@ -238,7 +240,7 @@ describe('an operation during which another one happens', () => {
     ['transactions', kv.transactions({ keys: 1 })],
   ];
 
-  it.each(WORKLOADS)('on %s has failed and changed nothing, or happened as a whole', (_, workload) => {
+  it.each(WORKLOADS)('on %s either fails without effect or is atomic', (_, workload) => {
     let failed = 0;
     for (let seed = 1; seed <= 60; seed++) {
       const clients = new Clients(workload, seed);
@@ -248,11 +250,11 @@ describe('an operation during which another one happens', () => {
       if (first.type === 'done') continue;
       const answers = [clients.store.ask(first.request)];
       if (first.changes) continue;
-      // Somebody else, before the first has changed anything.
+      // Another client runs before the first one has written anything.
       clients.perform(1);
-      const before = stateOf(clients.store);
+      const before = dumpState(clients.store);
       const { completion } = clients.perform(0, intent, answers);
-      const changed = stateOf(clients.store) !== before;
+      const changed = dumpState(clients.store) !== before;
       if (completion === 'fail') expect(changed, `seed ${seed}`).toBe(false);
       if (completion === 'fail') failed++;
       if (workload.name !== 'bank') continue;
@@ -263,23 +265,23 @@ describe('an operation during which another one happens', () => {
   });
 });
 
-function stateOf(store: Store): string {
+function dumpState(store: Store): string {
   const everything = new Uint8Array([0]);
   return JSON.stringify(
     store.ask({ kind: 'read', request: { type: 'range', key: everything, rangeEnd: everything } as never }),
   );
 }
 
-describe('operations that are sent as they are', () => {
+describe('operations of a direct workload', () => {
   const workload = direct('registers', 'register', () => ({ f: 'read', key: 'x', value: null }));
   const write: Intent = { f: 'write', key: 'x', value: 1 };
 
-  it('are sent once, and return what the member answers', () => {
+  it('are sent once, and return the response of the member', () => {
     expect(workload.next(write, [])).toEqual({ type: 'ask', request: write, changes: true });
     expect(workload.next(write, [7])).toEqual({ type: 'done', completion: 'ok', value: 7 });
   });
 
-  it('leave no doubt if they only read, which is the default for `read`', () => {
+  it('are marked read-only for `read` by default, or by a custom predicate', () => {
     expect(workload.next({ f: 'read', key: 'x', value: null }, [])).toMatchObject({ changes: false });
     const own = direct(
       'own',

@@ -7,7 +7,7 @@ import type { StoreRequest } from '../types.ts';
 import { kv, READ_HEAVY, WRITE_HEAVY } from './kv.ts';
 
 const SEEDS = 3;
-/** About one in five shows a stale read. */
+/** About one seed in five shows a stale read. */
 const STALE = { seeds: 60 };
 
 const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
@@ -24,8 +24,8 @@ const WORKLOADS: readonly (readonly [string, Workload<StoreRequest>])[] = [
 ];
 
 /**
- * A queue's order stays open until its values are taken, and that of appends until somebody reads: few clients, so that
- * a history can be judged.
+ * The order of enqueues is unknown until they are dequeued, and that of appends until a read. Few clients keep these
+ * histories checkable.
  */
 const settingsOf = ({ name }: Workload<StoreRequest>): { clients?: number; thinkUs?: number; edition?: number } => {
   // In one seed of the second edition, the checker cannot decide a queue's history.
@@ -34,7 +34,7 @@ const settingsOf = ({ name }: Workload<StoreRequest>): { clients?: number; think
 };
 
 describe('Raft under random faults', () => {
-  it.each(WORKLOADS)('keeps what clients see of %s consistent', (_, workload) => {
+  it.each(WORKLOADS)('produces consistent histories with %s', (_, workload) => {
     const report = generalRaft({}, settingsOf(workload)).workload(workload).run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);

@@ -9,16 +9,16 @@ import { NO_BUGS } from './switches.ts';
 const SEEDS = 25;
 const SAFETY = ['Election Safety', 'State Machine Safety', 'Linearizability'];
 
-/** The rule that a seed shows to be broken; '': none of 300 does. */
+/** Returns the invariant that the bug violates, or '' if none of 300 seeds finds a violation. */
 function ruleBrokenBy(id: string): string {
   const bug = SEED_BUGS.find((candidate) => candidate.id === id);
   if (bug === undefined) throw new Error(`no bug ${id}`);
   return detect(bug, { seeds: 300 }).violation?.rule ?? '';
 }
 
-describe('the first attempts at a store and at Raft', () => {
-  it.each([seedStore(), seedRaft()])('keeps its promises without its mistakes: $name', (port) => {
-    const report = port.run({ seeds: SEEDS });
+describe('the naive store and the naive Raft', () => {
+  it.each([seedStore(), seedRaft()])('keep their guarantees without injected bugs: $name', (search) => {
+    const report = search.run({ seeds: SEEDS });
     expect(report.violations).toEqual([]);
     expect(report.undecided).toBe(0);
     expect(unseen(report)).toEqual([]);
@@ -76,7 +76,7 @@ describe('the first attempts at a store and at Raft', () => {
     expect(['Linearizability']).toContain(ruleBrokenBy('s9-seed-skips-the-first-entry'));
   });
 
-  it('break at once with all bugs together', () => {
+  it('break with all bugs together', () => {
     for (const id of ['s1-seed-store-as-written', 's8-seed-raft-as-written']) {
       expect(ruleBrokenBy(id)).not.toBe('');
     }
@@ -86,7 +86,7 @@ describe('the first attempts at a store and at Raft', () => {
     expect(SEED_BUGS).toHaveLength(Object.keys(NO_BUGS).length + 2);
   });
 
-  it('break only because of faults that affect messages and members: the same seeds without faults show nothing (S14)', () => {
+  it('break only under faults: the same seeds pass without them (S14)', () => {
     for (const broken of [seedStore({ countsOnlyReachable: true }), seedRaft({ keepsNothing: true })]) {
       expect(broken.run({ seeds: 10 }).violations).not.toEqual([]);
       expect(broken.faults().run({ seeds: 10 }).violations).toEqual([]);
@@ -105,12 +105,12 @@ describe('the first attempts at a store and at Raft', () => {
     expect(crashes).toBeGreaterThan(0);
   });
 
-  it('repeat a run of the same seed, event by event (S14)', () => {
-    for (const port of [seedStore(), seedRaft()]) {
-      const [once, again] = [runOnce(port.spec, 7), runOnce(port.spec, 7)];
+  it('reproduce a run from the same seed, event by event (S14)', () => {
+    for (const search of [seedStore(), seedRaft()]) {
+      const [once, again] = [runOnce(search.spec, 7), runOnce(search.spec, 7)];
       expect(again.hash).toBe(once.hash);
       expect(again.history).toEqual(once.history);
-      expect(runOnce(port.spec, 8).hash).not.toBe(once.hash);
+      expect(runOnce(search.spec, 8).hash).not.toBe(once.hash);
     }
   });
 });
