@@ -38,7 +38,7 @@ export function registers(members: number, options: RegistersSimulationOptions =
     frameKinds: REGISTER_MESSAGE_TYPES,
     kindOf: (frame) => skipFrameHeader(frame).u8(),
     encodeRequest: encodeClientRequest,
-    answerOf: toAnswer,
+    answerOf,
     readable: readableRegisters,
     begin: (context) => new RegistersRun(members, options, context),
   };
@@ -183,7 +183,7 @@ function same(a: Uint8Array | null, b: Uint8Array | null): boolean {
 }
 
 /** Converts an outcome for simulated clients: the value as a number, and the session token in hex. */
-function toAnswer(outcome: RegisterOutcome): Answer {
+function answerOf(outcome: RegisterOutcome): Answer {
   switch (outcome.type) {
     case 'Unknown':
       return { completion: 'info', value: outcome.code };
