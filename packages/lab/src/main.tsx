@@ -5,7 +5,7 @@ import './strip/strip.css';
 import { render } from 'preact';
 import { Page } from './page/page.tsx';
 import { startTheme } from './page/theme.ts';
-import { storeWithWorker } from './run/start.ts';
+import { createWorkerStore } from './run/start.ts';
 
 startTheme();
-render(<Page run={storeWithWorker()} />, document.body);
+render(<Page run={createWorkerStore()} />, document.body);

@@ -1,14 +1,14 @@
 /**
- * The clients of the dare. They take turns: each reads the counter and writes its successor. They run inside the
- * simulation, so their operations follow from the seed and need not be encoded in links.
+ * The two clients of the Dare, the lab's opening challenge. They take turns: each reads the counter and increments it.
+ * They run inside the simulation, so their operations follow from the seed and need not be encoded in links.
  */
 import { type ByteReader, type ByteWriter, defined, utf8 } from '@polder/core';
 import { type Actor, kv } from '@polder/core/simulation';
-import { groupsOf } from '../ring/river.ts';
+import { partitionGroups } from '../ring/river.ts';
 import { WRITERS } from '../run/dare.ts';
 import type { Link } from '../run/recording.ts';
 import { type AnySpec, CLIENTS, type Instrumentation } from './engine.ts';
-import { clusterOf, ONLY_ELECTION_SAFETY } from './raft.ts';
+import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';
 import type { AnyRun } from './recorder.ts';
 
 /** The clients' polling interval. */
@@ -16,13 +16,13 @@ const POLL_US = 4_000;
 /** After this time a client no longer waits for the other's turn to end. */
 const TURN_TIMEOUT_US = 100_000;
 /** The pause between two turns. */
-const REST_US = 8_000;
+const TURN_GAP_US = 8_000;
 /** After seeing the counter go backwards, clients do not write for this long, so that visitors notice it too. */
 const PAUSE_AFTER_LOSS_US = 60_000;
 const TIMEOUT_US = 1_500_000;
 
 /** A lost write must not end the run, and a member that notices the loss in its own data may stop. */
-export function dareCluster(members: number, instrumentation: Instrumentation): AnySpec {
+export function createDareCluster(members: number, instrumentation: Instrumentation): AnySpec {
   const registers = kv.registers();
   const next: typeof registers.next = (intent, answers) => {
     const step = registers.next(intent, answers);
@@ -32,7 +32,7 @@ export function dareCluster(members: number, instrumentation: Instrumentation): 
     const compare = [{ key: utf8(intent.key), target: 'version', result: 'equal', version: 0 }] as const;
     return { ...step, request: { ...step.request, request: { ...step.request.request, compare } } };
   };
-  const cluster = clusterOf(members, instrumentation, {}, { mayStop: true });
+  const cluster = createCluster(members, instrumentation, {}, { mayStop: true });
   return { ...cluster, workload: { ...registers, next }, rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
 }
 
@@ -43,7 +43,7 @@ interface Writer {
   sinceUs: number | null;
   /** When its last operation began. */
   askedUs: number;
-  /** The number that it has read in this turn, or null. */
+  /** The counter value that it has read in this turn, or null. */
   read: number | null;
 }
 
@@ -52,7 +52,7 @@ interface State {
   /** How many events of the history the clients have processed. */
   heard: number;
   highest: number;
-  /** Who has written last, and when. */
+  /** The client that wrote last, and when. */
   last: { readonly writer: number; readonly atUs: number };
   /** The clients do not write until this time. */
   startledUs: number;
@@ -92,7 +92,7 @@ export class Writers implements Actor<unknown> {
     this.#processHistory();
     for (const [i, writer] of this.#state.writers.entries()) {
       if (writer.sinceUs === null && this.#isTurnOf(i)) writer.sinceUs = simulation.nowUs;
-      if (writer.sinceUs !== null) this.#ask(i, writer);
+      if (writer.sinceUs !== null) this.#sendRequest(i, writer);
     }
     this.wake();
   }
@@ -116,8 +116,8 @@ export class Writers implements Actor<unknown> {
       if (writer === undefined || type === 'invoke') continue;
       writer.member = 0;
       writer.read = type === 'ok' && f === 'read' ? Number(value) : null;
-      const isBack = writer.read !== null && writer.read < state.highest && writer.askedUs > state.last.atUs;
-      if (isBack) state.startledUs = time + PAUSE_AFTER_LOSS_US;
+      const wentBackwards = writer.read !== null && writer.read < state.highest && writer.askedUs > state.last.atUs;
+      if (wentBackwards) state.startledUs = time + PAUSE_AFTER_LOSS_US;
       // A client that lost a compare-and-set is not stuck, so the other one waits for its retry.
       if (type === 'ok' || (type === 'fail' && f === 'cas')) writer.sinceUs = time;
       if (type !== 'ok' || !Array.isArray(value)) continue;
@@ -132,7 +132,7 @@ export class Writers implements Actor<unknown> {
     const { writers, last } = this.#state;
     const { nowUs } = this.#run.simulation;
     const { sinceUs } = defined(writers[1 - i], 'there are two clients');
-    if (nowUs < last.atUs + REST_US) return false;
+    if (nowUs < last.atUs + TURN_GAP_US) return false;
     return sinceUs === null ? last.writer !== i : nowUs >= sinceUs + TURN_TIMEOUT_US;
   }
 
@@ -140,15 +140,15 @@ export class Writers implements Actor<unknown> {
    * Writes use compare-and-set. Otherwise a write delayed by a partition could arrive late and restore an old value,
    * even in a cluster without any bug.
    */
-  #ask(client: number, writer: Writer): void {
-    const side = this.#sideOf(client);
+  #sendRequest(client: number, writer: Writer): void {
+    const side = this.#reachableMembers(client);
     const [member] = side;
     if (member === undefined || side.includes(writer.member)) return;
     const { read } = writer;
     // A client reads again after abandoning a write, or if the other one has written since its read began.
-    const writes = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
-    if (writes && this.#run.simulation.nowUs < this.#state.startledUs) return;
-    const intent = writes
+    const shouldWrite = read !== null && writer.member === 0 && writer.askedUs > this.#state.last.atUs;
+    if (shouldWrite && this.#run.simulation.nowUs < this.#state.startledUs) return;
+    const intent = shouldWrite
       ? { f: 'cas', value: [read, Math.max(read, this.#state.highest) + 1] }
       : { f: 'read', value: null };
     this.#run.clients?.perform({ client, member, timeoutUs: TIMEOUT_US, key: 'x', ...intent });
@@ -158,19 +158,17 @@ export class Writers implements Actor<unknown> {
     writer.askedUs = this.#run.simulation.nowUs;
   }
 
-  /**
-   * Returns the running members on the client's side of the partition: the newest leader first, then the nearest ones.
-   */
-  #sideOf(client: number): number[] {
+  /** Returns the running members on the client's side of the partition: the newest leader first, then by distance. */
+  #reachableMembers(client: number): number[] {
     const { simulation } = this.#run;
     const { ids, network, size } = simulation;
     const home = defined(WRITERS[client], 'there are two clients').homeOf(size);
     const cuts = ids.flatMap((from) => ids.flatMap((to): Link[] => (network.isBlocked(from, to) ? [[from, to]] : [])));
-    const side = groupsOf(size, cuts).find((group) => group.includes(home)) ?? [];
+    const side = partitionGroups(size, cuts).find((group) => group.includes(home)) ?? [];
     const rankOf = (id: number): number => {
       const status = simulation.member(id).status() as { readonly leads?: boolean; readonly term?: number } | null;
-      const apart = Math.abs(id - home);
-      return status?.leads === true ? -1 - (status.term ?? 0) : Math.min(apart, size - apart);
+      const offset = Math.abs(id - home);
+      return status?.leads === true ? -1 - (status.term ?? 0) : Math.min(offset, size - offset);
     };
     return side.filter((id) => simulation.member(id).alive).sort((a, b) => rankOf(a) - rankOf(b));
   }

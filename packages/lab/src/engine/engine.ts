@@ -1,4 +1,4 @@
-/** What the page needs of a protocol. Each is loaded only when a run uses it. */
+/** The interface that each protocol implements for the page. An implementation is loaded only when a run uses it. */
 import type { Latency, ProtocolTypes, RaftSimulationOptions, Scenario, Spec } from '@polder/core/simulation';
 import type { ProtocolAdapter, Recorder } from './recorder.ts';
 
@@ -23,14 +23,14 @@ export interface Engine extends ProtocolAdapter {
    * Whether the cluster's clients send their own requests, because the page does not know the protocol's operations.
    */
   readonly hasOwnClients?: boolean;
-  /** The scenarios of `polder hunt`, by their names in traces. The first one is the general campaign. */
+  /** Loads the scenarios of `polder hunt`, keyed by their names in traces. The first one is the general campaign. */
   readonly campaigns: () => Promise<Campaigns>;
 }
 
-/** Number of clients of a calm cluster. Each write gets its own, so that it does not abandon a pending one. */
+/** Number of clients of a fault-free cluster. Each write gets its own client, so that no pending write is abandoned. */
 export const CLIENTS = 16;
 
-/** The timing of a calm cluster, with realistic proportions: timeouts are much longer than message latencies. */
+/** The timing of a fault-free cluster, in realistic proportions: timeouts are much longer than message latencies. */
 export const TIMING = {
   electionTimeoutUs: 120_000,
   electionSpreadUs: 240_000,

@@ -4,13 +4,13 @@ import type { LogEntry } from '../run/recording.ts';
 
 const EMPTY = new Uint8Array();
 
-export function logEntryOf({ index, term, origin, command }: Entry): LogEntry {
+export function toLogEntry({ index, term, origin, command }: Entry): LogEntry {
   return { index, term, text: origin === null ? '' : commandText(command) };
 }
 
 /** Returns the label of the first write, with an ellipsis if there are more. */
 export function entriesText(entries: readonly Entry[]): string {
-  const [first = '', ...more] = entries.map((entry) => logEntryOf(entry).text).filter((each) => each !== '');
+  const [first = '', ...more] = entries.map((entry) => toLogEntry(entry).text).filter((each) => each !== '');
   return more.length === 0 ? first : `${first} …`;
 }
 

@@ -19,14 +19,14 @@ export interface AppliedChange extends TimedChange {
 
 export class Lane {
   readonly #timeline: Timeline<ProtocolTypes>;
-  readonly #listening: RecorderSlot;
+  readonly #recorderSlot: RecorderSlot;
   readonly #adapter: ProtocolAdapter;
   readonly #recorder: Recorder;
   #changes: readonly AppliedChange[] = [];
 
-  constructor(timeline: Timeline<ProtocolTypes>, listening: RecorderSlot, adapter: ProtocolAdapter, origin?: Recorder) {
+  constructor(timeline: Timeline<ProtocolTypes>, recorderSlot: RecorderSlot, adapter: ProtocolAdapter, origin?: Recorder) {
     this.#timeline = timeline;
-    this.#listening = listening;
+    this.#recorderSlot = recorderSlot;
     this.#adapter = adapter;
     this.#recorder = new Recorder(() => timeline.run, adapter, origin);
   }
@@ -48,7 +48,7 @@ export class Lane {
     return this.#changes;
   }
 
-  /** Runs ahead by at most this many events, and returns what was recorded. */
+  /** Runs until `untilUs`, for at most `events` events, and returns what was recorded. */
   run(untilUs: number, events: number): RecordingPart {
     this.#withRecorder(() => {
       const timeline = this.#timeline;
@@ -80,13 +80,13 @@ export class Lane {
   #rewind(atUs: number): number {
     const timeline = this.#timeline;
     const event = timeline.seek(this.#recorder.recording.eventAt(atUs));
-    const since = this.#changes.filter((applied) => applied.event === event);
-    if (event === 0 || since.every((applied) => applied.atUs <= atUs)) return event;
-    // The timeline has one checkpoint for all changes between two events. An empty change before it drops it.
+    const changesAtEvent = this.#changes.filter((applied) => applied.event === event);
+    if (event === 0 || changesAtEvent.every((applied) => applied.atUs <= atUs)) return event;
+    // All changes between two events share one checkpoint. An empty change at the previous event discards it.
     timeline.seek(event - 1);
     timeline.change(() => {});
     timeline.seek(event);
-    for (const applied of since.filter((each) => each.atUs <= atUs)) timeline.change((run) => reapply(run, applied));
+    for (const applied of changesAtEvent.filter((each) => each.atUs <= atUs)) timeline.change((run) => reapply(run, applied));
     return event;
   }
 
@@ -97,7 +97,7 @@ export class Lane {
     readonly event: number;
   } {
     const event = this.#recorder.recording.eventAt(atUs);
-    // A violation interrupts a member's turn, and then the run cannot be copied.
+    // A violation interrupts a member mid-step, and the run cannot be forked in that state.
     if (this.isOver) this.#timeline.seek(Math.max(0, event - 1));
     return {
       timeline: this.#timeline.fork(),
@@ -107,17 +107,17 @@ export class Lane {
   }
 
   fork(): Lane {
-    const fork = new Lane(this.#timeline.fork(), this.#listening, this.#adapter, this.#recorder);
+    const fork = new Lane(this.#timeline.fork(), this.#recorderSlot, this.#adapter, this.#recorder);
     fork.#changes = this.#changes;
     return fork;
   }
 
   #withRecorder(act: () => void): void {
-    this.#listening.recorder = this.#recorder;
+    this.#recorderSlot.recorder = this.#recorder;
     try {
       act();
     } finally {
-      this.#listening.recorder = null;
+      this.#recorderSlot.recorder = null;
     }
   }
 }
@@ -176,10 +176,10 @@ function apply(run: AnyRun, change: Change, recorder: Recorder | null): void {
     }
     case 'message': {
       const { from, to, dueUs, arrivesUs } = change;
-      const chosen = run.simulation.network.inFlight.find(
+      const queued = run.simulation.network.inFlight.find(
         ({ timeUs, event }) => timeUs === dueUs && event.from === from && event.member === to,
       );
-      if (chosen !== undefined) redirect(run, chosen, arrivesUs, recorder);
+      if (queued !== undefined) redirect(run, queued, arrivesUs, recorder);
       return;
     }
     default:

@@ -10,7 +10,7 @@ import { tapOptions } from './tapped-store.ts';
 type Bug = NonNullable<PaxosSimulationOptions['sabotage']>;
 
 /** Options of members that report to the tap. */
-export const optionsOf = (tap: Tap, bug?: Bug): PaxosSimulationOptions => {
+export const createPaxosOptions = (tap: Tap, bug?: Bug): PaxosSimulationOptions => {
   const isVote = (message: PaxosMessage, role: string): boolean => message.type === 'promise' && role === 'candidate';
   return tapOptions(tap, isVote, bug);
 };
@@ -18,21 +18,21 @@ export const optionsOf = (tap: Tap, bug?: Bug): PaxosSimulationOptions => {
 export const engine: Engine = {
   cluster: (members, { tap }) =>
     scenario({
-      replicas: paxos(members, { timing: TIMING, ...optionsOf(tap) }),
+      replicas: paxos(members, { timing: TIMING, ...createPaxosOptions(tap) }),
       clients: CLIENTS,
       latency: LATENCY,
       paceUs: TIMING.electionTimeoutUs,
     }).workload(kv.registers()).spec as unknown as AnySpec,
   campaigns: () =>
     Promise.resolve({
-      paxos: ({ tap }) => generalPaxos(optionsOf(tap)) as unknown as AnyScenario,
-      'paxos-storm': ({ tap }) => paxosStorm(optionsOf(tap)) as unknown as AnyScenario,
+      paxos: ({ tap }) => generalPaxos(createPaxosOptions(tap)) as unknown as AnyScenario,
+      'paxos-storm': ({ tap }) => paxosStorm(createPaxosOptions(tap)) as unknown as AnyScenario,
     }),
   quorumRuleOf: () => ({ by: 'promise' }),
-  wordingOf: (frame, sender) => wordingOf(decodeFrame(paxosCodec, frame).message, sender),
+  wordingOf: (frame, sender) => labelMessage(decodeFrame(paxosCodec, frame).message, sender),
 };
 
-function wordingOf(message: PaxosMessage, sender: MemberState): MessageLabel {
+function labelMessage(message: PaxosMessage, sender: MemberState): MessageLabel {
   switch (message.type) {
     case 'prepare':
       return { word: 'promise?', tone: 'ask' };
@@ -45,8 +45,8 @@ function wordingOf(message: PaxosMessage, sender: MemberState): MessageLabel {
       return { word, tone: word === '' ? 'lead' : 'entry' };
     }
     case 'accepted': {
-      const news = sender.log.filter(({ index }) => index >= message.firstIndex && index <= message.lastIndex);
-      return news.some(({ text }) => text !== '') ? { word: 'got it', tone: 'got' } : { word: '', tone: 'quiet' };
+      const ackedEntries = sender.log.filter(({ index }) => index >= message.firstIndex && index <= message.lastIndex);
+      return ackedEntries.some(({ text }) => text !== '') ? { word: 'got it', tone: 'got' } : { word: '', tone: 'quiet' };
     }
     case 'forward':
       return { word: message.proposals.map(({ command }) => commandText(command)).join(', '), tone: 'entry' };

@@ -9,8 +9,8 @@ export const TIMING = { viewTimeoutUs: 300_000, longestTimeoutUs: 2_400_000, sta
 /** An upper bound on the size of a batch. */
 const BATCH_MAX = 1_000;
 
-/** The label of each kind of message. The other kinds are routine. */
-const WORDS: Readonly<Record<string, MessageLabel>> = {
+/** The label of each kind of message. Kinds that are not listed get no label. */
+const LABELS: Readonly<Record<string, MessageLabel>> = {
   request: { word: 'please', tone: 'quiet' },
   prepare: { word: '', tone: 'ask' },
   commit: { word: 'agreed', tone: 'yes' },
@@ -32,14 +32,14 @@ export const engine: Engine = {
   wordingOf: (_, sender, kind, content, receiver) => {
     // Byzantine members also send undecodable messages.
     if (content === null) return { word: '', tone: 'quiet' };
-    if (kind === 'proposal') return { word: wordOf(entriesOf(content)), tone: 'entry' };
-    if (kind === 'reply') return answerOf(content);
+    if (kind === 'proposal') return { word: formatBatch(entriesOf(content)), tone: 'entry' };
+    if (kind === 'reply') return labelReply(content);
     // Prepares to the primary stay unlabelled, because it made the proposal itself.
-    if (kind === 'prepare' && receiver.role !== 'leader') return { word: heardBy(sender, content), tone: 'ask' };
-    return WORDS[kind] ?? { word: '', tone: 'quiet' };
+    if (kind === 'prepare' && receiver.role !== 'leader') return { word: formatPrepare(sender, content), tone: 'ask' };
+    return LABELS[kind] ?? { word: '', tone: 'quiet' };
   },
   entriesOf,
-  quorumRuleOf: (members) => ({ by: 'vote', quorum: quorumOf(members) }),
+  quorumRuleOf: (members) => ({ by: 'vote', quorum: quorumSize(members) }),
   stateOf: ({ view, executed, primary }) => ({
     term: Number(view),
     commitIndex: Number(executed),
@@ -48,7 +48,7 @@ export const engine: Engine = {
 };
 
 /** Returns the quorum size at which any two quorums share an honest member, if fewer than a third are Byzantine. */
-function quorumOf(members: number): number {
+function quorumSize(members: number): number {
   return Math.floor((members + Math.floor((members - 1) / 3)) / 2) + 1;
 }
 
@@ -59,28 +59,28 @@ function quorumOf(members: number): number {
 function entriesOf(content: Json): LogEntry[] {
   if (content === null || typeof content !== 'object' || !('batch' in content) || !('view' in content)) return [];
   const { batch, sequence, view } = content as { batch: readonly Json[]; sequence: number; view: number };
-  const texts = batch.map((each) => (Array.isArray(each) ? textOf(each) : 'nonsense'));
+  const texts = batch.map((each) => (Array.isArray(each) ? formatOperation(each) : 'nonsense'));
   return texts.map((text, i) => ({ index: sequence - 1 + (i + 1) / BATCH_MAX, term: view, text }));
 }
 
 /** A prepare carries only a digest, so the label shows the operations that it stands for. */
-function heardBy({ log }: MemberState, content: Json): string {
+function formatPrepare({ log }: MemberState, content: Json): string {
   const { sequence } = content as { readonly sequence: number };
-  const heard = wordOf(log.filter(({ index }) => index > sequence - 1 && index <= sequence));
-  return heard === '' ? '' : `${heard}?`;
+  const operations = formatBatch(log.filter(({ index }) => index > sequence - 1 && index <= sequence));
+  return operations === '' ? '' : `${operations}?`;
 }
 
-/** Reads are also ordered in the log, but write nothing. */
-function wordOf(entries: readonly LogEntry[]): string {
+/** Returns the label of a batch. Reads are ordered in the log too, as entries with empty text. */
+function formatBatch(entries: readonly LogEntry[]): string {
   return entries.map(({ text }) => (text === '' ? 'read' : text)).join(', ');
 }
 
-function answerOf(content: Json): MessageLabel {
+function labelReply(content: Json): MessageLabel {
   const { result } = content as { readonly result: string };
   return { word: result === 'fail' ? 'failed' : `x=${result}`, tone: 'got' };
 }
 
-function textOf(operation: readonly Json[]): string {
+function formatOperation(operation: readonly Json[]): string {
   const [f, key, value] = operation.map((each) => (typeof each === 'string' ? each : JSON.stringify(each)));
   if (f === 'read') return '';
   return f === 'write' ? `${key}=${value}` : `${f} ${key}`;

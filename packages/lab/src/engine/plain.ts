@@ -8,9 +8,9 @@ import type { AnyScenario, AnySpec, Engine } from './engine.ts';
 const THINK_US = 4_000;
 const FOREVER_US = 1e12;
 
-export function plainEngine(scenario: AnyScenario): Engine {
+export function createPlainEngine(scenario: AnyScenario): Engine {
   return {
-    cluster: (members) => calm(scenario, members),
+    cluster: (members) => withoutFaults(scenario, members),
     hasOwnClients: true,
     campaigns: () => Promise.resolve({ [scenario.name]: () => scenario }),
     wordingOf: (_, __, kind) => ({ word: kind, tone: 'entry' }),
@@ -19,11 +19,11 @@ export function plainEngine(scenario: AnyScenario): Engine {
 }
 
 /** Returns the scenario without faults. */
-function calm({ spec }: AnyScenario, members: number): AnySpec {
+function withoutFaults({ spec }: AnyScenario, members: number): AnySpec {
   const { replicas, thinkUs = THINK_US } = spec.options;
   const options = {
     ...spec.options,
-    // A protocol for a fixed number of members decides for itself.
+    // A protocol with a fixed cluster size ignores `members`.
     replicas:
       typeof replicas === 'function'
         ? (seed: number, _?: number, edition?: number) => replicas(seed, members, edition)
@@ -42,10 +42,10 @@ export async function ownEngine(name: string, code: string | null): Promise<Engi
   // If this were inlined in the next expression, Vite would try to resolve the file at build time.
   const here = import.meta.url;
   try {
-    // The code is beside the page, whose scripts are in a folder of their own.
+    // The scenario's code is served next to the HTML page, one directory above this script.
     ({ scenario } = await import(/* @vite-ignore */ new URL(`../${code}`, here).href));
   } catch (cause) {
     throw new Error(`The scenario "${name}" cannot be loaded: ${String(cause)}. ${advice}`, { cause });
   }
-  return plainEngine(scenario);
+  return createPlainEngine(scenario);
 }

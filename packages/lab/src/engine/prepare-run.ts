@@ -3,13 +3,13 @@ import { defined } from '@polder/core';
 import { type ProtocolTypes, parseTrace, Run, type RunOptions, type Trace } from '@polder/core/simulation';
 import type { ProtocolId, Setup } from '../run/setup.ts';
 import { decodeTrace } from '../run/trace-link.ts';
-import { dareCluster, Writers } from './dare.ts';
+import { createDareCluster, Writers } from './dare.ts';
 import type { Engine, Tap } from './engine.ts';
 import { engine as raft } from './raft.ts';
 import type { ProtocolAdapter } from './recorder.ts';
 import { withWatcher } from './watch.ts';
 
-/** The length of the fault phase of a calm run, which never ends. */
+/** The length of the fault phase of a fault-free (`calm`) run, which never ends. */
 const FOREVER_US = 1e12;
 
 const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promise<Engine> } = {
@@ -21,7 +21,7 @@ const ENGINES: { readonly [protocol in Exclude<ProtocolId, 'own'>]: () => Promis
 };
 
 /** `code` is the path of the user's own scenario, or null. */
-export async function engineOf({ protocol, scenario = '' }: Setup, code: string | null): Promise<Engine> {
+export async function loadEngine({ protocol, scenario = '' }: Setup, code: string | null): Promise<Engine> {
   return protocol === 'own' ? (await import('./plain.ts')).ownEngine(scenario, code) : ENGINES[protocol]();
 }
 
@@ -40,10 +40,10 @@ export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promis
   const onFault: NonNullable<RunOptions['onFault']> = (_, fault) => tap()?.onFault(fault);
   if (course === 'calm') {
     if (variant === 'dare') {
-      const spec = withWatcher(dareCluster(members, instrumentation), tap);
+      const spec = withWatcher(createDareCluster(members, instrumentation), tap);
       const begin = (): Run<ProtocolTypes> => {
         const run = new Run(spec, seed, {
-          trace: calmTrace(setup, spec.name),
+          trace: createEmptyTrace(setup, spec.name),
           onFault: (atUs, fault) => {
             onFault(atUs, fault);
             writers.wake();
@@ -57,7 +57,7 @@ export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promis
     const cluster = variant === undefined ? engine.cluster : (await import('./variants.ts')).CLUSTERS[variant];
     const spec = withWatcher(cluster(members, instrumentation), tap);
     if (engine.hasOwnClients === true) return { begin: () => new Run(spec, seed, { onFault }), adapter: engine };
-    const trace = calmTrace(setup, spec.name);
+    const trace = createEmptyTrace(setup, spec.name);
     return { begin: () => new Run(spec, seed, { trace, onFault }), adapter: engine };
   }
   const campaigns = await engine.campaigns();
@@ -69,17 +69,17 @@ export async function prepareRun(setup: Setup, engine: Engine, tap: Tap): Promis
     return { begin: () => new Run(spec, seed, { onFault }), adapter: engine };
   }
   const trace = parseTrace(await decodeTrace(course.slice('trace-'.length)));
-  const own = campaigns[trace.scenario];
-  const zoo = own === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
-  const staged = await zoo?.campaignOfTrace(trace.scenario, setup.keepsRule === true);
-  const campaign = own ?? staged?.campaign;
+  const ownCampaign = campaigns[trace.scenario];
+  const zoo = ownCampaign === undefined ? await import('../views/zoo/bug-scenario.ts') : null;
+  const zooCampaign = await zoo?.campaignOfTrace(trace.scenario, setup.keepsRule === true);
+  const campaign = ownCampaign ?? zooCampaign?.campaign;
   if (campaign === undefined) throw new Error(`The page does not have the scenario "${trace.scenario}" of this trace.`);
   const spec = withWatcher(campaign(instrumentation).spec, tap);
-  return { begin: () => new Run(spec, trace.seed, { trace, onFault }), adapter: staged?.adapter ?? engine };
+  return { begin: () => new Run(spec, trace.seed, { trace, onFault }), adapter: zooCampaign?.adapter ?? engine };
 }
 
 /** Returns an empty trace. The user's changes are injected while it runs. */
-function calmTrace({ seed, members }: Setup, scenario: string): Trace {
+function createEmptyTrace({ seed, members }: Setup, scenario: string): Trace {
   const nothing = { violation: null, hashes: [], script: [], frames: [] };
   return { polder: 'trace', version: 1, scenario, seed, members, troubleUs: FOREVER_US, ...nothing };
 }

@@ -15,22 +15,22 @@ import type { MessageLabel } from './recorder.ts';
 import { tapOptions } from './tapped-store.ts';
 
 /** Options of members that report to the tap. */
-export const optionsOf = ({ tap, bug }: Instrumentation): RaftSimulationOptions => {
+export const createRaftOptions = ({ tap, bug }: Instrumentation): RaftSimulationOptions => {
   const isVote = (message: RaftMessage, role: string): boolean =>
     message.type === 'voteReply' && message.granted && role === (message.preVote ? 'precandidate' : 'candidate');
   return tapOptions(tap, isVote, bug);
 };
 
 /** Returns a bare spec, because `Scenario` and `raft` would add search, shrinking and the explorer to the first load. */
-export function clusterOf(
+export function createCluster(
   members: number,
   instrumentation: Instrumentation,
-  special: RaftSimulationOptions = {},
+  overrides: RaftSimulationOptions = {},
   { mayStop = false } = {},
 ): Spec<RaftTypes> {
   const spec = createSpec<RaftTypes>({
     mayStop,
-    replicas: raftWithoutExplorer(members, { timing: TIMING, ...optionsOf(instrumentation), ...special }),
+    replicas: raftWithoutExplorer(members, { timing: TIMING, ...createRaftOptions(instrumentation), ...overrides }),
     clients: CLIENTS,
     latency: LATENCY,
     paceUs: TIMING.electionTimeoutUs,
@@ -42,15 +42,15 @@ export function clusterOf(
 export const ONLY_ELECTION_SAFETY: ReadonlySet<string> = new Set(['Election Safety']);
 
 export const engine: Engine = {
-  cluster: (members, instrumentation) => clusterOf(members, instrumentation) as unknown as AnySpec,
+  cluster: (members, instrumentation) => createCluster(members, instrumentation) as unknown as AnySpec,
   campaigns: async () => (await import('./raft-campaigns.ts')).campaigns,
-  wordingOf: (frame, sender, _, __, receiver) => wordingOf(decodeFrame(raftCodec, frame).message, sender, receiver),
+  wordingOf: (frame, sender, _, __, receiver) => labelMessage(decodeFrame(raftCodec, frame).message, sender, receiver),
 };
 
 /** Whether one of the user's reads is pending at this member. */
-const reads = ({ read }: MemberState): boolean => read?.answer === null;
+const hasPendingRead = ({ read }: MemberState): boolean => read?.answer === null;
 
-function wordingOf(message: RaftMessage, sender: MemberState, receiver: MemberState): MessageLabel {
+function labelMessage(message: RaftMessage, sender: MemberState, receiver: MemberState): MessageLabel {
   switch (message.type) {
     case 'requestVote':
       return { word: message.preVote ? 'may I?' : 'vote?', tone: 'ask' };
@@ -59,12 +59,12 @@ function wordingOf(message: RaftMessage, sender: MemberState, receiver: MemberSt
     case 'append': {
       const word = entriesText(message.entries);
       if (word !== '') return { word, tone: 'entry' };
-      return { word: reads(sender) ? 'do I lead?' : '', tone: 'lead' };
+      return { word: hasPendingRead(sender) ? 'do I lead?' : '', tone: 'lead' };
     }
     case 'appended': {
-      const news = sender.log.filter(({ index }) => index > sender.commitIndex && index <= message.matchIndex);
-      if (news.some(({ text }) => text !== '')) return { word: 'got it', tone: 'got' };
-      return reads(receiver) ? { word: 'yes', tone: 'got' } : { word: '', tone: 'quiet' };
+      const ackedEntries = sender.log.filter(({ index }) => index > sender.commitIndex && index <= message.matchIndex);
+      if (ackedEntries.some(({ text }) => text !== '')) return { word: 'got it', tone: 'got' };
+      return hasPendingRead(receiver) ? { word: 'yes', tone: 'got' } : { word: '', tone: 'quiet' };
     }
     case 'conflict':
       return { word: 'no match', tone: 'no' };

@@ -57,7 +57,7 @@ type Status = ProtocolTypes['status'] &
 /** How many entries of a log are kept for the picture. */
 const LOG_ENTRIES = 16;
 /** Maximum characters in one line of a member's state. */
-const LONGEST_LINE = 300;
+const MAX_LINE_LENGTH = 300;
 /** The fraction of a link that a lost message travels. */
 const LOST_AT_FRACTION = 0.4;
 
@@ -67,7 +67,7 @@ export class Recorder implements Watcher {
   readonly #adapter: ProtocolAdapter;
   #part = newPart();
   #states: MemberState[];
-  #savedIndex = 0;
+  #commitIndex = 0;
   #typicalUs = 1_000;
   /** How many steps of the run are recorded. */
   #steps = 0;
@@ -84,7 +84,7 @@ export class Recorder implements Watcher {
       if (decides !== undefined) for (const id of run().simulation.ids) this.#updateState(id, { decides });
       for (const id of run().simulation.ids) this.#recordMember(id);
     } else {
-      this.#savedIndex = origin.#savedIndex;
+      this.#commitIndex = origin.#commitIndex;
       this.#typicalUs = origin.#typicalUs;
       this.#steps = origin.#steps;
     }
@@ -128,7 +128,7 @@ export class Recorder implements Watcher {
   #recordReadResult({ process, type, value }: HistoryEvent): void {
     const member = this.#states.findIndex((state) => state?.read?.answer === null && state.read.process === process);
     if (member < 0) return;
-    const answer = type !== 'ok' ? 'no answer' : value === null ? 'nothing' : `x=${textOf(value as Json)}`;
+    const answer = type !== 'ok' ? 'no answer' : value === null ? 'nothing' : `x=${formatValue(value as Json)}`;
     this.#updateState(member, { read: { process, answer } });
   }
 
@@ -146,7 +146,7 @@ export class Recorder implements Watcher {
     this.take();
     this.recording.truncate(this.#nowUs);
     this.#states = this.#statesAt(this.#nowUs);
-    this.#savedIndex = this.recording.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
+    this.#commitIndex = this.recording.moments.reduce((saved, { index }) => Math.max(saved, index), 0);
     this.#steps = this.#run().simulation.steps;
     this.#isChanging = true;
     alter();
@@ -154,7 +154,7 @@ export class Recorder implements Watcher {
     for (const id of this.#run().simulation.ids) this.#recordMember(id);
   }
 
-  /** Notes that a frame in flight will arrive at these times. */
+  /** Records the new arrival times of a frame in flight. */
   onRedirected({ timeUs, event: { from, member } }: QueuedFrame, arrivesUs: readonly number[]): void {
     const atUs = this.#nowUs;
     const due = this.recording.flights.findLast(
@@ -187,21 +187,21 @@ export class Recorder implements Watcher {
         ? { atUs: sentUs + Math.round(LOST_AT_FRACTION * this.#typicalUs), share: LOST_AT_FRACTION }
         : null;
     const id = this.recording.flights.length + this.#part.flights.length;
-    const { kind, content } = this.#read(frame);
+    const { kind, content } = this.#decode(frame);
     const [sender = NEW_MEMBER, receiver = NEW_MEMBER] = [this.#states[from], this.#states[to]];
-    const wording = this.#adapter.wordingOf(frame, sender, kind, content, receiver);
-    const facts = factsOf(content);
-    this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, redirectedAt: null, kind, facts, ...wording });
+    const label = this.#adapter.wordingOf(frame, sender, kind, content, receiver);
+    const facts = toFacts(content);
+    this.#part.flights.push({ id, from, to, sentUs, arrivesUs, lost, redirectedAt: null, kind, facts, ...label });
     for (const entry of this.#adapter.entriesOf?.(content) ?? []) this.onEntry(from, entry);
   }
 
   onReceived(member: number, frame: Uint8Array): void {
     const { entriesOf } = this.#adapter;
     if (entriesOf === undefined || !this.#isNew) return;
-    for (const entry of entriesOf(this.#read(frame).content)) this.onEntry(member, entry);
+    for (const entry of entriesOf(this.#decode(frame).content)) this.onEntry(member, entry);
   }
 
-  #read(frame: Uint8Array): { readonly kind: string; readonly content: Json } {
+  #decode(frame: Uint8Array): { readonly kind: string; readonly content: Json } {
     const { protocol } = this.#run().simulation;
     const kind = protocol.frameKinds[protocol.kindOf(frame)] ?? '';
     try {
@@ -225,7 +225,7 @@ export class Recorder implements Watcher {
 
   onFault(fault: Fault): void {
     const atUs = this.#nowUs;
-    if (!this.#isNew && this.#isKnown(atUs, fault)) return;
+    if (!this.#isNew && this.#isFaultRecorded(atUs, fault)) return;
     this.#part.faults.push({ atUs, fault });
     const member = 'member' in fault ? fault.member : 0;
     if (fault.type === 'partition' || fault.type === 'heal') {
@@ -238,7 +238,7 @@ export class Recorder implements Watcher {
   }
 
   /** Whether the fault is already recorded. The final repairs happen between two steps, so `#isNew` cannot tell. */
-  #isKnown(atUs: number, fault: Fault): boolean {
+  #isFaultRecorded(atUs: number, fault: Fault): boolean {
     const isSameFault = (each: RecordingPart['faults'][number]): boolean =>
       each.atUs === atUs && JSON.stringify(each.fault) === JSON.stringify(fault);
     const isEarlier = this.#run().simulation.steps < this.#steps;
@@ -252,13 +252,13 @@ export class Recorder implements Watcher {
     if (!votes.includes(voter)) this.#updateState(member, { votes: [...votes, voter] });
   }
 
-  /** Called with an entry that a member appends to its log, in place of any other at its index and after it. */
+  /** Called when a member appends an entry to its log, replacing any entries from that index on. */
   onEntry(member: number, entry: LogEntry): void {
     if (!this.#isNew) return;
     const { log } = this.#states[member] ?? NEW_MEMBER;
     if (log.some(({ index, term }) => index === entry.index && term === entry.term)) return;
-    const kept = log.filter(({ index }) => index < entry.index);
-    this.#updateState(member, { log: [...kept, entry].slice(-LOG_ENTRIES) });
+    const prefix = log.filter(({ index }) => index < entry.index);
+    this.#updateState(member, { log: [...prefix, entry].slice(-LOG_ENTRIES) });
   }
 
   /** Called with the log that a member finds on its disk when it starts. */
@@ -291,13 +291,13 @@ export class Recorder implements Watcher {
     const state = this.#adapter.stateOf?.({ ...status }) ?? status;
     const { role = status.leads === true ? 'leader' : 'follower', term = 0, leader = 0, commitIndex = 0 } = state;
     const { log = before.log, state: lines } = state;
-    const campaigns = role === 'candidate' || role === 'precandidate';
+    const isCandidate = role === 'candidate' || role === 'precandidate';
     // A Paxos candidate adopts its new ballot only when it has the others' promises.
     const isNewTerm = term !== before.term && before.decides?.by !== 'promise';
-    const isNewCampaign = campaigns && (role !== before.role || isNewTerm);
-    const votes = isNewCampaign ? [member] : campaigns || role === 'leader' ? before.votes : [];
-    const membership = this.#membershipOf(status.configuration);
-    const remembered = this.#adapter.showsState === true ? this.#linesOf(status) : lines;
+    const isNewCampaign = isCandidate && (role !== before.role || isNewTerm);
+    const votes = isNewCampaign ? [member] : isCandidate || role === 'leader' ? before.votes : [];
+    const membership = this.#toMembership(status.configuration);
+    const stateLines = this.#adapter.showsState === true ? this.#formatState(status) : lines;
     this.#updateState(member, {
       up,
       paused,
@@ -308,22 +308,22 @@ export class Recorder implements Watcher {
       log,
       votes,
       membership,
-      ...(remembered === undefined ? {} : { state: remembered }),
+      ...(stateLines === undefined ? {} : { state: stateLines }),
     });
     if (isNewCampaign) this.#addMoment('asks', member, role);
     if (role === 'leader' && before.role !== 'leader') this.#addMoment('elected', member, `term ${term}`);
     this.#recordCommits(member, commitIndex);
   }
 
-  #linesOf(status: ProtocolTypes['status']): readonly string[] {
+  #formatState(status: ProtocolTypes['status']): readonly string[] {
     const { readable } = this.#run().simulation.protocol;
-    return factsOf(readable?.state(status) ?? null).map(([name, value]) =>
-      `${printableText(name)}: ${value}`.slice(0, LONGEST_LINE),
+    return toFacts(readable?.state(status) ?? null).map(([name, value]) =>
+      `${printableText(name)}: ${value}`.slice(0, MAX_LINE_LENGTH),
     );
   }
 
   /** Returns null in the usual case, in which every member is a voter. */
-  #membershipOf(configuration: Configuration | undefined): Membership | null {
+  #toMembership(configuration: Configuration | undefined): Membership | null {
     if (configuration === undefined) return null;
     const known = this.#memberships.get(configuration);
     if (known !== undefined) return known;
@@ -338,13 +338,13 @@ export class Recorder implements Watcher {
   }
 
   #recordCommits(member: number, commitIndex: number): void {
-    if (commitIndex <= this.#savedIndex) return;
+    if (commitIndex <= this.#commitIndex) return;
     const { log } = this.#states[member] ?? NEW_MEMBER;
     for (const { index, text } of log) {
-      if (index > this.#savedIndex && index <= commitIndex && text !== '')
+      if (index > this.#commitIndex && index <= commitIndex && text !== '')
         this.#addMoment('saved', member, text, index);
     }
-    this.#savedIndex = commitIndex;
+    this.#commitIndex = commitIndex;
   }
 
   #updateState(member: number, changed: Partial<MemberState>): void {
@@ -379,13 +379,13 @@ function newPart(): Mutable<RecordingPart> {
 }
 
 /** Returns the fields of a message or state as table rows. */
-function factsOf(content: Json): Fact[] {
+function toFacts(content: Json): Fact[] {
   if (content === null) return [];
-  if (typeof content !== 'object' || Array.isArray(content)) return [['content', textOf(content)]];
-  return Object.entries(content).map(([name, value]) => [name, textOf(value)]);
+  if (typeof content !== 'object' || Array.isArray(content)) return [['content', formatValue(content)]];
+  return Object.entries(content).map(([name, value]) => [name, formatValue(value)]);
 }
 
-function textOf(value: Json): string {
+function formatValue(value: Json): string {
   return printableText(typeof value === 'string' ? value : JSON.stringify(value));
 }
 

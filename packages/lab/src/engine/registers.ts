@@ -1,6 +1,6 @@
 /** Polder's registers, whose requests choose their consistency level. */
 import { generalRegisters } from '@polder/core/simulation';
 import type { AnyScenario, Engine } from './engine.ts';
-import { plainEngine } from './plain.ts';
+import { createPlainEngine } from './plain.ts';
 
-export const engine: Engine = plainEngine(generalRegisters() as unknown as AnyScenario);
+export const engine: Engine = createPlainEngine(generalRegisters() as unknown as AnyScenario);

@@ -4,20 +4,20 @@ import { type Engine, RunStore } from '../run/store.ts';
 import { Session } from './session.ts';
 
 export class DirectEngine implements Engine {
-  readonly #asked: ToEngine[] = [];
+  readonly #queue: ToEngine[] = [];
   #onMessage: (message: ToPage) => void = () => {};
   readonly #session = new Session((message) => this.#onMessage(structuredClone(message)));
 
-  readonly send = (message: ToEngine): void => void this.#asked.push(structuredClone(message));
+  readonly send = (message: ToEngine): void => void this.#queue.push(structuredClone(message));
 
   readonly listen = (onMessage: (message: ToPage) => void): void => {
     this.#onMessage = onMessage;
   };
 
-  /** Handles everything that was asked, until nothing is left to do. */
+  /** Handles all queued messages and runs the engine until it is idle. */
   async settle(): Promise<void> {
     for (;;) {
-      const message = this.#asked.shift();
+      const message = this.#queue.shift();
       if (message !== undefined) await this.#session.handle(message);
       else if (!this.#session.work()) return;
     }

@@ -1,9 +1,9 @@
-/** The runs of one page. It handles the page's messages; worker.ts connects the two. */
+/** Holds the runs of one page and handles the page's messages, which worker.ts relays. */
 import { Timeline } from '@polder/core/simulation';
 import type { TimedChange } from '../run/changes.ts';
 import { type Lane as LaneNumber, ownChanges, type Plan, type ToEngine, type ToPage } from '../run/messages.ts';
 import { Lane, type RecorderSlot } from './lane.ts';
-import { engineOf, prepareRun } from './prepare-run.ts';
+import { loadEngine, prepareRun } from './prepare-run.ts';
 
 /** Number of events that run between two checks for messages from the page. */
 const SLICE_EVENTS = 400;
@@ -17,7 +17,7 @@ export class Session {
     this.#post = post;
   }
 
-  /** Handles one message after the other. Errors become messages, too. */
+  /** Handles one message; calls must not overlap. Errors are posted to the page as `failed` messages. */
   async handle(message: ToEngine): Promise<void> {
     try {
       await this.#handle(message);
@@ -46,7 +46,7 @@ export class Session {
     }
   }
 
-  /** Runs ahead a little. Returns whether more is to be done. */
+  /** Runs one slice of events. Returns whether work remains. */
   work(): boolean {
     try {
       return this.#runAhead();
@@ -71,16 +71,16 @@ export class Session {
   async #open({ plan, opening, code }: ToEngine & { readonly type: 'open' }): Promise<void> {
     this.#lanes = [];
     const { setup, first } = plan;
-    const listening: RecorderSlot = { recorder: null };
-    const engine = await engineOf(setup, code);
-    const { begin, adapter } = await prepareRun(setup, engine, () => listening.recorder);
-    const lane = new Lane(new Timeline(begin), listening, adapter);
+    const recorderSlot: RecorderSlot = { recorder: null };
+    const engine = await loadEngine(setup, code);
+    const { begin, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
+    const lane = new Lane(new Timeline(begin), recorderSlot, adapter);
     this.#lanes = [lane];
     this.#untilUs = 0;
     this.#post({ type: 'opened', size: lane.size, opening });
     if (first !== null) {
       this.#replay(first.changes);
-      this.#reach(first.forkUs);
+      this.#runUntil(first.forkUs);
       this.#fork();
     }
     this.#replay(ownChanges(plan));
@@ -92,8 +92,8 @@ export class Session {
   }
 
   #change({ atUs, change }: TimedChange): void {
-    // Everything that happens until then comes first, whether it was shown already or not.
-    this.#reach(atUs);
+    // First simulates up to the time of the change, whether or not the page has shown that far.
+    this.#runUntil(atUs);
     const [lane] = this.#lanes;
     if (lane === undefined) return;
     const part = lane.change(atUs, change);
@@ -101,7 +101,7 @@ export class Session {
     this.#post({ type: 'part', lane: 0, part });
   }
 
-  #reach(atUs: number): void {
+  #runUntil(atUs: number): void {
     const [lane] = this.#lanes;
     while (lane !== undefined && !lane.isOver && lane.endUs <= atUs) {
       this.#post({ type: 'part', lane: 0, part: lane.run(atUs + 1, SLICE_EVENTS) });

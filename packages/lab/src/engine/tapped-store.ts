@@ -1,10 +1,10 @@
 /** Instruments members that replicate the key-value store, to observe votes and log entries. */
 import type { Effect, LogRecord } from '@polder/core';
 import { noSabotage, type Sabotage } from '@polder/core/simulation';
-import { logEntryOf } from './entry-text.ts';
+import { toLogEntry } from './entry-text.ts';
 import type { Recorder } from './recorder.ts';
 
-/** What tapped members report to. */
+/** The callbacks through which instrumented members report. */
 export type StoreTracer = Pick<Recorder, 'onEntry' | 'onRecovered' | 'onVote'>;
 
 /** Whether a message is a vote for its receiver, whose role is `role`. */
@@ -23,15 +23,15 @@ export function tapOptions<Message, Rules>(
     const { member } = self;
     const put = outbox.put.bind(outbox);
     outbox.put = (effect: Effect<Message>) => {
-      const entry = effect.type === 'persist' ? entryOf(effect.record) : null;
-      if (entry !== null) tap()?.onEntry(member, logEntryOf(entry));
+      const entry = effect.type === 'persist' ? extractEntry(effect.record) : null;
+      if (entry !== null) tap()?.onEntry(member, toLogEntry(entry));
       put(effect);
     };
     const step = inner.step.bind(inner);
     inner.step = (nowUs, event) => {
       if (event.type === 'start') {
         const { entries, accepted = [] } = event.recovered;
-        tap()?.onRecovered(member, [...entries, ...accepted.map(({ entry }) => entry)].map(logEntryOf));
+        tap()?.onRecovered(member, [...entries, ...accepted.map(({ entry }) => entry)].map(toLogEntry));
       }
       if (event.type === 'receive' && isVote(event.message, inner.status().role)) tap()?.onVote(member, event.from);
       step(nowUs, event);
@@ -41,7 +41,7 @@ export function tapOptions<Message, Rules>(
   return { sabotage: { ...bug, replica } };
 }
 
-function entryOf(record: LogRecord) {
+function extractEntry(record: LogRecord) {
   if (record.type === 'accepted') return record.accepted.entry;
   return record.type === 'entry' ? record.entry : null;
 }

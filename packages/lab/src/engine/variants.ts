@@ -2,17 +2,17 @@
 import { noSabotage, type RaftSimulationOptions } from '@polder/core/simulation';
 import type { Variant } from '../run/setup.ts';
 import type { AnySpec, Engine, Instrumentation } from './engine.ts';
-import { oneTermEach } from './one-term-each.ts';
-import { clusterOf, ONLY_ELECTION_SAFETY } from './raft.ts';
+import { splitAppendsByTerm } from './one-term-each.ts';
+import { createCluster, ONLY_ELECTION_SAFETY } from './raft.ts';
 
 export const CLUSTERS: { readonly [variant in Exclude<Variant, 'dare'>]: Engine['cluster'] } = {
   'full-messages': (members, instrumentation) =>
-    tolerant(members, { ...instrumentation, bug: { ...(instrumentation.bug ?? noSabotage()), outbox: oneTermEach } }),
-  leases: (members, instrumentation) => tolerant(members, instrumentation, { leaseReads: true }),
-  joining: (members, instrumentation) => tolerant(members, instrumentation, { initial: 3 }),
+    createLenientCluster(members, { ...instrumentation, bug: { ...(instrumentation.bug ?? noSabotage()), outbox: splitAppendsByTerm } }),
+  leases: (members, instrumentation) => createLenientCluster(members, instrumentation, { leaseReads: true }),
+  joining: (members, instrumentation) => createLenientCluster(members, instrumentation, { initial: 3 }),
 };
 
 /** Checks only Election Safety, which no lesson violates, because a violation ends the run. */
-function tolerant(members: number, instrumentation: Instrumentation, special?: RaftSimulationOptions): AnySpec {
-  return { ...clusterOf(members, instrumentation, special), rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
+function createLenientCluster(members: number, instrumentation: Instrumentation, overrides?: RaftSimulationOptions): AnySpec {
+  return { ...createCluster(members, instrumentation, overrides), rules: ONLY_ELECTION_SAFETY } as unknown as AnySpec;
 }

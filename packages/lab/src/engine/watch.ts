@@ -21,12 +21,12 @@ export function withWatcher<Types extends ProtocolTypes>(
   const choose = typeof replicas === 'function' ? replicas : () => replicas;
   const options = {
     ...spec.options,
-    replicas: (seed: number, members?: number) => watchedProtocol(choose(seed, members), watcher),
+    replicas: (seed: number, members?: number) => instrumentProtocol(choose(seed, members), watcher),
   };
   return { ...spec, options };
 }
 
-function watchedProtocol<Types extends ProtocolTypes>(
+function instrumentProtocol<Types extends ProtocolTypes>(
   protocol: Protocol<Types>,
   watcher: () => Watcher | null,
 ): Protocol<Types> {
@@ -47,8 +47,8 @@ function watchedProtocol<Types extends ProtocolTypes>(
           watcher()?.onWakeIn(member, atUs - clock.monotonicUs());
         };
         const { disk, random } = world;
-        const seen = { disk, random, network: { send }, clock: { ...clock, wakeAt } };
-        const process = create({ ...environment, world: seen });
+        const observedWorld = { disk, random, network: { send }, clock: { ...clock, wakeAt } };
+        const process = create({ ...environment, world: observedWorld });
         const onFrame = process.onFrame.bind(process);
         process.onFrame = (from, frame) => {
           watcher()?.onReceived(member, frame);

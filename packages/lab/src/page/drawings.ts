@@ -47,6 +47,6 @@ export function drawOn(canvas: HTMLCanvasElement, { width, height }: Size, drawi
   drawing(context);
 }
 
-export function drawingOf(canvas: HTMLCanvasElement): Drawing | null {
+export function getDrawing(canvas: HTMLCanvasElement): Drawing | null {
   return drawings.get(canvas) ?? null;
 }

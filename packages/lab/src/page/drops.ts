@@ -1,9 +1,9 @@
 /** Accepts files dropped anywhere on the page. Returns a function that removes the listeners. */
 export function acceptDrops(onFile: (file: File) => void): () => void {
   const { classList } = document.body;
-  const end = new AbortController();
-  const listen = (type: 'dragover' | 'dragleave' | 'drop', act: (event: DragEvent) => void): void => {
-    addEventListener(type, act, { signal: end.signal });
+  const controller = new AbortController();
+  const listen = (type: 'dragover' | 'dragleave' | 'drop', listener: (event: DragEvent) => void): void => {
+    addEventListener(type, listener, { signal: controller.signal });
   };
   listen('dragover', (event) => {
     if (event.dataTransfer?.types.includes('Files') !== true) return;
@@ -20,5 +20,5 @@ export function acceptDrops(onFile: (file: File) => void): () => void {
     classList.remove('takes-file');
     onFile(file);
   });
-  return () => end.abort();
+  return () => controller.abort();
 }

@@ -6,23 +6,23 @@ import { nextStep } from '../strip/steps.ts';
 const STEP_MS = 900;
 
 /** Advances playback on each animation frame. */
-export function useFrames(run: RunStore, isResting: boolean): void {
+export function useFrames(run: RunStore, isSuspended: boolean): void {
   useEffect(() => {
-    if (isResting) return;
-    const isStill = matchMedia('(prefers-reduced-motion: reduce)');
+    if (isSuspended) return;
+    const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
     let last = performance.now();
     let frame = requestAnimationFrame(function next(now) {
       frame = requestAnimationFrame(next);
-      if (isStill.matches && now - last < STEP_MS) return;
-      if (isStill.matches) stepOn(run);
+      if (reducedMotion.matches && now - last < STEP_MS) return;
+      if (reducedMotion.matches) stepForward(run);
       else run.tick(Math.min(0.1, (now - last) / 1_000));
       last = now;
     });
     return () => cancelAnimationFrame(frame);
-  }, [isResting]);
+  }, [isSuspended]);
 }
 
-function stepOn(run: RunStore): void {
+function stepForward(run: RunStore): void {
   const { recording } = run;
   if (recording === null || !run.isPlaying.peek()) return;
   // Messages that were sent together arrive close together, and count as one step.

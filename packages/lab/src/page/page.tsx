@@ -3,11 +3,11 @@ import { batch, useSignal, useSignalEffect } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { parseAddress } from '../run/address.ts';
-import { enter } from '../run/entering.ts';
-import { keepScenario } from '../run/own-scenario.ts';
+import { enterView } from '../run/entering.ts';
+import { rememberScenario } from '../run/own-scenario.ts';
 import { titleOf } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
-import { isOwn, publicAddress } from '../save/link-for-others.ts';
+import { isOwnScenario, publicAddress } from '../save/link-for-others.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
 import { acceptDrops } from './drops.ts';
@@ -18,39 +18,39 @@ import { hasShareSheet, share } from './share.ts';
 import { ThemeButton } from './theme-button.tsx';
 import { VIEWS, type View, type ViewEntry } from './views.ts';
 
-const [FIRST] = VIEWS as readonly [ViewEntry, ...ViewEntry[]];
+const [DEFAULT_VIEW] = VIEWS as readonly [ViewEntry, ...ViewEntry[]];
 
-const entryOf = (view: string): ViewEntry => VIEWS.find(({ id }) => id === view) ?? FIRST;
+const findViewEntry = (view: string): ViewEntry => VIEWS.find(({ id }) => id === view) ?? DEFAULT_VIEW;
 
 export function Page({ run }: { readonly run: RunStore }): JSX.Element {
-  const view = useSignal(FIRST.id);
+  const view = useSignal(DEFAULT_VIEW.id);
   useEffect(() => {
-    const follow = (): void => {
+    const onHashChange = (): void => {
       // Ignores addresses that the page has written itself.
-      if (location.hash !== written) batch(() => openAddress(run, view));
+      if (location.hash !== lastWrittenHash) batch(() => openAddress(run, view));
     };
-    follow();
-    addEventListener('hashchange', follow);
+    onHashChange();
+    addEventListener('hashchange', onHashChange);
     addEventListener('keydown', onKey);
     return () => {
-      removeEventListener('hashchange', follow);
+      removeEventListener('hashchange', onHashChange);
       removeEventListener('keydown', onKey);
     };
   }, []);
   useSignalEffect(() => {
-    // Switches to the view that fits the run: the dare and its run only work together.
-    const right = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
-    if (view.value !== (right === 'dare' ? 'cluster' : 'dare')) return;
-    view.value = right;
-    write(`#${right}`);
+    // The Dare view and the Dare's run only work together, so the view follows the run.
+    const matchingView = run.setup.value.variant === 'dare' ? 'dare' : 'cluster';
+    if (view.value !== (matchingView === 'dare' ? 'cluster' : 'dare')) return;
+    view.value = matchingView;
+    writeHash(`#${matchingView}`);
   });
   useEffect(() => acceptDrops((file) => void openFile(run, file)), []);
-  const entry = entryOf(view.value);
+  const entry = findViewEntry(view.value);
   useFrames(run, entry.isReal === true);
   useSignalEffect(() => {
     // The address is only updated while paused, because playback would change it constantly.
-    if (entryOf(view.value).isReal === true || run.isPlaying.value || run.scene.value === null) return;
-    write(run.address(view.value));
+    if (findViewEntry(view.value).isReal === true || run.isPlaying.value || run.scene.value === null) return;
+    writeHash(run.address(view.value));
   });
   return (
     <>
@@ -69,12 +69,12 @@ async function openFile(run: RunStore, file: File): Promise<void> {
   if (!location.hash.startsWith('#runs')) location.hash = '#runs';
 }
 
-let written: string | null = null;
+let lastWrittenHash: string | null = null;
 
-function write(address: string): void {
+function writeHash(address: string): void {
   // A short link, such as #lessons/quorums/2, is already complete.
   if (location.hash.includes('/')) return;
-  written = address;
+  lastWrittenHash = address;
   history.replaceState(null, '', address);
 }
 
@@ -82,14 +82,14 @@ function openAddress(run: RunStore, view: { value: string }): void {
   try {
     const { view: id, plan, atUs, engine, pick, viewState, code } = parseAddress(location.hash);
     const { scenario: name = '', members } = plan.setup;
-    if (code !== undefined) keepScenario({ name, members, code });
-    view.value = VIEWS.some((entry) => entry.id === id) ? id : FIRST.id;
+    if (code !== undefined) rememberScenario({ name, members, code });
+    view.value = VIEWS.some((entry) => entry.id === id) ? id : DEFAULT_VIEW.id;
     if (atUs !== null) run.open(plan, atUs, engine);
     else if (code !== undefined) run.begin(plan.setup);
-    else if (viewState === '') enter(run, view.value, plan.setup);
+    else if (viewState === '') enterView(run, view.value, plan.setup);
     run.pick.value = pick;
     run.viewState.value = viewState;
-    written = null;
+    lastWrittenHash = null;
   } catch (error) {
     run.begin(run.setup.value);
     run.notice.value = error instanceof Error ? error.message : String(error);
@@ -147,14 +147,14 @@ interface HeaderProps {
   readonly view: ViewEntry;
 }
 
-const OWN_SCENARIO = 'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
+const OWN_SCENARIO_NOTICE = 'Only your computer has this scenario, so others cannot open a link. Send the run as a page.';
 
 function Header({ run, view }: HeaderProps): JSX.Element {
   const SetupDialog = useSignal<SetupDialogView | null>(null);
   const isCopied = useSignal(false);
   const [saving, setSaving] = useState<{ readonly Dialog: SaveDialogView; readonly reason: string } | null>(null);
   const { members, seed, course, bug } = run.setup.value;
-  const what = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
+  const runLabel = course.startsWith('trace-') ? 'trace' : course === 'hunt' ? `hunted seed ${seed}` : `seed ${seed}`;
   const save = async (reason: string): Promise<void> => {
     setSaving({ Dialog: (await import('../save/save-dialog.tsx')).SaveDialog, reason });
   };
@@ -162,15 +162,15 @@ function Header({ run, view }: HeaderProps): JSX.Element {
     SetupDialog.value = (await import('./setup-dialog.tsx')).SetupDialog;
   };
   const send = async (): Promise<void> => {
-    write(run.address(view.id));
-    if (view.hasRun && isOwn(location.hash)) return save(OWN_SCENARIO);
+    writeHash(run.address(view.id));
+    if (view.hasRun && isOwnScenario(location.hash)) return save(OWN_SCENARIO_NOTICE);
     // A view without a run needs no scenario.
     isCopied.value = await share(run, location.hash.replace(/\bown=\d+&|&scenario=[^&]*/g, ''));
     setTimeout(() => (isCopied.value = false), 2_000);
   };
   return (
     <header>
-      <a class="brand" href={`#${FIRST.id}`} aria-label="Polder lab">
+      <a class="brand" href={`#${DEFAULT_VIEW.id}`} aria-label="Polder lab">
         <Logo />
         <span>Polder</span>
       </a>
@@ -181,7 +181,7 @@ function Header({ run, view }: HeaderProps): JSX.Element {
             <span>
               {titleOf(run.setup.value)}
               <span class="detail">
-                , {run.recording?.size ?? members} replicas, {what}
+                , {run.recording?.size ?? members} replicas, {runLabel}
               </span>
               {bug !== undefined && ', with a bug'}
             </span>
@@ -212,18 +212,18 @@ function Header({ run, view }: HeaderProps): JSX.Element {
 
 /** The list of views. In a narrow window it is a menu, which the browser opens and closes. */
 function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
-  // The page's server puts its secret into the address exactly if it watches a cluster.
+  // The URL contains the server's secret if and only if the server is connected to a real cluster.
   const canWatch = new URLSearchParams(location.search).has('secret');
-  const listed = VIEWS.filter(({ id, isReady, isReal }) => id === view.id || (isReady && (canWatch || !isReal)));
+  const listedViews = VIEWS.filter(({ id, isReady, isReal }) => id === view.id || (isReady && (canWatch || !isReal)));
   const menu = useRef<HTMLDivElement>(null);
-  const published = publicAddress();
+  const publicUrl = publicAddress();
   return (
     <nav aria-label="Views">
       <button type="button" class="text menu" popovertarget="views">
         {view.name}
       </button>
       <div id="views" popover="auto" ref={menu}>
-        {listed.map(({ id, name }) => (
+        {listedViews.map(({ id, name }) => (
           <a
             key={id}
             href={`#${id}`}
@@ -233,7 +233,7 @@ function Views({ view }: Pick<HeaderProps, 'view'>): JSX.Element {
             {name}
           </a>
         ))}
-        {published !== null && <a href={`${published}manual/`}>Manual</a>}
+        {publicUrl !== null && <a href={`${publicUrl}manual/`}>Manual</a>}
       </div>
     </nav>
   );

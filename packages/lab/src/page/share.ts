@@ -2,7 +2,7 @@
 import type { RunStore } from '../run/store.ts';
 import { isLocal, linkForOthers } from '../save/link-for-others.ts';
 
-/** Desktop browsers have a sheet, too, but people there expect the clipboard. */
+/** Desktop browsers have a share sheet too, but their users expect the clipboard. */
 export function hasShareSheet(): boolean {
   return 'share' in navigator && matchMedia('(pointer: coarse)').matches;
 }

@@ -2,13 +2,13 @@
 import { signal } from '@preact/signals';
 import { readStored, writeStored } from '../run/stored.ts';
 
-const STORED = 'polder-theme';
+const STORAGE_KEY = 'polder-theme';
 
 /** Incremented on every theme change, for views that draw on a canvas with the style sheet's colours. */
 export const themeChanges = signal(0);
 
 export function startTheme(): void {
-  const chosen = new URLSearchParams(location.search).get('theme') ?? readStored(STORED);
+  const chosen = new URLSearchParams(location.search).get('theme') ?? readStored(STORAGE_KEY);
   if (chosen === 'light' || chosen === 'dark') document.documentElement.dataset['theme'] = chosen;
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => themeChanges.value++);
 }
@@ -19,5 +19,5 @@ export function switchTheme(): void {
     (dataset['theme'] ?? (matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light')) === 'dark';
   dataset['theme'] = isDark ? 'light' : 'dark';
   themeChanges.value++;
-  writeStored(STORED, dataset['theme']);
+  writeStored(STORAGE_KEY, dataset['theme']);
 }

@@ -21,11 +21,11 @@ export interface View {
 }
 
 export interface ViewEntry {
-  /** Its name in the address. */
+  /** The view's name in the URL fragment. */
   readonly id: string;
   readonly name: string;
   readonly load: () => View | Promise<View>;
-  /** Whether the header lists it. Others can be opened by their address while they are being built. */
+  /** Whether the header lists the view. Unlisted views can still be opened by URL during development. */
   readonly isReady: boolean;
   /** Whether it shows a run: the page's own, or one from a file. */
   readonly hasRun: boolean;

@@ -15,7 +15,7 @@ export interface ReportContent {
 const PLACEHOLDER = 'NOTHING</script>';
 
 /** The content is deflated and base64-encoded, so user text cannot close the script element. */
-export async function reportOf(template: string, content: ReportContent): Promise<string> {
+export async function renderReport(template: string, content: ReportContent): Promise<string> {
   const stream = new Blob([JSON.stringify(content)]).stream().pipeThrough(new CompressionStream('deflate'));
   const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
   let text = '';

@@ -4,17 +4,17 @@ import type { ToPage } from '../run/messages.ts';
 import type { RecordingPart } from '../run/recording.ts';
 import type { Engine } from '../run/store.ts';
 
-export function recordedEngine(size: number, part: RecordingPart): Engine {
-  let tell: (message: ToPage) => void = () => {};
+export function createRecordedEngine(size: number, part: RecordingPart): Engine {
+  let emit: (message: ToPage) => void = () => {};
   return {
     listen: (onMessage) => {
-      tell = onMessage;
+      emit = onMessage;
     },
     send: (message) => {
       if (message.type !== 'open') return;
-      tell({ type: 'opened', size, opening: message.opening });
-      tell({ type: 'part', lane: 0, part });
-      tell({ type: 'replayed' });
+      emit({ type: 'opened', size, opening: message.opening });
+      emit({ type: 'part', lane: 0, part });
+      emit({ type: 'replayed' });
     },
   };
 }

@@ -32,27 +32,27 @@ export function recordingOfSteps({ steps, members, history, violation }: Replaye
     endUs: Math.max(1, steps.at(-1)?.atUs ?? 0, violation?.atUs ?? 0),
     events: [...new Set(steps.map(({ atUs }) => atUs))],
     hashes: [],
-    members: ids.flatMap((member) => statesOf(steps, member, hasRoles).map((state) => [member, state] as const)),
+    members: ids.flatMap((member) => extractStates(steps, member, hasRoles).map((state) => [member, state] as const)),
     timers: [],
-    flights: flightsOf(steps, hasRoles),
+    flights: extractFlights(steps, hasRoles),
     redirected: [],
-    cuts: cutsOf(steps),
-    moments: steps.flatMap(momentOf),
+    cuts: extractCuts(steps),
+    moments: steps.flatMap(toMoments),
     faults: steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : [])),
     history,
     ending: { violation },
   };
 }
 
-function flightsOf(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
-  const took = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
-  const usualUs = took.sort((a, b) => a - b)[took.length >> 1] ?? 1_000;
+function extractFlights(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
+  const latencies = steps.flatMap(({ atUs, event }) => (event.type === 'received' ? atUs - event.sentUs : []));
+  const medianUs = latencies.sort((a, b) => a - b)[latencies.length >> 1] ?? 1_000;
   return steps.flatMap(({ atUs, member, event }, id) => {
     if (event.type !== 'sent') return [];
     const { to, message, arrivesUs } = event;
     const lost =
-      arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(LOST_AT_FRACTION * usualUs), share: LOST_AT_FRACTION };
-    const [word, tone] = wordingOf(message.kind, message.content, hasRoles);
+      arrivesUs.length > 0 ? null : { atUs: atUs + Math.round(LOST_AT_FRACTION * medianUs), share: LOST_AT_FRACTION };
+    const [word, tone] = labelMessage(message.kind, message.content, hasRoles);
     return {
       id,
       from: member,
@@ -70,7 +70,7 @@ function flightsOf(steps: readonly StoryStep[], hasRoles: boolean): Flight[] {
 }
 
 /** The labels of election messages, as in the lab's ring. Other messages of these protocols are routine. */
-const WORDS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
+const LABELS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
   requestVote: ['vote?', 'ask'],
   prepare: ['promise?', 'ask'],
   voteReply: ['vote', 'yes'],
@@ -83,12 +83,12 @@ const WORDS: Readonly<Record<string, readonly [word: string, tone: Tone]>> = {
   registered: ['', 'quiet'],
 };
 
-function wordingOf(kind: string, content: Json, hasRoles: boolean): readonly [word: string, tone: Tone] {
+function labelMessage(kind: string, content: Json, hasRoles: boolean): readonly [word: string, tone: Tone] {
   const hasEntries = typeof content === 'object' && content !== null && 'entries' in content;
-  return (hasRoles && !hasEntries ? WORDS[kind] : undefined) ?? [kind, 'entry'];
+  return (hasRoles && !hasEntries ? LABELS[kind] : undefined) ?? [kind, 'entry'];
 }
 
-function cutsOf(steps: readonly StoryStep[]): Cuts[] {
+function extractCuts(steps: readonly StoryStep[]): Cuts[] {
   const cuts: Cuts[] = [];
   for (const { atUs, event } of steps) {
     if (event.type !== 'fault') continue;
@@ -100,7 +100,7 @@ function cutsOf(steps: readonly StoryStep[]): Cuts[] {
   return cuts;
 }
 
-function momentOf({ atUs, member, event }: StoryStep): Moment[] {
+function toMoments({ atUs, member, event }: StoryStep): Moment[] {
   const moment = { atUs, member, index: 0 };
   if (event.type === 'leads' && event.leads) return [{ ...moment, type: 'elected', text: '' }];
   if (event.type === 'fault') return [{ ...moment, type: 'fault', text: event.fault.type }];
@@ -109,10 +109,10 @@ function momentOf({ atUs, member, event }: StoryStep): Moment[] {
 
 // ── States ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-function statesOf(steps: readonly StoryStep[], member: number, hasRoles: boolean): MemberState[] {
+function extractStates(steps: readonly StoryStep[], member: number, hasRoles: boolean): MemberState[] {
   const own = steps.filter((step) => step.member === member);
-  let fields = firstFields(own);
-  let state = drawn(NEW_MEMBER, fields, hasRoles);
+  let fields = inferInitialFields(own);
+  let state = applyFields(NEW_MEMBER, fields, hasRoles);
   const states = [state];
   for (const [i, { atUs, event }] of own.entries()) {
     if (event.type === 'changed')
@@ -122,13 +122,13 @@ function statesOf(steps: readonly StoryStep[], member: number, hasRoles: boolean
       const { type } = event.fault;
       if (type === 'crash' || type === 'wipe') state = { ...state, up: false, role: 'follower' };
       else if (type === 'restart') {
-        fields = firstFields(own.slice(i + 1));
+        fields = inferInitialFields(own.slice(i + 1));
         state = { ...state, up: true, paused: false };
       } else if (type === 'pause' || type === 'resume') state = { ...state, paused: type === 'pause' };
       else continue;
     } else if (event.type === 'stopped') state = { ...state, up: false };
     else continue;
-    state = { ...drawn(state, fields, hasRoles), atUs };
+    state = { ...applyFields(state, fields, hasRoles), atUs };
     states.push(state);
   }
   return states;
@@ -136,7 +136,7 @@ function statesOf(steps: readonly StoryStep[], member: number, hasRoles: boolean
 
 const isRole = (value: Json | undefined): value is Role => typeof value === 'string' && ROLES.includes(value);
 
-function drawn(state: MemberState, fields: Fields, hasRoles: boolean): MemberState {
+function applyFields(state: MemberState, fields: Fields, hasRoles: boolean): MemberState {
   const role = isRole(fields['role']) ? fields['role'] : 'follower';
   const term = Number(fields['term'] ?? 0) || 0;
   if (hasRoles) return { ...state, role: state.up ? role : 'follower', term };
@@ -148,7 +148,7 @@ function drawn(state: MemberState, fields: Fields, hasRoles: boolean): MemberSta
 }
 
 /** A story has only changes, so each field's initial value is inferred from its first change. */
-function firstFields(steps: readonly StoryStep[]): Fields {
+function inferInitialFields(steps: readonly StoryStep[]): Fields {
   const seen = new Set<string>();
   let fields: Fields = {};
   for (const { event } of steps) {

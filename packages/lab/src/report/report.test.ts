@@ -4,8 +4,8 @@ import { sceneAt } from '../run/scene.ts';
 import { setupOfTrace } from '../run/trace-link.ts';
 import { replay } from '../views/runs/replay.ts';
 import type { ReplayedRun } from '../views/runs/replayed-run.ts';
-import { decodeContent, reportOf } from './content.ts';
-import { savedRun } from './saved-run.ts';
+import { decodeContent, renderReport } from './content.ts';
+import { loadReport } from './saved-run.ts';
 
 const TRACE = readFileSync(new URL('../views/runs/examples/stale-read.trace.json', import.meta.url), 'utf8');
 
@@ -19,7 +19,7 @@ describe('a saved run', () => {
   });
 
   const looksAt = (content: ReplayedRun, atUs: number) => {
-    const { run, files, story } = savedRun({ shown: { told: content }, hints: [], link: '' });
+    const { run, files, story } = loadReport({ shown: { told: content }, hints: [], link: '' });
     if (run?.recording == null) expect.fail('it is a run');
     const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
     return { leaders: leaders.map(({ name, term }) => `${name} ${term}`), finding: files.opened.value?.finding, story };
@@ -43,7 +43,7 @@ describe('a saved run', () => {
   test('is packed into the page, whatever text it contains', async () => {
     const name = '</script><b>$&\u202e';
     const content = { shown: { told: { ...told, name } }, hints: [], link: '' };
-    const page = await reportOf('<script id="run">NOTHING</script>', content);
+    const page = await renderReport('<script id="run">NOTHING</script>', content);
     const [, code = ''] = /^<script id="run">([\w+/=]+)<\/script>$/.exec(page) ?? [];
     expect(await decodeContent(code)).toEqual(JSON.parse(JSON.stringify(content)));
     expect(await decodeContent('NOTHING')).toBeNull();

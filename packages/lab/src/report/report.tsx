@@ -14,10 +14,10 @@ import { Transport } from '../strip/transport.tsx';
 import type { Files } from '../views/runs/files.ts';
 import { Chosen, Controls, Diagram, Overview, Told } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
-import { markUntil, type Saved, savedRun, timeOfMark } from './saved-run.ts';
+import { findLastMark, type ReportState, loadReport, timeOfMark } from './saved-run.ts';
 
 export function Report({ content }: { readonly content: ReportContent }): JSX.Element {
-  const [{ files, run, story }] = useState<Saved>(() => savedRun(content));
+  const [{ files, run, story }] = useState<ReportState>(() => loadReport(content));
   useEffect(() => {
     document.title = files.opened.value?.finding.title ?? '';
     addEventListener('keydown', onKey);
@@ -54,7 +54,7 @@ export function Report({ content }: { readonly content: ReportContent }): JSX.El
   );
 }
 
-interface WordsProps extends Omit<Saved, 'run'> {
+interface WordsProps extends Omit<ReportState, 'run'> {
   readonly run: RunStore | null;
   readonly content: ReportContent;
 }
@@ -62,13 +62,13 @@ interface WordsProps extends Omit<Saved, 'run'> {
 function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX.Element {
   const opened = files.opened.value;
   const atUs = run?.atUs.value ?? 0;
-  const present = story.findLastIndex((moment) => moment.atUs <= atUs);
+  const currentIndex = story.findLastIndex((moment) => moment.atUs <= atUs);
   const list = useRef<HTMLOListElement>(null);
   useEffect(() => {
-    // On a phone, the page itself would jump.
-    const isBeside = list.current !== null && getComputedStyle(list.current).overflowY !== 'visible';
-    if (isBeside) list.current?.children[present]?.scrollIntoView({ block: 'nearest' });
-  }, [present]);
+    // Scrolls only a list that has its own scrollbar. On a phone, the whole page would jump.
+    const isScrollable = list.current !== null && getComputedStyle(list.current).overflowY !== 'visible';
+    if (isScrollable) list.current?.children[currentIndex]?.scrollIntoView({ block: 'nearest' });
+  }, [currentIndex]);
   return (
     <div class="file-words">
       <div class="about-file">
@@ -82,7 +82,7 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
                 <li key={i}>
                   <button
                     type="button"
-                    aria-current={i === present ? 'step' : undefined}
+                    aria-current={i === currentIndex ? 'step' : undefined}
                     onClick={() => {
                       run?.pause();
                       run?.seek(moment.atUs);
@@ -115,21 +115,21 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
 /** Keeps the playhead and the diagram's selection in sync. */
 function Time({ files, run }: { readonly files: Files; readonly run: RunStore }): JSX.Element {
   useFrames(run, false);
-  /** The mark that playback has selected. Any other was selected by the user. */
-  const followed = useRef(-1);
+  /** The mark that playback selected last. A different selection came from the user. */
+  const playbackMark = useRef(-1);
   useSignalEffect(() => {
     const chosen = files.chosen.value;
     const atUs = timeOfMark(files, chosen);
-    if (atUs === null || chosen === followed.current) return;
-    followed.current = chosen;
+    if (atUs === null || chosen === playbackMark.current) return;
+    playbackMark.current = chosen;
     run.pause();
     run.seek(atUs);
   });
   useSignalEffect(() => {
     const atUs = run.atUs.value;
     if (timeOfMark(files, files.chosen.peek()) === atUs) return;
-    followed.current = markUntil(files, atUs);
-    files.choose(followed.current);
+    playbackMark.current = findLastMark(files, atUs);
+    files.choose(playbackMark.current);
   });
   return (
     <div class="time">

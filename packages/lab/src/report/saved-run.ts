@@ -7,20 +7,20 @@ import { Files } from '../views/runs/files.ts';
 import { LAST_MOMENTS, openedOf, type ReplayedRun, renumberSteps } from '../views/runs/replayed-run.ts';
 import { storyOf } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
-import { recordedEngine } from './recorded-engine.ts';
+import { createRecordedEngine } from './recorded-engine.ts';
 import { recordingOfSteps } from './recording-of-steps.ts';
 
-export interface Saved {
+export interface ReportState {
   readonly files: Files;
   /** null if the file is a history or a log rather than a run. */
   readonly run: RunStore | null;
   readonly story: readonly StoryMoment[];
 }
 
-/** A run without a violation has no story, so its last moments are enough. */
+/** Maximum moments listed for a run with a violation (`broken`) and for one without (`kept`). */
 const MOMENTS_MAX = { broken: 200, kept: 40 } as const;
 
-export function savedRun({ shown }: ReportContent): Saved {
+export function loadReport({ shown }: ReportContent): ReportState {
   const files = new Files(() => {
     throw new Error('A report opens no other files.');
   });
@@ -29,9 +29,9 @@ export function savedRun({ shown }: ReportContent): Saved {
     return { files, run: null, story: [] };
   }
   const told = { ...shown.told, steps: renumberSteps(shown.told.steps) };
-  const run = runOf(told);
+  const run = createRunStore(told);
   const { finding, ...opened } = openedOf(told);
-  // The whole story says the same and more.
+  // Omits the list of last moments, because the full story includes them.
   const order = finding.order?.title === LAST_MOMENTS ? null : finding.order;
   files.show({ ...opened, finding: { ...finding, order } });
   return {
@@ -41,9 +41,9 @@ export function savedRun({ shown }: ReportContent): Saved {
   };
 }
 
-function runOf(told: ReplayedRun): RunStore {
+function createRunStore(told: ReplayedRun): RunStore {
   const recording = recordingOfSteps(told);
-  const run = new RunStore(recordedEngine(told.members, recording));
+  const run = new RunStore(createRecordedEngine(told.members, recording));
   run.open({ setup: FIRST_SETUP, changes: [], first: null }, recording.endUs, '');
   return run;
 }
@@ -56,7 +56,7 @@ export function timeOfMark(files: Files, mark: number): number | null {
 }
 
 /** Returns the last mark of a replica at or before this time, or -1. */
-export function markUntil(files: Files, atUs: number): number {
+export function findLastMark(files: Files, atUs: number): number {
   const marks = files.chart.peek()?.marks ?? [];
   return marks.findLastIndex(({ id }, i) => id >= 0 && (timeOfMark(files, i) ?? 0) <= atUs);
 }

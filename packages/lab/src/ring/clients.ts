@@ -1,11 +1,11 @@
 /** The clients at the edges of the ring. A bubble shows each one's pending request or last response. */
 import type { SceneClient } from '../run/scene.ts';
-import { between, distance, type Layout, type Point } from './layout.ts';
+import { lerp, distance, type Layout, type Point } from './layout.ts';
 
 export interface ClientShape extends Point {
   readonly name: string;
   readonly mood: SceneClient['mood'];
-  /** Half of its width. */
+  /** Half of the figure's width. */
   readonly half: number;
   readonly bubble: (Point & { readonly width: number; readonly height: number; readonly text: string }) | null;
   /** The path to the replica that it talks to, or empty. */
@@ -13,16 +13,16 @@ export interface ClientShape extends Point {
   readonly label: string;
 }
 
-const halfOf = (isNarrow: boolean): number => (isNarrow ? 19 : 27);
+const halfWidth = (isNarrow: boolean): number => (isNarrow ? 19 : 27);
 
 /** The first client stands on the left, the second on the right. There is no space for more. */
 export function clientShapes(clients: readonly SceneClient[], layout: Layout): ClientShape[] {
   return clients.slice(0, 2).map((client, i) => clientShape(client, i === 0 ? -1 : 1, layout));
 }
 
-/** A client stands beside a neighbour of the first replica, where no river and no description passes. */
+/** Positions a client beside a neighbour of the first replica, clear of the river and the descriptions. */
 export function clientPosition(side: number, { isNarrow, centre, positions, width }: Layout): Point {
-  const half = halfOf(isNarrow);
+  const half = halfWidth(isNarrow);
   const [first = centre, second = first] = positions;
   const reach = Math.max(100, ...positions.map(({ x }) => x - centre.x));
   const x = centre.x + side * Math.min(width / 2 - half - 2, reach + (isNarrow ? 60 : 150));
@@ -32,12 +32,12 @@ export function clientPosition(side: number, { isNarrow, centre, positions, widt
 
 function clientShape({ name, mood, says, member }: SceneClient, side: number, layout: Layout): ClientShape {
   const { isNarrow, positions, width: stage } = layout;
-  const half = halfOf(isNarrow);
+  const half = halfWidth(isNarrow);
   const { x, y } = clientPosition(side, layout);
   const height = isNarrow ? 24 : 32;
   const width = Math.round(says.length * (isNarrow ? 6.9 : 8.2) + (isNarrow ? 16 : 24));
   const corner = { x: Math.max(1, Math.min(stage - width - 1, x - width / 2)), y: y - half - height - 10 };
-  const place = positions[member - 1];
+  const position = positions[member - 1];
   return {
     name,
     mood,
@@ -45,16 +45,16 @@ function clientShape({ name, mood, says, member }: SceneClient, side: number, la
     y,
     half,
     bubble: says === '' ? null : { ...corner, width, height, text: says },
-    line: place === undefined ? '' : lineOf({ x, y }, half, place, layout),
+    line: position === undefined ? '' : linePath({ x, y }, half, position, layout),
     label: `Client ${name}${says === '' ? '' : `: ${says}`}`,
   };
 }
 
 /** In a wide picture the line to a far replica bends inwards, so that it does not seem to end at a near one. */
-function lineOf(from: Point, half: number, to: Point, { isNarrow, centre, halo }: Layout): string {
+function linePath(from: Point, half: number, to: Point, { isNarrow, centre, halo }: Layout): string {
   const isAbove = to.y < from.y && Math.abs(to.x - from.x) >= Math.abs(centre.x - from.x) - 1;
-  const via = isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : between(from, to, 0.5);
-  const start = between(from, via, (half + 10) / distance(from, via));
-  const end = between(to, via, (halo + 7) / distance(to, via));
+  const via = isAbove && !isNarrow ? { x: centre.x + (from.x - centre.x) * 0.2, y: from.y } : lerp(from, to, 0.5);
+  const start = lerp(from, via, (half + 10) / distance(from, via));
+  const end = lerp(to, via, (halo + 7) / distance(to, via));
   return `M${start.x} ${start.y}Q${via.x} ${via.y} ${end.x} ${end.y}`;
 }

@@ -8,12 +8,12 @@ type ElementCache = <Data>(name: string, data: Data, create: (data: Data) => JSX
 
 /** Returns a function that creates an element, or returns the last one of this name if its data are equal. */
 export function createElementCache(): ElementCache {
-  const kept = new Map<string, { readonly data: unknown; readonly element: JSX.Element }>();
+  const cache = new Map<string, { readonly data: unknown; readonly element: JSX.Element }>();
   return (name, data, create) => {
-    const known = kept.get(name);
-    if (known !== undefined && isEqual(known.data, data)) return known.element;
+    const cached = cache.get(name);
+    if (cached !== undefined && isEqual(cached.data, data)) return cached.element;
     const element = create(data);
-    kept.set(name, { data, element });
+    cache.set(name, { data, element });
     return element;
   };
 }

@@ -26,12 +26,12 @@ export interface Layout extends Size {
 }
 
 /** Below this picture width, descriptions are drawn under the replicas. */
-const NARROW = 720;
+const NARROW_WIDTH = 720;
 /** In a narrow picture, the bubbles of clients have a row of this height above the replicas. */
 const BUBBLES_ROW = 26;
 
-export function layoutOf(members: number, { width, height }: Size, hasClients = false): Layout {
-  const isNarrow = width < NARROW;
+export function computeLayout(members: number, { width, height }: Size, hasClients = false): Layout {
+  const isNarrow = width < NARROW_WIDTH;
   const disc = isNarrow ? Math.max(23, Math.min(38, Math.min(width, height) * 0.068)) : members > 5 ? 34 : 42;
   const halo = disc + (isNarrow ? 5 : 10);
   const angles = Array.from({ length: members }, (_, i) => (i * 2 * Math.PI) / members);
@@ -40,23 +40,23 @@ export function layoutOf(members: number, { width, height }: Size, hasClients = 
   const below = isNarrow ? 44 : 0;
   const margin = isNarrow ? 6 : 44;
   const above = isNarrow && hasClients ? BUBBLES_ROW : 0;
-  const free = height - 2 * (halo + margin) - below - above;
-  const sideways = isNarrow ? halo + 26 : halo + 150;
-  const radiusX = Math.min((width / 2 - sideways) / widest, 250);
-  const radiusY = Math.min(free / (1 + lowest), isNarrow ? radiusX : 250);
+  const freeHeight = height - 2 * (halo + margin) - below - above;
+  const sideMargin = isNarrow ? halo + 26 : halo + 150;
+  const radiusX = Math.min((width / 2 - sideMargin) / widest, 250);
+  const radiusY = Math.min(freeHeight / (1 + lowest), isNarrow ? radiusX : 250);
   const x = width / 2;
-  const y = above + halo + margin + radiusY + Math.max(0, (free - radiusY * (1 + lowest)) / 2);
+  const y = above + halo + margin + radiusY + Math.max(0, (freeHeight - radiusY * (1 + lowest)) / 2);
   const positions = angles.map((angle, i): ReplicaPosition => {
-    const right = Math.sin(angle) > -0.01;
-    const side = isNarrow && i > 0 ? 'below' : right ? 'right' : 'left';
+    const isRight = Math.sin(angle) > -0.01;
+    const side = isNarrow && i > 0 ? 'below' : isRight ? 'right' : 'left';
     return { id: i + 1, angle, side, x: x + Math.sin(angle) * radiusX, y: y - Math.cos(angle) * radiusY };
   });
-  const rounder = isNarrow ? radiusX : Math.min(radiusX, radiusY);
-  return { width, height, isNarrow, centre: { x, y }, radiusX: rounder, radiusY, disc, halo, positions };
+  const clampedRadiusX = isNarrow ? radiusX : Math.min(radiusX, radiusY);
+  return { width, height, isNarrow, centre: { x, y }, radiusX: clampedRadiusX, radiusY, disc, halo, positions };
 }
 
-export function between(a: Point, b: Point, share: number): Point {
-  return { x: a.x + (b.x - a.x) * share, y: a.y + (b.y - a.y) * share };
+export function lerp(a: Point, b: Point, fraction: number): Point {
+  return { x: a.x + (b.x - a.x) * fraction, y: a.y + (b.y - a.y) * fraction };
 }
 
 export function distance(a: Point, b: Point): number {
@@ -64,9 +64,9 @@ export function distance(a: Point, b: Point): number {
 }
 
 /** Returns the part of the line between two replicas that neither of them covers. */
-export function chordOf({ positions, halo }: Layout, from: number, to: number): readonly [Point, Point] {
+export function chordEndpoints({ positions, halo }: Layout, from: number, to: number): readonly [Point, Point] {
   const a = positions[from - 1] ?? { x: 0, y: 0 };
   const b = positions[to - 1] ?? { x: 0, y: 0 };
   const gap = (halo + 7) / Math.max(1, distance(a, b));
-  return [between(a, b, gap), between(a, b, 1 - gap)];
+  return [lerp(a, b, gap), lerp(a, b, 1 - gap)];
 }

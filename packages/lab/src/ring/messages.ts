@@ -1,4 +1,4 @@
-/** Draws on a canvas what changes in every frame: messages, of which there may be many, and the election timers. */
+/** Draws the animated parts on a canvas: the messages, which may be many, and the election timers. */
 import type { Pen as Surface } from '../page/drawings.ts';
 import type { ArcShape, MessageShape } from './shapes.ts';
 
@@ -39,7 +39,7 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], picked
     context.translate(message.x, message.y);
     context.globalAlpha = Math.max(0, message.opacity);
     if (message.word === '') drawDot(pen, message);
-    else drawWord(pen, message);
+    else drawLabel(pen, message);
     if (message.isLost) drawLoss(pen, message.word === '' ? 0 : 18);
     if (String(message.id) === picked) drawFocus(pen);
     context.translate(-message.x, -message.y);
@@ -47,22 +47,25 @@ export function drawMessages(pen: Pen, messages: readonly MessageShape[], picked
   context.restore();
 }
 
-/** As `.replica.dim` in the style sheet. */
-const DIM = 0.3;
+/** The opacity of `.replica.dim` in the style sheet. */
+const DIM_OPACITY = 0.3;
 
-/** Draws how much of its election timeout each replica has left, clockwise from the top. `pointed` is the only one in full colour, or 0. */
+/**
+ * Draws each replica's remaining election timeout, clockwise from the top. Unless `hoveredId` is 0, the arcs of all
+ * other replicas are dimmed.
+ */
 export function drawArcs(
   { context, palette, isNarrow }: Pen,
   arcs: readonly ArcShape[],
   radius: number,
-  pointed: number,
+  hoveredId: number,
 ) {
   context.save();
   context.strokeStyle = palette['ink-3'];
   context.lineWidth = isNarrow ? 2.25 : 3;
   context.lineCap = 'round';
   for (const { id, x, y, share } of arcs) {
-    context.globalAlpha = pointed === 0 || pointed === id ? 1 : DIM;
+    context.globalAlpha = hoveredId === 0 || hoveredId === id ? 1 : DIM_OPACITY;
     context.beginPath();
     context.arc(x, y, radius, -Math.PI / 2, (Math.min(0.9999, share) * 2 - 0.5) * Math.PI);
     context.stroke();
@@ -70,7 +73,7 @@ export function drawArcs(
   context.restore();
 }
 
-function colourOf({ palette }: Pen, { tone }: MessageShape): string {
+function messageColour({ palette }: Pen, { tone }: MessageShape): string {
   if (tone === 'quiet') return palette['ink-3'];
   return tone === 'lead' || tone === 'entry' || tone === 'got' ? palette.lead : palette.ask;
 }
@@ -91,7 +94,7 @@ function drawTrail({ context }: Pen, { trail, isLost }: MessageShape, colour: st
 
 function drawDot(pen: Pen, message: MessageShape): void {
   const { context, isNarrow } = pen;
-  const colour = colourOf(pen, message);
+  const colour = messageColour(pen, message);
   const isQuiet = message.tone === 'quiet';
   if (isQuiet) context.globalAlpha *= 0.55;
   else drawTrail(pen, message, colour);
@@ -101,10 +104,10 @@ function drawDot(pen: Pen, message: MessageShape): void {
   context.fill();
 }
 
-function drawWord(pen: Pen, message: MessageShape): void {
+function drawLabel(pen: Pen, message: MessageShape): void {
   const { context, palette, isNarrow } = pen;
   const { tone, word } = message;
-  const colour = colourOf(pen, message);
+  const colour = messageColour(pen, message);
   drawTrail(pen, message, colour);
   // Messages that count towards a quorum are filled.
   const fill = tone === 'yes' ? palette['ask-fill'] : tone === 'got' ? palette.lead : palette.sheet;
@@ -126,10 +129,10 @@ function drawWord(pen: Pen, message: MessageShape): void {
   context.fillText(word, 0, 0.5);
 }
 
-function drawLoss({ context, palette, isNarrow }: Pen, aside: number): void {
+function drawLoss({ context, palette, isNarrow }: Pen, offset: number): void {
   const radius = isNarrow ? 6.5 : 9;
   context.save();
-  context.translate(aside * (isNarrow ? 0.8 : 1), aside * -0.7);
+  context.translate(offset * (isNarrow ? 0.8 : 1), offset * -0.7);
   context.beginPath();
   context.arc(0, 0, radius, 0, 2 * Math.PI);
   context.fillStyle = palette.bad;

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { nameOf, type Scene } from '../run/scene.ts';
-import { lookOf } from './shapes.ts';
+import { memberLook } from './shapes.ts';
 
 /** A sentence: strings, and member numbers where names go. */
 export type Words = readonly (string | number)[];
@@ -22,7 +22,7 @@ export function Sentence({ words, scene }: { readonly words: Words; readonly sce
         if (typeof part === 'string') return typeof words[i - 1] === 'number' ? part.replace(PUNCTUATION, '') : part;
         const next = words[i + 1];
         const [punctuation = ''] = typeof next === 'string' ? (PUNCTUATION.exec(next) ?? []) : [];
-        // A line never begins with a comma.
+        // Keeps punctuation with the name, so that a line never begins with a comma.
         return (
           <span key={`${i}:${part}`} class="unbroken">
             <Name member={part} scene={scene} />
@@ -38,7 +38,7 @@ const PUNCTUATION = /^[.,:;?!]+/;
 
 function Name({ member, scene }: { readonly member: number; readonly scene: Scene }): JSX.Element {
   const found = scene.members.find(({ id }) => id === member);
-  const look = found === undefined ? 'follower' : lookOf(found);
+  const look = found === undefined ? 'follower' : memberLook(found);
   return (
     <span
       class={`who ${look}`}

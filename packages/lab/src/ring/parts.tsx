@@ -8,8 +8,8 @@ import type { River } from './river.ts';
 import type { ChordShape, ReadShape, ReplicaShape } from './shapes.ts';
 import type { SideLabelShape } from './sides.ts';
 
-/** Makes a shape a button for pointers, keys and screen readers, if it does anything. */
-function button(label: string, hint: string, onPress: (() => void) | undefined) {
+/** Returns the attributes that make a shape an accessible button, or a labelled image if it has no handler. */
+function buttonProps(label: string, hint: string, onPress: (() => void) | undefined) {
   if (onPress === undefined) return { role: 'img', 'aria-label': label } as const;
   return {
     role: 'button',
@@ -37,7 +37,7 @@ export function Replica({ replica, layout, onPress }: ReplicaProps): JSX.Element
   const isDim = hoveredMember.value !== 0 && hoveredMember.value !== id;
   return (
     <g class={`replica ${look}${isDim ? ' dim' : ''}${replica.isMarked ? ' marked' : ''}`}>
-      <g class="press" {...button(label, hint, onPress && (() => onPress(id)))}>
+      <g class="press" {...buttonProps(label, hint, onPress && (() => onPress(id)))}>
         <circle class="reach" cx={x} cy={y} r={halo + 4} />
         {(look === 'leader' || look === 'alone') && <circle class="halo" cx={x} cy={y} r={halo} />}
         {look === 'follower' && <circle class="track" cx={x} cy={y} r={halo} />}
@@ -112,7 +112,7 @@ function Description({
   const { textX, textY, anchor, role, term, cells, lines } = replica;
   const height = isNarrow ? 18 : 25;
   const lineHeight = isNarrow ? 15 : 19;
-  // The lines stand in the middle beside the replica.
+  // Beside a replica, the lines are centred vertically.
   const rows = lines.length + (role === '' ? 0 : 1);
   const top = anchor === 'middle' ? textY : textY - ((rows - 1) * lineHeight) / 2;
   return (
@@ -175,7 +175,7 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
   const { link, from, to, tone, isCut, label, hint } = chord;
   const line = `M${from.x.toFixed(1)} ${from.y.toFixed(1)}L${to.x.toFixed(1)} ${to.y.toFixed(1)}`;
   return (
-    <g class={`chord ${tone}${isCut ? ' is-cut' : ''}`} {...button(label, hint, onPress && (() => onPress(link)))}>
+    <g class={`chord ${tone}${isCut ? ' is-cut' : ''}`} {...buttonProps(label, hint, onPress && (() => onPress(link)))}>
       <path class="reach" d={line} />
       <path class="line" d={line} />
       {isCut && <Canal from={from} to={to} />}
@@ -187,9 +187,9 @@ export function Chord({ chord, onPress }: ChordProps): JSX.Element {
 function Canal({ from, to }: { readonly from: Point; readonly to: Point }): JSX.Element {
   const x = from.x + (to.x - from.x) * 0.62;
   const y = from.y + (to.y - from.y) * 0.62;
-  const turn = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI;
+  const degrees = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI;
   return (
-    <g transform={`translate(${x.toFixed(1)} ${y.toFixed(1)}) rotate(${turn.toFixed(1)})`}>
+    <g transform={`translate(${x.toFixed(1)} ${y.toFixed(1)}) rotate(${degrees.toFixed(1)})`}>
       <rect class="canal-bed" x="-9" y="-22" width="18" height="44" rx="4" />
       <path class="ripple" d="M-4 -12q2 -3 4 0t4 0M-4 0q2 -3 4 0t4 0M-4 12q2 -3 4 0t4 0" />
     </g>
@@ -219,7 +219,7 @@ export function Water({
   readonly onHeal: (() => void) | undefined;
 }): JSX.Element {
   return (
-    <g class="water" {...button('The network is cut.', 'Press Enter to heal it.', onHeal)}>
+    <g class="water" {...buttonProps('The network is cut.', 'Press Enter to heal it.', onHeal)}>
       <path class="water-edge" stroke-width={river.width + 3} d={river.path} />
       <path class="bed" stroke-width={river.width} d={river.path} />
       {river.ripples.map(({ x, y }) => (

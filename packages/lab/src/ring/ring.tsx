@@ -11,11 +11,11 @@ import { themeChanges } from '../page/theme.ts';
 import type { Link } from '../run/recording.ts';
 import type { Scene } from '../run/scene.ts';
 import { createElementCache } from './kept-elements.ts';
-import { layoutOf, type Point } from './layout.ts';
+import { computeLayout, type Point } from './layout.ts';
 import { drawArcs, drawMessages, type Palette, readPalette } from './messages.ts';
 import { hoveredMember } from './names.tsx';
 import { Chord, Client, Replica, SideLabel, Water } from './parts.tsx';
-import { cutBetween, sideOf } from './river.ts';
+import { cutBetween, sideOfLine } from './river.ts';
 import { type MessageShape, messageLabel, type RingShapes, ringShapes } from './shapes.ts';
 import { type SideLabelShape, sideLabelShapes } from './sides.ts';
 
@@ -30,7 +30,7 @@ export interface RingActions {
 
 export interface RingProps extends RingActions {
   readonly scene: Scene | null;
-  /** The number of the selected flight, or empty. */
+  /** The ID of the selected message, or empty. */
   readonly picked?: string;
   /** Whether the picture is paused, in which case each message can be focused with the keyboard. */
   readonly isStill?: boolean;
@@ -42,7 +42,7 @@ export function Ring({ scene, picked = '', isStill = false, labelsSides = false,
   const { box, size } = useSize();
   const members = scene?.members.length ?? 0;
   const hasClients = scene?.clients !== undefined;
-  const layout = useMemo(() => layoutOf(members, size.value, hasClients), [members, size.value, hasClients]);
+  const layout = useMemo(() => computeLayout(members, size.value, hasClients), [members, size.value, hasClients]);
   const shapes = scene !== null && members > 0 && size.value.width > 0 ? ringShapes(scene, layout) : null;
   const river = labelsSides ? (shapes?.river ?? null) : null;
   const sides = scene === null || river === null ? [] : sideLabelShapes(scene, layout, river);
@@ -53,7 +53,7 @@ export function Ring({ scene, picked = '', isStill = false, labelsSides = false,
           <Drawing shapes={shapes} sides={sides} actions={actions} />
           <Messages shapes={shapes} picked={picked} />
           {isStill && actions.onMessage !== undefined && (
-            <Grips messages={shapes.messages} picked={picked} onMessage={actions.onMessage} />
+            <FocusTargets messages={shapes.messages} picked={picked} onMessage={actions.onMessage} />
           )}
         </>
       )}
@@ -61,10 +61,10 @@ export function Ring({ scene, picked = '', isStill = false, labelsSides = false,
   );
 }
 
-/** A message is hit within this distance, in pixels. */
-const HIT = 18;
-/** A pointer that moves further than this draws a line. */
-const DRAG = 12;
+/** The hit radius of a message, in pixels. */
+const HIT_RADIUS = 18;
+/** The distance in pixels beyond which a pointer movement counts as a drag. */
+const DRAG_THRESHOLD = 12;
 
 type Line = readonly [Point, Point];
 
@@ -73,21 +73,21 @@ type PointerEvents = Pick<
   'onPointerDown' | 'onPointerMove' | 'onPointerUp' | 'onPointerLeave' | 'onClickCapture'
 >;
 
-/** Follows the pointer: it draws a line through the ring, or clicks a message. `drawn` is the line so far. */
+/** Handles dragging a line through the ring, and clicking a message. `drawn` is the line dragged so far. */
 function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | null; events: PointerEvents } {
   const line = useSignal<Line | null>(null);
   const hasDrawn = useRef(false);
-  const drawn = line.value !== null && lengthOf(line.value) > DRAG && actions.onCut !== undefined ? line.value : null;
+  const drawn = line.value !== null && lengthOf(line.value) > DRAG_THRESHOLD && actions.onCut !== undefined ? line.value : null;
   const onUp = (): void => {
     hasDrawn.current = drawn !== null;
-    const links = drawn === null ? [] : crossed(shapes, drawn);
+    const links = drawn === null ? [] : findCrossedLinks(shapes, drawn);
     if (links.length > 0) actions.onCut?.(links);
     line.value = null;
   };
   /** Messages are on top of everything else. The end of a drag is not a click. */
   const onClickCapture = (event: MouseEvent): void => {
-    const at = pointOf(event);
-    const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - at.x, y - at.y) < HIT);
+    const at = eventPoint(event);
+    const hit = shapes.messages.find(({ x, y }) => Math.hypot(x - at.x, y - at.y) < HIT_RADIUS);
     const isMessage = hit !== undefined && actions.onMessage !== undefined;
     if (hasDrawn.current || isMessage) event.stopPropagation();
     if (isMessage && !hasDrawn.current) actions.onMessage?.(hit.id);
@@ -95,10 +95,10 @@ function usePointer(shapes: RingShapes, actions: RingActions): { drawn: Line | n
   };
   const onPointerDown = (event: PointerEvent): void => {
     hasDrawn.current = false;
-    if (event.button === 0) line.value = [pointOf(event), pointOf(event)];
+    if (event.button === 0) line.value = [eventPoint(event), eventPoint(event)];
   };
   const onPointerMove = (event: PointerEvent): void => {
-    if (line.value !== null) line.value = [line.value[0], pointOf(event)];
+    if (line.value !== null) line.value = [line.value[0], eventPoint(event)];
   };
   return { drawn, events: { onPointerDown, onPointerMove, onPointerUp: onUp, onPointerLeave: onUp, onClickCapture } };
 }
@@ -112,9 +112,9 @@ interface DrawingProps {
 function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
   const { layout, river, chords, replicas, clients, label } = shapes;
   const { drawn, events } = usePointer(shapes, actions);
-  const present = useRef(actions);
-  present.current = actions;
-  const [kept] = useState(createElementCache);
+  const latest = useRef(actions);
+  latest.current = actions;
+  const [cached] = useState(createElementCache);
   const { onReplica, onLink, onHeal } = actions;
   return (
     <svg
@@ -126,24 +126,24 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
       {...events}
     >
       {river !== null &&
-        kept('water', { river, can: onHeal !== undefined }, ({ can }) => (
-          <Water key="water" river={river} onHeal={can ? () => present.current.onHeal?.() : undefined} />
+        cached('water', { river, can: onHeal !== undefined }, ({ can }) => (
+          <Water key="water" river={river} onHeal={can ? () => latest.current.onHeal?.() : undefined} />
         ))}
       {chords.map((chord) =>
-        kept(`link ${chord.link.join()}`, { chord, can: onLink !== undefined }, ({ can }) => (
+        cached(`link ${chord.link.join()}`, { chord, can: onLink !== undefined }, ({ can }) => (
           <Chord
             key={chord.link.join()}
             chord={chord}
-            onPress={can ? (link) => present.current.onLink?.(link) : undefined}
+            onPress={can ? (link) => latest.current.onLink?.(link) : undefined}
           />
         )),
       )}
       {clients.map((client) =>
-        kept(`client ${client.name}`, client, () => <Client key={client.name} client={client} />),
+        cached(`client ${client.name}`, client, () => <Client key={client.name} client={client} />),
       )}
       {replicas.map((replica) => {
         const { disc, halo, isNarrow } = layout;
-        return kept(
+        return cached(
           `replica ${replica.id}`,
           { replica, disc, halo, isNarrow, can: onReplica !== undefined },
           ({ can }) => (
@@ -151,7 +151,7 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
               key={replica.id}
               replica={replica}
               layout={layout}
-              onPress={can ? (member) => present.current.onReplica?.(member) : undefined}
+              onPress={can ? (member) => latest.current.onReplica?.(member) : undefined}
             />
           ),
         );
@@ -164,7 +164,7 @@ function Drawing({ shapes, sides, actions }: DrawingProps): JSX.Element {
   );
 }
 
-function pointOf(event: MouseEvent): Point {
+function eventPoint(event: MouseEvent): Point {
   const { left, top } = (event.currentTarget as Element).getBoundingClientRect();
   return { x: event.clientX - left, y: event.clientY - top };
 }
@@ -173,19 +173,19 @@ function lengthOf([a, b]: Line): number {
   return Math.hypot(b.x - a.x, b.y - a.y);
 }
 
-function crossed({ layout, replicas }: RingShapes, line: Line): readonly Link[] {
-  const group = layout.positions.filter((place) => sideOf(line, place) > 0).map(({ id }) => id);
+function findCrossedLinks({ layout, replicas }: RingShapes, line: Line): readonly Link[] {
+  const group = layout.positions.filter((position) => sideOfLine(line, position) > 0).map(({ id }) => id);
   return cutBetween(group, replicas.length);
 }
 
-interface GripsProps {
+interface FocusTargetsProps {
   readonly messages: readonly MessageShape[];
   readonly picked: string;
   readonly onMessage: (flight: number) => void;
 }
 
 /** Invisible buttons over the messages, because canvas content cannot be focused. */
-function Grips({ messages, picked, onMessage }: GripsProps): JSX.Element {
+function FocusTargets({ messages, picked, onMessage }: FocusTargetsProps): JSX.Element {
   return (
     <>
       {messages.map(({ flight, id, copy, x, y }) => (
@@ -208,7 +208,7 @@ function Messages({ shapes, picked }: { readonly shapes: RingShapes; readonly pi
   const canvas = useRef<HTMLCanvasElement>(null);
   const palette = useRef<{ readonly theme: number; readonly colours: Palette } | null>(null);
   const theme = themeChanges.value;
-  const only = hoveredMember.value;
+  const hoveredId = hoveredMember.value;
   const { width, height, isNarrow } = shapes.layout;
   // A layout effect, so that the messages are drawn in the same frame as the replicas.
   useLayoutEffect(() => {
@@ -218,7 +218,7 @@ function Messages({ shapes, picked }: { readonly shapes: RingShapes; readonly pi
     const { colours } = palette.current;
     drawOn(element, { width, height }, (context) => {
       const pen = { context, palette: colours, isNarrow };
-      drawArcs(pen, shapes.arcs, shapes.layout.halo, only);
+      drawArcs(pen, shapes.arcs, shapes.layout.halo, hoveredId);
       drawMessages(pen, shapes.messages, picked);
     });
   });

@@ -14,17 +14,17 @@ export interface River {
 }
 
 /** Returns the groups of members between which all links are cut in both directions. */
-export function groupsOf(members: number, cuts: readonly Link[]): number[][] {
+export function partitionGroups(members: number, cuts: readonly Link[]): number[][] {
   const groups: number[][] = [];
-  const free = new Set(Array.from({ length: members }, (_, i) => i + 1));
-  for (const first of free) {
+  const unassigned = new Set(Array.from({ length: members }, (_, i) => i + 1));
+  for (const first of unassigned) {
     const group = [first];
-    free.delete(first);
+    unassigned.delete(first);
     for (const member of group) {
-      for (const other of free) {
+      for (const other of unassigned) {
         if (isCut(cuts, member, other) && isCut(cuts, other, member)) continue;
         group.push(other);
-        free.delete(other);
+        unassigned.delete(other);
       }
     }
     groups.push(group.sort((a, b) => a - b));
@@ -32,7 +32,7 @@ export function groupsOf(members: number, cuts: readonly Link[]): number[][] {
   return groups;
 }
 
-/** Cuts all links between these members and the others. */
+/** Returns all directed links between `group` and the other members. */
 export function cutBetween(group: readonly number[], members: number): Link[] {
   const others = Array.from({ length: members }, (_, i) => i + 1).filter((id) => !group.includes(id));
   return group.flatMap((a) =>
@@ -47,7 +47,7 @@ export function cutBetween(group: readonly number[], members: number): Link[] {
 const rivers = new WeakMap<Layout, { readonly cuts: readonly Link[]; readonly river: River | null }>();
 
 /** Returns the river between two groups that are neighbours on the ring, or null if no river could separate them. */
-export function riverOf(layout: Layout, cuts: readonly Link[]): River | null {
+export function getRiver(layout: Layout, cuts: readonly Link[]): River | null {
   const last = rivers.get(layout);
   if (last?.cuts === cuts) return last.river;
   const river = newRiver(layout, cuts);
@@ -57,17 +57,17 @@ export function riverOf(layout: Layout, cuts: readonly Link[]): River | null {
 
 function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
   const members = layout.positions.length;
-  const groups = groupsOf(members, cuts);
+  const groups = partitionGroups(members, cuts);
   const [a, b] = groups;
   if (a === undefined || b === undefined || groups.length !== 2) return null;
-  // The gaps on the ring in which one neighbour belongs to another group than the next.
+  // The two gaps on the ring whose adjacent replicas belong to different groups.
   const gaps = layout.positions.filter(({ id }) => a.includes(id) !== a.includes((id % members) + 1));
-  const [in1, in2] = gaps.map(({ angle }) => gapOf(layout, angle + Math.PI / members));
+  const [in1, in2] = gaps.map(({ angle }) => adjustGapAngle(layout, angle + Math.PI / members));
   if (in1 === undefined || in2 === undefined || gaps.length !== 2) return null;
-  // It bends around the smaller group.
+  // The river bends around the smaller group.
   const larger = a.length > b.length ? a : b;
-  const inside = middleOf(layout, larger);
-  // It ends outside of the picture.
+  const inside = bendPoint(layout, larger);
+  // The river ends outside the picture.
   const far = layout.isNarrow ? 3.2 : Math.max(3.2, 800 / layout.radiusY);
   const anchors = [
     onRing(layout, in1, far + 1.8),
@@ -80,22 +80,22 @@ function newRiver(layout: Layout, cuts: readonly Link[]): River | null {
   ];
   const course = smooth(anchors);
   const width = layout.isNarrow ? 22 : 50;
-  return { path: pathOf(course), course, width, ripples: ripplesOf(course, width), sides: [a, b] };
+  return { path: toSvgPath(course), course, width, ripples: placeRipples(course, width), sides: [a, b] };
 }
 
 /**
  * In a narrow picture, descriptions are below the replicas, so at the sides the river stays near the lower neighbour.
  */
-function gapOf({ isNarrow, positions }: Layout, angle: number): number {
+function adjustGapAngle({ isNarrow, positions }: Layout, angle: number): number {
   const isBelowOne = isNarrow && angle > (2 * Math.PI) / positions.length && Math.cos(angle) < 0.1;
   return isBelowOne ? angle + Math.sin(angle) * (1.15 / positions.length) : angle;
 }
 
-function onRing({ centre, radiusX, radiusY }: Layout, angle: number, times: number): Point {
-  return { x: centre.x + Math.sin(angle) * radiusX * times, y: centre.y - Math.cos(angle) * radiusY * times };
+function onRing({ centre, radiusX, radiusY }: Layout, angle: number, scale: number): Point {
+  return { x: centre.x + Math.sin(angle) * radiusX * scale, y: centre.y - Math.cos(angle) * radiusY * scale };
 }
 
-function middleOf({ positions, centre }: Layout, group: readonly number[]): Point {
+function bendPoint({ positions, centre }: Layout, group: readonly number[]): Point {
   const chosen = positions.filter(({ id }) => group.includes(id));
   const x = chosen.reduce((sum, position) => sum + position.x, 0) / chosen.length;
   const y = chosen.reduce((sum, position) => sum + position.y, 0) / chosen.length;
@@ -103,59 +103,59 @@ function middleOf({ positions, centre }: Layout, group: readonly number[]): Poin
   return { x: centre.x + (x - centre.x) * share, y: centre.y + (y - centre.y) * share };
 }
 
-const PIECES = 14;
+const SEGMENTS = 14;
 
 /** Returns points on a smooth curve (Catmull-Rom) through all anchors but the first and the last. */
 function smooth(anchors: readonly Point[]): Point[] {
   const points: Point[] = [];
   for (let i = 1; i + 2 < anchors.length; i++) {
     const [a, b, c, d] = anchors.slice(i - 1, i + 3) as [Point, Point, Point, Point];
-    const at = (t: number, name: 'x' | 'y'): number =>
+    const interpolate = (t: number, name: 'x' | 'y'): number =>
       0.5 *
       (2 * b[name] +
         (c[name] - a[name]) * t +
         (2 * a[name] - 5 * b[name] + 4 * c[name] - d[name]) * t * t +
         (3 * b[name] - a[name] - 3 * c[name] + d[name]) * t * t * t);
-    for (let piece = 0; piece < PIECES; piece++) {
-      points.push({ x: at(piece / PIECES, 'x'), y: at(piece / PIECES, 'y') });
+    for (let piece = 0; piece < SEGMENTS; piece++) {
+      points.push({ x: interpolate(piece / SEGMENTS, 'x'), y: interpolate(piece / SEGMENTS, 'y') });
     }
   }
   return points;
 }
 
-function pathOf(points: readonly Point[]): string {
+function toSvgPath(points: readonly Point[]): string {
   return `M${points.map(({ x, y }) => `${x.toFixed(1)} ${y.toFixed(1)}`).join('L')}`;
 }
 
 /** Places small waves along the river, alternately left and right of its centre. */
-function ripplesOf(course: readonly Point[], width: number): Point[] {
-  const apart = width * 0.92;
+function placeRipples(course: readonly Point[], width: number): Point[] {
+  const spacing = width * 0.92;
   const ripples: Point[] = [];
-  let walked = apart / 2;
+  let walked = spacing / 2;
   for (const [i, point] of course.entries()) {
     const next = course[i + 1];
     if (next === undefined) break;
     const length = distance(point, next);
     walked += length;
-    if (walked < apart) continue;
-    walked -= apart;
-    const aside = ((ripples.length % 2 === 0 ? 1 : -1) * width * 0.22) / Math.max(1, length);
-    ripples.push({ x: next.x - (next.y - point.y) * aside, y: next.y + (next.x - point.x) * aside });
+    if (walked < spacing) continue;
+    walked -= spacing;
+    const offset = ((ripples.length % 2 === 0 ? 1 : -1) * width * 0.22) / Math.max(1, length);
+    ripples.push({ x: next.x - (next.y - point.y) * offset, y: next.y + (next.x - point.x) * offset });
   }
   return ripples;
 }
 
 /** Returns the fraction of the way from `a` to `b` at which a message reaches the river's bank. */
-export function bankShare({ course, width }: River, a: Point, b: Point): number {
+export function fractionToBank({ course, width }: River, a: Point, b: Point): number {
   const steps = 24;
   for (let i = 1; i < steps; i++) {
-    const at = { x: a.x + ((b.x - a.x) * i) / steps, y: a.y + ((b.y - a.y) * i) / steps };
-    if (course.some((point) => distance(point, at) < width * 0.72)) return i / steps;
+    const interpolate = { x: a.x + ((b.x - a.x) * i) / steps, y: a.y + ((b.y - a.y) * i) / steps };
+    if (course.some((point) => distance(point, interpolate) < width * 0.72)) return i / steps;
   }
   return 0.5;
 }
 
 /** Returns a positive number for points on one side of a line, and a negative one for the other side. */
-export function sideOf([a, b]: readonly [Point, Point], { x, y }: Point): number {
+export function sideOfLine([a, b]: readonly [Point, Point], { x, y }: Point): number {
   return (b.x - a.x) * (y - a.y) - (b.y - a.y) * (x - a.x);
 }

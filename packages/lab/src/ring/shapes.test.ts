@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Link } from '../run/recording.ts';
 import type { Scene, SceneFlight, SceneMember } from '../run/scene.ts';
-import { layoutOf } from './layout.ts';
-import { cutBetween, groupsOf, riverOf } from './river.ts';
+import { computeLayout } from './layout.ts';
+import { cutBetween, partitionGroups, getRiver } from './river.ts';
 import { ringShapes } from './shapes.ts';
 import { sideLabelShapes } from './sides.ts';
 
@@ -47,7 +47,7 @@ function flight(changes: Partial<SceneFlight>): SceneFlight {
 describe('the ring', () => {
   test.each([3, 4, 5, 7, 11])('%i replicas with their descriptions fit into any picture', (members) => {
     for (const size of [WIDE, PHONE, { width: 700, height: 500 }]) {
-      const { positions: places, halo } = layoutOf(members, size);
+      const { positions: places, halo } = computeLayout(members, size);
       for (const { x, y } of places) {
         expect(x - halo).toBeGreaterThanOrEqual(0);
         expect(x + halo).toBeLessThanOrEqual(size.width);
@@ -65,7 +65,7 @@ describe('the ring', () => {
       member(4, { up: false }),
       member(5),
     ];
-    const { replicas } = ringShapes(scene({ members }), layoutOf(5, WIDE));
+    const { replicas } = ringShapes(scene({ members }), computeLayout(5, WIDE));
     expect(replicas.map(({ look }) => look)).toEqual(['leader', 'alone', 'candidate', 'stopped', 'follower']);
     expect(replicas[3]).toMatchObject({ label: 'Replica D, stopped, term 1.', hint: 'Press Enter to start it.' });
     expect(replicas[2]?.votes?.map(({ isGot }) => isGot)).toEqual([false, false, true, true, false]);
@@ -74,7 +74,7 @@ describe('the ring', () => {
   test('only links of leaders and candidates are drawn, and cut ones', () => {
     const members = scene().members.map((each) => (each.id === 2 ? { ...each, role: 'leader' as const } : each));
     const links = (cuts: Link[]) =>
-      ringShapes(scene({ members, cuts }), layoutOf(5, WIDE)).chords.map(
+      ringShapes(scene({ members, cuts }), computeLayout(5, WIDE)).chords.map(
         ({ link, isCut }) => `${link}${isCut ? ' cut' : ''}`,
       );
     expect(links([])).toEqual(['2,1', '2,3', '2,4', '2,5']);
@@ -90,7 +90,7 @@ describe('the ring', () => {
 describe('a client that reads', () => {
   const readAt = (id: number, answer: string | null, size = WIDE) => {
     const members = scene().members.map((each) => (each.id === id ? { ...each, read: { process: 9, answer } } : each));
-    return ringShapes(scene({ members }), layoutOf(5, size)).replicas[id - 1] ?? expect.fail('the replica is missing');
+    return ringShapes(scene({ members }), computeLayout(5, size)).replicas[id - 1] ?? expect.fail('the replica is missing');
   };
 
   test('asks in a bubble, and hears the answer there', () => {
@@ -114,7 +114,7 @@ test('a leader is linked only to those that belong to its cluster', () => {
   const members = scene().members.map((each) =>
     each.id === 3 ? { ...each, role: 'leader' as const, membership } : each,
   );
-  const { chords } = ringShapes(scene({ members }), layoutOf(5, WIDE));
+  const { chords } = ringShapes(scene({ members }), computeLayout(5, WIDE));
   expect(chords.map(({ link }) => link.join())).toEqual(['3,1', '3,2', '3,4']);
 });
 
@@ -122,7 +122,7 @@ describe('messages', () => {
   test('lose their labels when more than eight are in flight', () => {
     const wordsOf = (count: number) => {
       const flights = Array.from({ length: count }, (_, id) => flight({ id }));
-      return ringShapes(scene({ flights }), layoutOf(5, WIDE)).messages.map(({ word }) => word);
+      return ringShapes(scene({ flights }), computeLayout(5, WIDE)).messages.map(({ word }) => word);
     };
     expect(new Set(wordsOf(8))).toEqual(new Set(['x=1']));
     expect(new Set(wordsOf(9))).toEqual(new Set(['']));
@@ -131,7 +131,7 @@ describe('messages', () => {
   test('that are lost stop at the bank', () => {
     const cuts = cutBetween([1, 2], 5);
     const lost = flight({ arrivesUs: [], lost: { atUs: 4, share: 0.4 }, share: 0.4, isLost: true });
-    const { messages, river } = ringShapes(scene({ flights: [lost], cuts }), layoutOf(5, WIDE));
+    const { messages, river } = ringShapes(scene({ flights: [lost], cuts }), computeLayout(5, WIDE));
     const [message] = messages;
     if (message === undefined || river === null) expect.fail('there is no message or no river');
     const toBank =
@@ -146,10 +146,10 @@ describe('the river', () => {
       for (const size of [1, 2]) {
         const group = Array.from({ length: size }, (_, i) => ((first - 1 + i) % 5) + 1);
         const cuts = cutBetween(group, 5);
-        const river = riverOf(layoutOf(5, WIDE), cuts);
+        const river = getRiver(computeLayout(5, WIDE), cuts);
         const sides = river?.sides.map((side) => [...side]);
         expect(sides).toContainEqual([...group].sort((a, b) => a - b));
-        const { positions: places, disc } = layoutOf(5, WIDE);
+        const { positions: places, disc } = computeLayout(5, WIDE);
         const nearest = Math.min(
           ...places.flatMap(({ x, y }) => (river?.course ?? []).map((at) => Math.hypot(at.x - x, at.y - y))),
         );
@@ -160,8 +160,8 @@ describe('the river', () => {
 
   test('is absent while both sides still hear each other somehow', () => {
     const cuts = cutBetween([1, 2], 5).filter(([from, to]) => from !== 1 || to !== 3);
-    expect(groupsOf(5, cuts)).toEqual([[1, 2, 3, 4, 5]]);
-    expect(riverOf(layoutOf(5, WIDE), cuts)).toBeNull();
+    expect(partitionGroups(5, cuts)).toEqual([[1, 2, 3, 4, 5]]);
+    expect(getRiver(computeLayout(5, WIDE), cuts)).toBeNull();
   });
 });
 
@@ -169,11 +169,11 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
   'in a picture $width pixels wide, the label of a side covers no replica, wherever the river flows',
   (size) => {
     for (const clients of [undefined, []]) {
-      const layout = layoutOf(5, size, clients !== undefined);
+      const layout = computeLayout(5, size, clients !== undefined);
       const [halfX, halfY] = layout.isNarrow ? [45, 17] : [82, 14];
       for (const group of [1, 2, 3, 4, 5].flatMap((id) => [[id], [id, (id % 5) + 1]])) {
         const cuts = cutBetween(group, 5);
-        const river = riverOf(layout, cuts) ?? expect.fail('there is no river');
+        const river = getRiver(layout, cuts) ?? expect.fail('there is no river');
         for (const { x, y } of sideLabelShapes(scene({ cuts, ...(clients && { clients }) }), layout, river)) {
           const gap = (place: { x: number; y: number }): number =>
             Math.hypot(Math.max(0, Math.abs(place.x - x) - halfX), Math.max(0, Math.abs(place.y - y) - halfY));
@@ -188,6 +188,6 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
 
 test('the description of the first replica moves to the side on which no river flows', () => {
   const sideWith = (group: number[]) =>
-    ringShapes(scene({ cuts: cutBetween(group, 5) }), layoutOf(5, PHONE)).replicas[0]?.side;
+    ringShapes(scene({ cuts: cutBetween(group, 5) }), computeLayout(5, PHONE)).replicas[0]?.side;
   expect([[2, 3], [4, 5], [1]].map(sideWith)).toEqual(['left', 'right', 'right']);
 });

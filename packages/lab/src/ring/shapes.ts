@@ -2,8 +2,8 @@
 import type { Link, Membership, Read, Tone } from '../run/recording.ts';
 import { isCut, nameOf, type Scene, type SceneFlight, type SceneMember } from '../run/scene.ts';
 import { type ClientShape, clientShapes } from './clients.ts';
-import { between, chordOf, type Layout, type Point, type ReplicaPosition } from './layout.ts';
-import { bankShare, type River, riverOf } from './river.ts';
+import { lerp, chordEndpoints, type Layout, type Point, type ReplicaPosition } from './layout.ts';
+import { fractionToBank, type River, getRiver } from './river.ts';
 
 export type Look = 'follower' | 'candidate' | 'leader' | 'alone' | 'stopped';
 
@@ -22,7 +22,7 @@ export interface ReplicaShape extends ReplicaPosition {
   /** Its role in a word, and its term. */
   readonly role: string;
   readonly term: string;
-  /** One arc for each member's vote; null unless it campaigns. */
+  /** One arc for each member's vote; null unless the replica is a candidate. */
   readonly votes: readonly VoteShape[] | null;
   readonly cells: readonly CellShape[];
   /** Its state, as text below its role. */
@@ -42,7 +42,7 @@ export interface ReadShape extends Point {
   readonly height: number;
   readonly text: string;
   readonly isAnswered: boolean;
-  /** Where the bubble points, and where its pointer begins. */
+  /** The tip of the bubble's tail. `root` is the x coordinate of the tail's base. */
   readonly tip: Point;
   readonly root: number;
 }
@@ -58,7 +58,7 @@ export interface ChordShape {
   readonly from: Point;
   readonly to: Point;
   readonly tone: 'lead' | 'ask' | 'cut' | 'plain';
-  /** Whether the link itself is cut, without a river between the two. */
+  /** Whether the link is cut individually, rather than by a partition. */
   readonly isCut: boolean;
   readonly label: string;
   /** Tells screen readers what pressing the shape does. */
@@ -96,56 +96,56 @@ export interface RingShapes {
 }
 
 /** With more labelled messages than this in flight, the labels are hidden. */
-const WORDS_MAX = 8;
-/** How many entries of a log are shown, and how much of each. */
+const LABELS_MAX = 8;
+/** Maximum log entries shown, and maximum characters of each. */
 const CELLS_MAX = 3;
 const TEXT_MAX = 12;
-/** How much of a replica's state is shown, beside it or below it. */
+/** Maximum lines of a replica's state, and characters per line, by the description's position. */
 const LINES = { beside: { count: 4, length: 24 }, below: { count: 2, length: 13 } } as const;
-/** Space for entries under a replica, in pixels, in a ring of up to five replicas and in a fuller one. */
+/** Width in pixels for the entries under a replica, in a ring of up to five replicas and in a larger one. */
 const NARROW_CELLS = { few: 118, many: 82 } as const;
-const EARLIER = { text: '…', look: 'earlier', width: 12 } as const;
+const ELLIPSIS = { text: '…', look: 'earlier', width: 12 } as const;
 /** In a narrow picture, a client takes this much of the space beside the first replica. */
 const CLIENT_WIDTH = 44;
-/** Half of the width of a role with its term, under a replica. */
-const WITH_TERM = 64;
+/** Half the width of the role and term label under a replica. */
+const ROLE_HALF_WIDTH = 64;
 /** Messages fade in after they have left their sender, where several overlap, and fade out as they arrive. */
-const APPEARS = { from: 0.03, to: 0.17 };
-const VANISHES = 0.06;
+const FADE_IN = { from: 0.03, to: 0.17 };
+const FADE_OUT = 0.06;
 
 export function ringShapes(scene: Scene, layout: Layout): RingShapes {
-  const river = riverOf(layout, scene.cuts);
+  const river = getRiver(layout, scene.cuts);
   const replicas = scene.members.flatMap((member) => {
     const position = layout.positions[member.id - 1];
-    return position === undefined ? [] : [replicaShape(member, describedAt(position, layout, river), scene, layout)];
+    return position === undefined ? [] : [replicaShape(member, placeDescription(position, layout, river), scene, layout)];
   });
-  const speaks = scene.flights.filter(({ word }) => word !== '').length <= WORDS_MAX;
+  const showsLabels = scene.flights.filter(({ word }) => word !== '').length <= LABELS_MAX;
   const messages = scene.flights
-    .filter((flight, i, all) => !flight.isLost || (flight.tone !== 'quiet' && !isCovered(flight, all.slice(i + 1))))
-    .map((flight) => messageShape(flight, layout, river, speaks));
+    .filter((flight, i, all) => !flight.isLost || (flight.tone !== 'quiet' && !isSuperseded(flight, all.slice(i + 1))))
+    .map((flight) => messageShape(flight, layout, river, showsLabels));
   const chords = chordShapes(scene, layout, river);
   const arcs = scene.members.flatMap((member): ArcShape[] => {
     const { id, timeoutLeft } = member;
     const position = layout.positions[id - 1];
-    if (position === undefined || timeoutLeft === null || lookOf(member) !== 'follower') return [];
+    if (position === undefined || timeoutLeft === null || memberLook(member) !== 'follower') return [];
     return [{ id, x: position.x, y: position.y, share: timeoutLeft }];
   });
   const clients = clientShapes(scene.clients ?? [], layout);
   return { layout, river, chords, replicas, clients, arcs, messages, label: ringLabel(scene) };
 }
 
-/** The first replica's description is on its right, unless a river runs there and none on its left. */
-export function describedAt(position: ReplicaPosition, { positions }: Layout, river: River | null): ReplicaPosition {
+/** Moves the first replica's description to the left if the river runs only on its right. */
+export function placeDescription(position: ReplicaPosition, { positions }: Layout, river: River | null): ReplicaPosition {
   const own = position.id === 1 ? river?.sides.find((side) => side.includes(1)) : undefined;
   return own?.includes(2) === false && own.includes(positions.length) ? { ...position, side: 'left' } : position;
 }
 
-/** Of the messages that one link has lost, only the last one is shown. */
-function isCovered({ from, to }: SceneFlight, later: readonly SceneFlight[]): boolean {
+/** Whether a later message on the same link was lost too. Only the last lost message is shown. */
+function isSuperseded({ from, to }: SceneFlight, later: readonly SceneFlight[]): boolean {
   return later.some((other) => other.isLost && other.tone !== 'quiet' && other.from === from && other.to === to);
 }
 
-export function lookOf({ up, role, hasQuorum }: SceneMember): Look {
+export function memberLook({ up, role, hasQuorum }: SceneMember): Look {
   if (!up) return 'stopped';
   if (role === 'leader') return hasQuorum ? 'leader' : 'alone';
   return role === 'follower' ? 'follower' : 'candidate';
@@ -162,19 +162,19 @@ const ROLES: { readonly [look in Look]: string } = {
 function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Scene, layout: Layout): ReplicaShape {
   const { name, lies, log, paused, role, term, votes, read, waiting } = member;
   const bubble = waiting === undefined ? read && (read.answer ?? 'x?') : `${waiting} waits`;
-  const look = lookOf(member);
+  const look = memberLook(member);
   const { halo } = layout;
   const { side, x, y } = position;
-  const campaigns = role === 'candidate' || role === 'precandidate';
-  const inside = scene.showsTerms === true ? Math.max(WITH_TERM, Math.min(layout.width - WITH_TERM, x)) : x;
+  const isCandidate = role === 'candidate' || role === 'precandidate';
+  const inside = scene.showsTerms === true ? Math.max(ROLE_HALF_WIDTH, Math.min(layout.width - ROLE_HALF_WIDTH, x)) : x;
   const textX = side === 'below' ? inside : side === 'right' ? x + halo + 18 : x - halo - 18;
   const lift = log.length > 0 ? 8 : 0;
   const textY = side === 'below' ? y + halo + 17 : y + 5 - lift;
   const isPlain = member.state !== undefined;
-  const played = paused ? 'paused' : isPlain && look === 'follower' ? '' : ROLES[look];
-  const roleText = member.title || played + (lies === true ? ', lies' : '');
+  const roleName = paused ? 'paused' : isPlain && look === 'follower' ? '' : ROLES[look];
+  const roleText = member.title || roleName + (lies === true ? ', lies' : '');
   const { count, length } = LINES[side === 'below' ? 'below' : 'beside'];
-  const does = look === 'stopped' ? 'start' : 'stop';
+  const action = look === 'stopped' ? 'start' : 'stop';
   return {
     ...position,
     name,
@@ -183,18 +183,18 @@ function replicaShape(member: SceneMember, position: ReplicaPosition, scene: Sce
     isMarked: scene.marked === member.id,
     role: roleText,
     term: isPlain || !(scene.showsTerms ?? !layout.isNarrow) ? '' : `term ${term}`,
-    votes: campaigns
+    votes: isCandidate
       ? scene.members.map((voter, i) => voteShape(position, layout, i, scene, votes.includes(voter.id)))
       : null,
     read:
       bubble === undefined ? null : readShape(bubble, waiting === undefined && read?.answer !== null, position, layout),
     cells: cellShapes(log, { x: textX, y: textY + 11 }, side, layout, scene.clients !== undefined),
-    lines: look === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => shortened(line, length)),
+    lines: look === 'stopped' ? [] : (member.state ?? []).slice(0, count).map((line) => truncate(line, length)),
     anchor: side === 'below' ? 'middle' : side === 'right' ? 'start' : 'end',
     textX,
     textY,
     label: `Replica ${name}, ${isPlain ? roleText || 'running' : `${roleText}, term ${term}`}.${readLabel(read)}`,
-    hint: `Press Enter to ${does} it.`,
+    hint: `Press Enter to ${action} it.`,
   };
 }
 
@@ -236,12 +236,12 @@ function cellShapes(
   const below = NARROW_CELLS[positions.length > 5 ? 'many' : 'few'];
   const space = side === 'below' ? below : (side === 'right' ? width - corner.x : corner.x) - edge;
   const newest = log.slice(-CELLS_MAX).map(({ text, isSaved, isLost }): Omit<CellShape, keyof Point> => {
-    const short = shortened(text, TEXT_MAX);
+    const short = truncate(text, TEXT_MAX);
     return { text: short, look: isLost === true ? 'lost' : isSaved ? 'saved' : 'waiting', width: widthOf(short) };
   });
   const lengthOf = (row: typeof newest): number => row.reduce((sum, { width }) => sum + width + gap, -gap);
-  const rows = newest.map((_, i) => (newest.length - i < log.length ? [EARLIER, ...newest.slice(i)] : newest));
-  const cells = rows.find((row) => lengthOf(row) <= space) ?? (log.length === 0 ? [] : [EARLIER]);
+  const rows = newest.map((_, i) => (newest.length - i < log.length ? [ELLIPSIS, ...newest.slice(i)] : newest));
+  const cells = rows.find((row) => lengthOf(row) <= space) ?? (log.length === 0 ? [] : [ELLIPSIS]);
   const used = lengthOf(cells);
   const centred = Math.max(0, Math.min(width - used, corner.x - used / 2));
   let x = side === 'right' ? corner.x : side === 'left' ? corner.x - used : centred;
@@ -252,8 +252,8 @@ function cellShapes(
   });
 }
 
-function shortened(text: string, longest: number): string {
-  return text.length > longest ? `${text.slice(0, longest - 1)}…` : text;
+function truncate(text: string, maxLength: number): string {
+  return text.length > maxLength ? `${text.slice(0, maxLength - 1)}…` : text;
 }
 
 /** One arc around a candidate, which is filled when a member has voted for it. */
@@ -264,12 +264,12 @@ function voteShape(
   { members }: Scene,
   isGot: boolean,
 ): VoteShape {
-  const turn = (2 * Math.PI) / members.length;
+  const sector = (2 * Math.PI) / members.length;
   const gap = isNarrow ? 0.14 : 0.1;
   const radius = halo + (isNarrow ? 1 : 2);
   const arc = (inset: number): string => {
-    const from = i * turn + gap + inset;
-    const to = (i + 1) * turn - gap - inset;
+    const from = i * sector + gap + inset;
+    const to = (i + 1) * sector - gap - inset;
     const point = (angle: number): string =>
       `${(x + Math.sin(angle) * radius).toFixed(1)} ${(y - Math.cos(angle) * radius).toFixed(1)}`;
     return `M${point(from)}A${radius} ${radius} 0 0 1 ${point(to)}`;
@@ -283,12 +283,12 @@ function voteShape(
  */
 function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordShape[] {
   const isPlain = scene.members.some(({ state }) => state !== undefined);
-  const speakers = scene.members.filter(({ up, role }) => up && (isPlain || role !== 'follower'));
+  const senders = scene.members.filter(({ up, role }) => up && (isPlain || role !== 'follower'));
   const side = new Set(river?.sides[0]);
   const isAcross = (a: number, b: number): boolean => side.has(a) !== side.has(b);
-  const links = speakers.flatMap(({ id, role, membership }) =>
+  const links = senders.flatMap(({ id, role, membership }) =>
     scene.members
-      .filter((other) => other.id !== id && other.up && !isAcross(id, other.id) && belongs(other.id, membership))
+      .filter((other) => other.id !== id && other.up && !isAcross(id, other.id) && isMember(other.id, membership))
       .filter((other) => !isPlain || id < other.id)
       .map((other) => ({
         link: [id, other.id] as Link,
@@ -300,44 +300,44 @@ function chordShapes(scene: Scene, layout: Layout, river: River | null): ChordSh
     .filter((link) => !isAcross(link[0], link[1]) && !shown.has(link.join()))
     .map((link) => ({ link, tone: 'cut' as const }));
   return [...links, ...cuts].map(({ link, tone }) => {
-    const [from, to] = chordOf(layout, ...link);
+    const [from, to] = chordEndpoints(layout, ...link);
     const cut = isCut(scene.cuts, ...link);
-    const way = `from ${nameOf(link[0])} to ${nameOf(link[1])}`;
-    const label = cut ? `The link ${way} is cut.` : `Link ${way}.`;
+    const direction = `from ${nameOf(link[0])} to ${nameOf(link[1])}`;
+    const label = cut ? `The link ${direction} is cut.` : `Link ${direction}.`;
     return { link, from, to, tone, isCut: cut, label, hint: `Press Enter to ${cut ? 'heal' : 'cut'} it.` };
   });
 }
 
-function belongs(id: number, membership: Membership | null | undefined): boolean {
+function isMember(id: number, membership: Membership | null | undefined): boolean {
   if (membership === null || membership === undefined) return true;
   return membership.learners.includes(id) || membership.voters.some((group) => group.includes(id));
 }
 
-function messageShape(flight: SceneFlight, layout: Layout, river: River | null, speaks: boolean): MessageShape {
+function messageShape(flight: SceneFlight, layout: Layout, river: River | null, showsLabels: boolean): MessageShape {
   const { id, copy, from, to, isLost, share, tone, word } = flight;
-  const [start, end] = chordOf(layout, from, to);
+  const [start, end] = chordEndpoints(layout, from, to);
   // The engine does not know about the river, so a lost message's path is scaled to end at the bank.
-  const bank = flight.lost !== null && river !== null ? bankShare(river, start, end) / flight.lost.share : 1;
+  const bank = flight.lost !== null && river !== null ? fractionToBank(river, start, end) / flight.lost.share : 1;
   const length = Math.max(1, Math.hypot(end.x - start.x, end.y - start.y));
   // A label needs some space before the river.
   const space = bank === 1 || word === '' ? 0 : (layout.isNarrow ? 10 : 18) / length;
-  const at = between(start, end, Math.max(0, Math.min(1, share * bank - space)));
+  const at = lerp(start, end, Math.max(0, Math.min(1, share * bank - space)));
   const along = { x: (end.x - start.x) / length, y: (end.y - start.y) / length };
   // Messages keep to the left, so that those in opposite directions do not overlap.
-  const aside = layout.isNarrow ? 2.5 : 4;
+  const offset = layout.isNarrow ? 2.5 : 4;
   // A lost message keeps a trail back to its sender.
   const trail = isLost ? share * bank * length : Math.min(share * length, layout.isNarrow ? 26 : 46);
   return {
     flight,
     id,
     copy,
-    x: at.x + along.y * aside,
-    y: at.y - along.x * aside,
+    x: at.x + along.y * offset,
+    y: at.y - along.x * offset,
     trail: { x: -along.x * trail, y: -along.y * trail },
-    word: speaks ? word : '',
+    word: showsLabels ? word : '',
     tone,
     isLost,
-    opacity: isLost ? 1 : Math.min(1, (share - APPEARS.from) / (APPEARS.to - APPEARS.from), (1 - share) / VANISHES),
+    opacity: isLost ? 1 : Math.min(1, (share - FADE_IN.from) / (FADE_IN.to - FADE_IN.from), (1 - share) / FADE_OUT),
   };
 }
 

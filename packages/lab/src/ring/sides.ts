@@ -2,8 +2,8 @@
 import type { Scene } from '../run/scene.ts';
 import { clientPosition } from './clients.ts';
 import { distance, type Layout, type Point } from './layout.ts';
-import { type River, sideOf } from './river.ts';
-import { describedAt } from './shapes.ts';
+import { type River, sideOfLine } from './river.ts';
+import { placeDescription } from './shapes.ts';
 
 export interface SideLabelShape extends Point {
   /** One line, or two in a narrow picture. */
@@ -39,18 +39,18 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
   const [halfX, halfY] = layout.isNarrow ? [46, 19] : [84, 17];
   const own = layout.positions.filter(({ id }) => side.includes(id));
   const mean = (name: 'x' | 'y'): number => own.reduce((sum, position) => sum + position[name], 0) / own.length;
-  // Outside of the ring, no messages pass.
+  // Prefers a point outside the ring, where no messages pass.
   const outside = (name: 'x' | 'y'): number => mean(name) * 1.3 - layout.centre[name] * 0.3;
-  const wanted = { x: outside('x'), y: outside('y') };
+  const preferred = { x: outside('x'), y: outside('y') };
   const water = river.course.map(({ x, y }): Box => [x, y, river.width / 2, river.width / 2, COST.water]);
-  const taken = [...occupiedBoxes(layout, river, hasClients), ...water];
-  let best = { ...wanted, cost: Number.POSITIVE_INFINITY };
+  const obstacles = [...occupiedBoxes(layout, river, hasClients), ...water];
+  let best = { ...preferred, cost: Number.POSITIVE_INFINITY };
   for (let x = halfX; x <= layout.width - halfX; x += GRID) {
     for (let y = halfY; y <= layout.height - halfY; y += GRID) {
-      let cost = distance({ x, y }, wanted);
+      let cost = distance({ x, y }, preferred);
       if (cost >= best.cost) continue;
-      for (const box of taken) cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
-      if (cost < best.cost && !isAcross(river, { x, y }, own[0] ?? wanted)) best = { x, y, cost };
+      for (const box of obstacles) cost += box[4] * overlap(x, halfX, box[0], box[2]) * overlap(y, halfY, box[1], box[3]);
+      if (cost < best.cost && !isAcross(river, { x, y }, own[0] ?? preferred)) best = { x, y, cost };
     }
   }
   return { x: best.x, y: best.y };
@@ -60,7 +60,7 @@ function findLabelPosition(side: readonly number[], layout: Layout, river: River
 function occupiedBoxes(layout: Layout, river: River, hasClients: boolean): Box[] {
   const { halo, isNarrow } = layout;
   const margin = isNarrow ? 4 : 16;
-  const described = layout.positions.map((position) => describedAt(position, layout, river));
+  const described = layout.positions.map((position) => placeDescription(position, layout, river));
   const replicas = described.flatMap(({ x, y, side }): Box[] => [
     [x, y, halo + margin, halo + margin, COST.replica],
     side === 'below'
@@ -78,11 +78,11 @@ function overlap(a: number, halfA: number, b: number, halfB: number): number {
   return Math.max(0, Math.min(a + halfA, b + halfB) - Math.max(a - halfA, b - halfB));
 }
 
-/** Whether the way between two points crosses the river an odd number of times. */
+/** Whether the segment between two points crosses the river an odd number of times. */
 function isAcross({ course }: River, a: Point, b: Point): boolean {
   const crossings = course.filter((to, i) => {
     const from = course[i - 1] ?? to;
-    return sideOf([a, b], from) > 0 !== sideOf([a, b], to) > 0 && sideOf([from, to], a) * sideOf([from, to], b) < 0;
+    return sideOfLine([a, b], from) > 0 !== sideOfLine([a, b], to) > 0 && sideOfLine([from, to], a) * sideOfLine([from, to], b) < 0;
   });
   return crossings.length % 2 === 1;
 }

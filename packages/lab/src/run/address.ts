@@ -53,18 +53,18 @@ export function parseAddress(hash: string): Address {
   const [path = '', query = ''] = hash.replace(/^#/, '').split('?', 2);
   const [view = '', ...viewState] = path.split('/');
   const fields = new URLSearchParams(query);
-  const setup = setupOf(fields);
-  // How many members a hunted run has depends on its seed.
+  const setup = parseSetup(fields);
+  // The cluster size of a hunted run depends on its seed.
   const members = setup.course === 'calm' ? setup.members : MEMBERS_MAX;
   const first = fields.get('first')?.split('~') ?? null;
   return {
     view,
     plan: {
       setup,
-      changes: changesOf(fields.get('do')?.split('~') ?? [], members),
-      first: first === null ? null : { forkUs: numberOf(first[0], 1e12), changes: changesOf(first.slice(1), members) },
+      changes: parseChanges(fields.get('do')?.split('~') ?? [], members),
+      first: first === null ? null : { forkUs: parseNumber(first[0], 1e12), changes: parseChanges(first.slice(1), members) },
     },
-    atUs: fields.has('at') ? numberOf(fields.get('at') ?? '', 1e12) : null,
+    atUs: fields.has('at') ? parseNumber(fields.get('at') ?? '', 1e12) : null,
     pick: /^([A-K]|\d{1,9})$/.exec(fields.get('pick') ?? '')?.[0] ?? '',
     engine: fields.get('engine') ?? '',
     viewState: fields.get('view') ?? viewState.join('/'),
@@ -72,20 +72,20 @@ export function parseAddress(hash: string): Address {
   };
 }
 
-function setupOf(fields: URLSearchParams): Setup {
+function parseSetup(fields: URLSearchParams): Setup {
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((name) => fields.has(name)) ?? FIRST_SETUP.protocol;
-  const members = fields.has(protocol) ? numberOf(fields.get(protocol), MEMBERS_MAX) : FIRST_SETUP.members;
+  const members = fields.has(protocol) ? parseNumber(fields.get(protocol), MEMBERS_MAX) : FIRST_SETUP.members;
   if (members === 0) throw malformedLink('a cluster has members');
-  const seed = fields.has('seed') ? numberOf(fields.get('seed'), 2 ** 32) : FIRST_SETUP.seed;
+  const seed = fields.has('seed') ? parseNumber(fields.get('seed'), 2 ** 32) : FIRST_SETUP.seed;
   const [course = 'calm'] = /^(hunt|trace-[\w-]+)$/.exec(fields.get('course') ?? '') ?? [];
   const [bug] = /^[\w-]+$/.exec(fields.get('bug') ?? '') ?? [];
   const variant = VARIANTS.find((name) => name === fields.get('variant'));
-  const special = {
+  const optional = {
     ...(bug === undefined ? {} : { bug }),
     ...(variant === undefined ? {} : { variant }),
     ...(protocol === 'own' ? { scenario: fields.get('scenario') ?? '' } : {}),
   };
-  return { protocol, members, seed, course: course as Setup['course'], ...special };
+  return { protocol, members, seed, course: course as Setup['course'], ...optional };
 }
 
 function formatChange({ atUs, change }: TimedChange): string {
@@ -113,52 +113,52 @@ function formatChange({ atUs, change }: TimedChange): string {
   }
 }
 
-function changesOf(texts: readonly string[], members: number): TimedChange[] {
+function parseChanges(texts: readonly string[], members: number): TimedChange[] {
   const changes = texts.map((each) => {
     const [, atUs, type = '', rest = ''] = /^(\d+):([a-z]+)([\d.-]*)$/.exec(each) ?? [];
-    return { atUs: numberOf(atUs, 1e12), change: changeOf(type, rest, members) };
+    return { atUs: parseNumber(atUs, 1e12), change: parseChange(type, rest, members) };
   });
   if (changes.some(({ atUs }, i) => atUs < (changes[i - 1]?.atUs ?? 0)))
     throw malformedLink('its changes are out of order');
   return changes;
 }
 
-function changeOf(type: string, rest: string, members: number): Change {
+function parseChange(type: string, rest: string, members: number): Change {
   const parts = rest.split('.');
-  const memberOf = (text: string | undefined): number => {
-    const member = numberOf(text, members);
+  const parseMember = (text: string | undefined): number => {
+    const member = parseNumber(text, members);
     if (member === 0) throw malformedLink('members are numbered from 1');
     return member;
   };
-  const linkOf = (text: string): Link => {
-    const [from, to] = text.split('-').map(memberOf);
+  const parseLink = (text: string): Link => {
+    const [from, to] = text.split('-').map(parseMember);
     if (from === undefined || to === undefined || from === to) throw malformedLink(`"${text}" is not a link`);
     return [from, to];
   };
-  const listOf = (text: string): number[] => (text === '' ? [] : text.split('-').map(memberOf));
+  const parseMembers = (text: string): number[] => (text === '' ? [] : text.split('-').map(parseMember));
   switch (type) {
     case 'stop':
     case 'start':
     case 'power':
     case 'lie':
     case 'read':
-      return { type, member: memberOf(rest) };
+      return { type, member: parseMember(rest) };
     case 'cut':
-      return { type, links: rest === '' ? [] : parts.map(linkOf) };
+      return { type, links: rest === '' ? [] : parts.map(parseLink) };
     case 'write':
-      return { type, member: memberOf(parts[0]), value: numberOf(parts[1], 1e9) };
+      return { type, member: parseMember(parts[0]), value: parseNumber(parts[1], 1e9) };
     case 'clock': {
-      const percent = numberOf(parts[1], 190);
+      const percent = parseNumber(parts[1], 190);
       if (percent < 10) throw malformedLink('a clock never stands still');
-      return { type, member: memberOf(parts[0]), percent };
+      return { type, member: parseMember(parts[0]), percent };
     }
     case 'members': {
-      const [add = [], promote = [], remove = []] = parts.slice(1).map((ids) => listOf(ids));
-      return { type, member: memberOf(parts[0]), add, promote, remove };
+      const [add = [], promote = [], remove = []] = parts.slice(1).map((ids) => parseMembers(ids));
+      return { type, member: parseMember(parts[0]), add, promote, remove };
     }
     case 'message': {
-      const [from, to] = linkOf(parts[0] ?? '');
-      const [dueUs = 0, ...arrivesUs] = parts.slice(1).map((each) => numberOf(each, 1e12));
+      const [from, to] = parseLink(parts[0] ?? '');
+      const [dueUs = 0, ...arrivesUs] = parts.slice(1).map((each) => parseNumber(each, 1e12));
       return { type, from, to, dueUs, arrivesUs };
     }
     default:
@@ -166,7 +166,7 @@ function changeOf(type: string, rest: string, members: number): Change {
   }
 }
 
-function numberOf(text: string | null | undefined, max: number): number {
+function parseNumber(text: string | null | undefined, max: number): number {
   const number = /^\d{1,13}$/.test(text ?? '') ? Number(text) : Number.NaN;
   if (!(number <= max)) throw malformedLink(`"${text ?? ''}" is not a number up to ${max}`);
   return number;

@@ -1,4 +1,4 @@
-/** The clients' operations in a run, and how the two figures beside the ring act them out. */
+/** The clients' operations in a run, and how the two figures beside the ring display them. */
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { Recording } from './recording.ts';
 import type { SceneClient } from './scene.ts';
@@ -18,9 +18,9 @@ export interface ClientOperation {
 }
 
 /** Returns the operations in order of invocation. `members` has the replica that received each one. */
-export function operationsIn({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
-  const begun = history.filter(({ type }) => type === 'invoke');
-  return begun.map(({ index, process, f, key, value, time }, i) => {
+export function listOperations({ history }: Recording, members: readonly number[]): readonly ClientOperation[] {
+  const invocations = history.filter(({ type }) => type === 'invoke');
+  return invocations.map(({ index, process, f, key, value, time }, i) => {
     const end = history.find((event) => event.index > index && event.process === process);
     return {
       process,
@@ -34,7 +34,7 @@ export function operationsIn({ history }: Recording, members: readonly number[])
   });
 }
 
-/** `x = 1`, or what a read gets before the first write. */
+/** Formats a value as `x = 1`, or as `nothing` for a missing key. */
 export function valueText(value: unknown, key = 'x'): string {
   return value === null || value === undefined ? 'nothing' : `${key} = ${JSON.stringify(value)}`;
 }
@@ -42,39 +42,39 @@ export function valueText(value: unknown, key = 'x'): string {
 /** The figures' names, from left to right. */
 const FIGURES = ['Ann', 'Ben'] as const;
 
-const endOf = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITIVE_INFINITY;
+const endTime = ({ end }: ClientOperation): number => end?.atUs ?? Number.POSITIVE_INFINITY;
 
 /**
- * Assigns each operation to a figure, as an index into `PEOPLE`. A client keeps its figure. A new client gets the
+ * Assigns each operation to a figure, as an index into `FIGURES`. A client keeps its figure. A new client gets the
  * figure on the side of its replica, unless that one is waiting and the other is free.
  */
-export function assignFigures(asked: readonly ClientOperation[], members: number): number[] {
-  const people: number[] = [];
+export function assignFigures(operations: readonly ClientOperation[], members: number): number[] {
+  const figures: number[] = [];
   const sideOf = (member: number): number => (member > members / 2 + 1 ? 0 : 1);
-  for (const { process, member, beganUs } of asked) {
-    const waits = (person: number): boolean => asked.some((other, i) => people[i] === person && endOf(other) > beganUs);
+  for (const { process, member, beganUs } of operations) {
+    const isWaiting = (figure: number): boolean => operations.some((other, i) => figures[i] === figure && endTime(other) > beganUs);
     // The first replica is in the middle, so it yields the nearer figure to a simultaneous request.
-    const rival = asked.find((other) => other.beganUs === beganUs && other.member !== 1);
+    const rival = operations.find((other) => other.beganUs === beganUs && other.member !== 1);
     const near = member !== 1 ? sideOf(member) : rival === undefined ? 0 : 1 - sideOf(rival.member);
-    const known = people[asked.findIndex((other) => other.process === process)];
-    people.push(known ?? (waits(near) && !waits(1 - near) ? 1 - near : near));
+    const known = figures[operations.findIndex((other) => other.process === process)];
+    figures.push(known ?? (isWaiting(near) && !isWaiting(1 - near) ? 1 - near : near));
   }
-  return people;
+  return figures;
 }
 
 /** Returns the two figures at this time. Responses up to `sinceUs` are no longer shown. */
 export function clientsAt(
-  asked: readonly ClientOperation[],
+  operations: readonly ClientOperation[],
   members: number,
   atUs: number,
   sinceUs: number,
-  people = assignFigures(asked, members),
+  figures = assignFigures(operations, members),
 ): SceneClient[] {
-  return FIGURES.map((name, person) => {
-    const own = asked.filter((each, i) => people[i] === person && each.beganUs <= atUs && endOf(each) > sinceUs);
-    const open = own.filter((each) => endOf(each) > atUs);
+  return FIGURES.map((name, figure) => {
+    const own = operations.filter((each, i) => figures[i] === figure && each.beganUs <= atUs && endTime(each) > sinceUs);
+    const open = own.filter((each) => endTime(each) > atUs);
     const waiting = open.at(-1);
-    if (waiting === undefined) return { name, ...heard(own.toSorted((a, b) => endOf(a) - endOf(b)).at(-1)) };
+    if (waiting === undefined) return { name, ...describeResponse(own.toSorted((a, b) => endTime(a) - endTime(b)).at(-1)) };
     const { f, key } = waiting;
     const values = open.filter((each) => each.f === f && each.key === key).map(({ value }) => JSON.stringify(value));
     const says = f === 'read' ? `What is ${key}?` : `Save ${key} = ${values.slice(-3).join(', ')}`;
@@ -82,9 +82,9 @@ export function clientsAt(
   });
 }
 
-function heard(asked: ClientOperation | undefined): Omit<SceneClient, 'name'> {
-  if (asked === undefined) return { says: '', mood: 'heard', member: 0 };
-  const { f, key, value, member, end } = asked;
+function describeResponse(operations: ClientOperation | undefined): Omit<SceneClient, 'name'> {
+  if (operations === undefined) return { says: '', mood: 'heard', member: 0 };
+  const { f, key, value, member, end } = operations;
   if (end?.type === 'ok' && f === 'read') return { says: `I get ${valueText(value, key)}`, mood: 'heard', member };
   if (end?.type === 'ok') return { says: `${valueText(value, key)} is saved`, mood: 'saved', member };
   const hasFailed = end?.type === 'fail' && f === 'write';

@@ -1,4 +1,4 @@
-/** Constants of the dare that the engine and the page share. */
+/** Constants of the Dare (the lab's opening challenge) that the engine and the page share. */
 import type { Setup } from './setup.ts';
 
 /** The clients, by process number. Each has a home member, and a partition leaves it on that member's side. */

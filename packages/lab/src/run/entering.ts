@@ -4,14 +4,14 @@ import type { Setup } from './setup.ts';
 import type { RunStore } from './store.ts';
 
 /**
- * Switching views keeps the run, with two exceptions: the dare needs its own clients, and the Cluster view drops
- * scheduled changes. `named` is the setup in the address.
+ * Switching views keeps the run, with two exceptions: the Dare needs its own clients, and the Cluster view drops
+ * scheduled changes. `addressSetup` is the setup in the address.
  */
-export function enter(run: RunStore, view: string, named: Setup): void {
+export function enterView(run: RunStore, view: string, addressSetup: Setup): void {
   const isShown = run.scene.peek() !== null;
   const isDare = run.setup.peek().variant === 'dare';
   if (view === 'dare') {
-    if (!isShown || !isDare) run.begin(named.variant === 'dare' ? named : { ...DARE_SETUP, seed: named.seed });
-  } else if (!isShown || (view === 'cluster' && isDare)) run.begin(named);
+    if (!isShown || !isDare) run.begin(addressSetup.variant === 'dare' ? addressSetup : { ...DARE_SETUP, seed: addressSetup.seed });
+  } else if (!isShown || (view === 'cluster' && isDare)) run.begin(addressSetup);
   else if (view === 'cluster') run.dropFuture();
 }

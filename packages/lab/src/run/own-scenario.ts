@@ -13,28 +13,28 @@ export interface OwnScenario {
   readonly code: string;
 }
 
-const CODE = /^scenario-[\w-]+\.js$/;
+const CODE_PATH = /^scenario-[\w-]+\.js$/;
 
 /** null if the page was opened without a scenario. */
 export const ownScenario = signal<OwnScenario | null>(null);
 
-export function keepScenario(own: OwnScenario): void {
-  if (!CODE.test(own.code)) return;
+export function rememberScenario(own: OwnScenario): void {
+  if (!CODE_PATH.test(own.code)) return;
   ownScenario.value = own;
-  writeStored(keyOf(own.name), own.code);
+  writeStored(storageKey(own.name), own.code);
 }
 
 /** Returns the path of the scenario's code, or null if the setup needs none or the path is unknown. */
-export function codeOf({ protocol, scenario = '', members }: Setup): string | null {
+export function findCodePath({ protocol, scenario = '', members }: Setup): string | null {
   if (protocol !== 'own') return null;
   if (ownScenario.peek()?.name !== scenario) {
-    const code = readStored(keyOf(scenario)) ?? '';
-    if (!CODE.test(code)) return null;
+    const code = readStored(storageKey(scenario)) ?? '';
+    if (!CODE_PATH.test(code)) return null;
     ownScenario.value = { name: scenario, members, code };
   }
   return ownScenario.peek()?.code ?? null;
 }
 
-function keyOf(name: string): string {
+function storageKey(name: string): string {
   return `polder-scenario-${name}`;
 }

@@ -134,7 +134,7 @@ export interface RecordingPart {
   readonly endUs: number;
   /** The time of each new event. */
   readonly events: readonly number[];
-  /** The rolling hash of the run after each of them. */
+  /** The rolling hash of the run after each new event. */
   readonly hashes: readonly number[];
   readonly members: readonly (readonly [member: number, state: MemberState])[];
   readonly timers: readonly (readonly [member: number, timer: ElectionTimer])[];
@@ -192,10 +192,10 @@ export class Recording {
   readonly faults: { readonly atUs: number; readonly fault: Fault }[] = [];
   readonly history: ClientEvent[] = [];
   /** The longest latency of any message. */
-  #longestUs = 0;
+  #maxLatencyUs = 0;
   /** The number and the total latency of the sampled messages. */
-  #measured = 0;
-  #measuredUs = 0;
+  #sampleCount = 0;
+  #sampleTotalUs = 0;
 
   constructor(size: number) {
     this.size = size;
@@ -205,7 +205,7 @@ export class Recording {
 
   /** The typical latency of a message. */
   get typicalUs(): number {
-    return this.#measured === 0 ? 1_000 : this.#measuredUs / this.#measured;
+    return this.#sampleCount === 0 ? 1_000 : this.#sampleTotalUs / this.#sampleCount;
   }
 
   add(part: RecordingPart): void {
@@ -233,12 +233,12 @@ export class Recording {
   truncate(atUs: number): void {
     this.endUs = Math.min(this.endUs, atUs);
     this.ending = null;
-    shorten(this.events, atUs, (each) => each);
+    truncateAfter(this.events, atUs, (each) => each);
     this.hashes.length = this.events.length;
-    shorten(this.flights, atUs, ({ sentUs }) => sentUs);
-    shorten(this.history, atUs, ({ time }) => time);
-    for (const items of [this.cuts, this.moments, this.faults]) shorten(items as Timed[], atUs, timeOf);
-    for (const items of [...this.members, ...this.timers]) shorten(items as Timed[], atUs, timeOf);
+    truncateAfter(this.flights, atUs, ({ sentUs }) => sentUs);
+    truncateAfter(this.history, atUs, ({ time }) => time);
+    for (const items of [this.cuts, this.moments, this.faults]) truncateAfter(items as Timed[], atUs, timeOf);
+    for (const items of [...this.members, ...this.timers]) truncateAfter(items as Timed[], atUs, timeOf);
   }
 
   /** Returns an independent copy. */
@@ -261,7 +261,7 @@ export class Recording {
     return copy;
   }
 
-  /** Number of events until this time. */
+  /** Returns the number of events up to this time. */
   eventAt(atUs: number): number {
     return countUntil(this.events, atUs, (each) => each);
   }
@@ -271,8 +271,8 @@ export class Recording {
     const found: Flight[] = [];
     for (let i = countUntil(this.flights, atUs, ({ sentUs }) => sentUs) - 1; i >= 0; i--) {
       const flight = this.flights[i] as Flight;
-      if (flight.sentUs < atUs - this.#longestUs - lingerUs) break;
-      if (atUs < endOf(flight) + (flight.lost === null ? 0 : lingerUs)) found.push(flight);
+      if (flight.sentUs < atUs - this.#maxLatencyUs - lingerUs) break;
+      if (atUs < flightEndUs(flight) + (flight.lost === null ? 0 : lingerUs)) found.push(flight);
     }
     return found.reverse();
   }
@@ -284,7 +284,7 @@ export class Recording {
   silenceAt(atUs: number): number {
     const sent = countUntil(this.flights, atUs, ({ sentUs }) => sentUs);
     const before = this.flights.slice(Math.max(0, sent - NEIGHBOURS), sent);
-    const fromUs = Math.max(0, ...before.map(endOf));
+    const fromUs = Math.max(0, ...before.map(flightEndUs));
     const next = this.flights[sent];
     return next === undefined || fromUs > atUs ? 0 : next.sentUs - fromUs;
   }
@@ -297,18 +297,18 @@ export class Recording {
 
   #recordLatency(flight: Flight): void {
     const [arrivesUs] = flight.arrivesUs;
-    if (arrivesUs !== undefined && this.#measured < MEASURED_FLIGHTS) {
-      this.#measured++;
-      this.#measuredUs += arrivesUs - flight.sentUs;
+    if (arrivesUs !== undefined && this.#sampleCount < MEASURED_FLIGHTS) {
+      this.#sampleCount++;
+      this.#sampleTotalUs += arrivesUs - flight.sentUs;
     }
-    this.#longestUs = Math.max(this.#longestUs, endOf(flight) - flight.sentUs);
+    this.#maxLatencyUs = Math.max(this.#maxLatencyUs, flightEndUs(flight) - flight.sentUs);
   }
 }
 
-function endOf({ arrivesUs, lost, sentUs }: Flight): number {
+function flightEndUs({ arrivesUs, lost, sentUs }: Flight): number {
   return lost?.atUs ?? Math.max(sentUs, ...arrivesUs);
 }
 
-function shorten<Item>(items: Item[], atUs: number, time: (item: Item) => number): void {
+function truncateAfter<Item>(items: Item[], atUs: number, time: (item: Item) => number): void {
   items.length = countUntil(items, atUs, time);
 }

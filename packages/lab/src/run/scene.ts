@@ -41,7 +41,7 @@ export interface SceneClient {
   readonly name: string;
   /** The text of its speech bubble, at most 24 characters. Empty for no bubble. */
   readonly says: string;
-  /** `waits` is hollow, `heard` dark, `saved` green, and `protests` red. */
+  /** `waits` is hollow, `leaders` dark, `committed` green, and `protests` red. */
   readonly mood: 'waits' | 'heard' | 'saved' | 'protests';
   /** The member that it talks to, or 0. */
   readonly member: number;
@@ -75,43 +75,43 @@ export function withNames(text: string): string {
 }
 
 /** Caches each list of cuts as a set, because every frame queries it for every pair of members. */
-const known = new WeakMap<readonly Link[], ReadonlySet<number>>();
+const cached = new WeakMap<readonly Link[], ReadonlySet<number>>();
 
 export function isCut(cuts: readonly Link[], from: number, to: number): boolean {
   if (cuts.length === 0) return false;
-  let links = known.get(cuts);
+  let links = cached.get(cuts);
   if (links === undefined) {
-    links = new Set(cuts.map((link) => numberOf(...link)));
-    known.set(cuts, links);
+    links = new Set(cuts.map((link) => linkKey(...link)));
+    cached.set(cuts, links);
   }
-  return links.has(numberOf(from, to));
+  return links.has(linkKey(from, to));
 }
 
-function numberOf(from: number, to: number): number {
+function linkKey(from: number, to: number): number {
   return from * 65_536 + to;
 }
 
 /** `states` is indexed by member, so its first element is unused. */
-function runningOf(states: readonly (MemberState | null)[]): number[] {
+function runningIds(states: readonly (MemberState | null)[]): number[] {
   return states.flatMap((state, id) => (state?.up === true ? [id] : []));
 }
 
-/** Caches, for each list of cuts, whom each member reaches. Most frames repeat the same query. */
-const reaching = new WeakMap<
+/** Caches each member's reachable set per list of cuts, because most frames make the same query. */
+const reachCache = new WeakMap<
   readonly Link[],
   { readonly running: string; readonly by: Map<number, readonly number[]> }
 >();
 
 /** Returns a function that lists the running members with which a member can exchange messages, including itself. */
-function reachOf(running: readonly number[], cuts: readonly Link[]): (member: number) => readonly number[] {
+function createReachLookup(running: readonly number[], cuts: readonly Link[]): (member: number) => readonly number[] {
   if (cuts.length === 0) return () => running;
   const name = running.join();
-  let known = reaching.get(cuts);
-  if (known?.running !== name) {
-    known = { running: name, by: new Map() };
-    reaching.set(cuts, known);
+  let cached = reachCache.get(cuts);
+  if (cached?.running !== name) {
+    cached = { running: name, by: new Map() };
+    reachCache.set(cuts, cached);
   }
-  const { by } = known;
+  const { by } = cached;
   return (member) => {
     let others = by.get(member);
     if (others === undefined) {
@@ -131,22 +131,22 @@ function reachOf(running: readonly number[], cuts: readonly Link[]): (member: nu
 export function leadsQuorum(states: readonly (MemberState | null)[], cuts: readonly Link[], leader: number): boolean {
   const own = states[leader];
   if (own?.up !== true || own.paused || own.role !== 'leader') return false;
-  const reachedBy = reachOf(runningOf(states), cuts);
-  const reached = reachedBy(leader);
-  const isOld = states.some((state, other) => {
+  const reachableFrom = createReachLookup(runningIds(states), cuts);
+  const reached = reachableFrom(leader);
+  const isSuperseded = states.some((state, other) => {
     if (state?.up !== true || state.role !== 'leader' || state.term <= own.term) return false;
-    return reachedBy(other).some((id) => reached.includes(id));
+    return reachableFrom(other).some((id) => reached.includes(id));
   });
-  if (isOld) return false;
+  if (isSuperseded) return false;
   const { voters } = own.membership ?? { voters: [states.flatMap((_, id) => (id === 0 ? [] : [id]))] };
   if (reached.length < (own.decides?.quorum ?? 0)) return false;
   return voters.every((group) => group.filter((id) => reached.includes(id)).length * 2 > group.length);
 }
 
 /** Returns the leader that reaches a quorum; if there are several, the one with the highest term. */
-export function leaderOf({ members }: Scene): SceneMember | null {
-  const heard = members.filter(({ hasQuorum }) => hasQuorum).sort((a, b) => b.term - a.term);
-  return heard[0] ?? null;
+export function findLeader({ members }: Scene): SceneMember | null {
+  const leaders = members.filter(({ hasQuorum }) => hasQuorum).sort((a, b) => b.term - a.term);
+  return leaders[0] ?? null;
 }
 
 /** Returns the scene at this time. Lost messages remain for `lingerUs`. */
@@ -155,8 +155,8 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
   const states = recording.members.map((each) => latest(each, atUs));
   const voters = states.find((state) => state?.role === 'leader')?.membership?.voters[0]?.length ?? recording.size;
   const majority = states[1]?.decides?.quorum ?? Math.floor(voters / 2) + 1;
-  const saved = committedEntries(states);
-  const reachedBy = reachOf(runningOf(states), cuts);
+  const committed = committedEntries(states);
+  const reachableFrom = createReachLookup(runningIds(states), cuts);
   const members = states.flatMap((state, id) => {
     if (state === null) return [];
     return {
@@ -165,13 +165,13 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
       name: nameOf(id),
       log: state.log
         .filter(({ text }) => text !== '')
-        .map((entry) => ({ ...entry, isSaved: saved.has(nameOfEntry(entry)) })),
-      reaches: reachedBy(id),
+        .map((entry) => ({ ...entry, isSaved: committed.has(entryKey(entry)) })),
+      reaches: reachableFrom(id),
       hasQuorum: leadsQuorum(states, cuts, id),
-      title: titleOf(state, id),
+      title: nonVoterTitle(state, id),
       timeoutLeft:
         state.up && state.role !== 'leader' && isVoter(state, id) ? timeoutLeftAt(recording, id, atUs) : null,
-      lies: lies(recording, id, atUs),
+      lies: isByzantine(recording, id, atUs),
     };
   });
   return {
@@ -185,31 +185,31 @@ export function sceneAt(recording: Recording, atUs: number, lingerUs: number): S
 
 /** Marks the copies of a write, such as `x=1`, as lost. */
 export function markLost(scene: Scene, text: string): Scene {
-  const marked = (entry: SceneEntry): SceneEntry => (entry.text === text ? { ...entry, isLost: true } : entry);
-  return { ...scene, members: scene.members.map((member) => ({ ...member, log: member.log.map(marked) })) };
+  const mark = (entry: SceneEntry): SceneEntry => (entry.text === text ? { ...entry, isLost: true } : entry);
+  return { ...scene, members: scene.members.map((member) => ({ ...member, log: member.log.map(mark) })) };
 }
 
 /** Whether the member is Byzantine at this time. A restart makes it honest again. */
-function lies({ faults }: Recording, member: number, atUs: number): boolean {
-  const isLie = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';
+function isByzantine({ faults }: Recording, member: number, atUs: number): boolean {
+  const isEquivocation = (fault: Fault): boolean => fault.type === 'control' && fault.command.type === 'equivocate';
   const last = faults.findLast(({ atUs: sinceUs, fault }) => {
-    return sinceUs <= atUs && 'member' in fault && fault.member === member && (fault.type === 'crash' || isLie(fault));
+    return sinceUs <= atUs && 'member' in fault && fault.member === member && (fault.type === 'crash' || isEquivocation(fault));
   });
-  return last !== undefined && isLie(last.fault);
+  return last !== undefined && isEquivocation(last.fault);
 }
 
 /**
  * Returns the entries that any member considers committed. With an injected bug, two of them may have the same index.
  */
 function committedEntries(states: readonly (MemberState | null)[]): ReadonlySet<string> {
-  const saved = new Set<string>();
+  const committed = new Set<string>();
   for (const state of states) {
-    for (const entry of state?.log ?? []) if (entry.index <= (state?.commitIndex ?? 0)) saved.add(nameOfEntry(entry));
+    for (const entry of state?.log ?? []) if (entry.index <= (state?.commitIndex ?? 0)) committed.add(entryKey(entry));
   }
-  return saved;
+  return committed;
 }
 
-function nameOfEntry({ index, term }: LogEntry): string {
+function entryKey({ index, term }: LogEntry): string {
   return `${index}:${term}`;
 }
 
@@ -219,7 +219,7 @@ function isVoter({ membership }: MemberState, id: number): boolean {
 }
 
 /** Returns the label of a non-voting member. */
-function titleOf(state: MemberState, id: number): string {
+function nonVoterTitle(state: MemberState, id: number): string {
   if (!state.up || isVoter(state, id)) return '';
   return state.membership?.learners.includes(id) === true ? 'learner' : 'not a member';
 }
@@ -227,19 +227,19 @@ function titleOf(state: MemberState, id: number): string {
 function timeoutLeftAt(recording: Recording, member: number, atUs: number): number | null {
   const timer = latest(recording.timers[member] ?? [], atUs);
   if (timer === null || !Number.isFinite(timer.untilUs)) return null;
-  const whole = timer.untilUs - timer.atUs;
-  return whole <= 0 ? 0 : Math.max(0, Math.min(1, (timer.untilUs - atUs) / whole));
+  const timeoutUs = timer.untilUs - timer.atUs;
+  return timeoutUs <= 0 ? 0 : Math.max(0, Math.min(1, (timer.untilUs - atUs) / timeoutUs));
 }
 
 function copiesAt(flight: Flight, atUs: number): SceneFlight[] {
   const { sentUs, arrivesUs, lost, redirectedAt } = flight;
   const start = redirectedAt !== null && atUs >= redirectedAt.atUs ? redirectedAt : { atUs: sentUs, share: 0 };
-  const shareBy = (end: { readonly atUs: number; readonly share: number }): number => {
+  const progressTo = (end: { readonly atUs: number; readonly share: number }): number => {
     const done = (atUs - start.atUs) / Math.max(1, end.atUs - start.atUs);
     return start.share + (end.share - start.share) * Math.min(1, done);
   };
-  if (lost !== null) return [{ ...flight, copy: 0, isLost: atUs >= lost.atUs, share: shareBy(lost) }];
+  if (lost !== null) return [{ ...flight, copy: 0, isLost: atUs >= lost.atUs, share: progressTo(lost) }];
   return arrivesUs.flatMap((arriveUs, copy) =>
-    atUs < arriveUs ? [{ ...flight, copy, isLost: false, share: shareBy({ atUs: arriveUs, share: 1 }) }] : [],
+    atUs < arriveUs ? [{ ...flight, copy, isLost: false, share: progressTo({ atUs: arriveUs, share: 1 }) }] : [],
   );
 }

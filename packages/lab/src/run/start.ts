@@ -2,7 +2,7 @@
 import { RunStore } from './store.ts';
 
 /** Returns the store of a new engine, which has no run yet. */
-export function storeWithWorker(): RunStore {
+export function createWorkerStore(): RunStore {
   const worker = new Worker(new URL('../engine/worker.ts', import.meta.url), { type: 'module' });
   const run = new RunStore({
     send: (message) => worker.postMessage(message),

@@ -7,7 +7,7 @@ import { formatAddress } from './address.ts';
 import type { Change, TimedChange } from './changes.ts';
 import { ownChanges, type Plan, type ToEngine, type ToPage } from './messages.ts';
 import { FIRST_OPENING, findOpening, firstPlan } from './opening.ts';
-import { codeOf } from './own-scenario.ts';
+import { findCodePath } from './own-scenario.ts';
 import { type Narration, paceAt, ReadingTimer } from './pace.ts';
 import { type Link, Recording } from './recording.ts';
 import { type Scene, sceneAt } from './scene.ts';
@@ -17,7 +17,7 @@ import { FIRST_SETUP, type Setup } from './setup.ts';
 const AHEAD_US = 400_000;
 /** Lost messages remain visible for this many seconds. */
 const LINGER_S = 0.9;
-/** In the dare, users follow the clients rather than each message, so it plays this many times faster. */
+/** The Dare plays this many times faster, because users follow the clients rather than each message. */
 const DARE_SPEED = 2.3;
 
 type Narrator = (scene: Scene, recording: Recording) => Narration;
@@ -25,7 +25,7 @@ type Narrator = (scene: Scene, recording: Recording) => Narration;
 /** The engine's worker, or a test double. */
 export interface Engine {
   readonly send: (message: ToEngine) => void;
-  /** Calls this with each message of the engine, in order. */
+  /** Registers the callback that receives the engine's messages, in order. */
   readonly listen: (onMessage: (message: ToPage) => void) => void;
 }
 
@@ -58,16 +58,16 @@ export class RunStore {
   #isOpening = false;
   #isReplayed = false;
   /** How many runs were opened, and whether the engine has acknowledged the last one. */
-  #opening = 0;
+  #openCount = 0;
   #isOpened = false;
-  #askedUs = 0;
+  #requestedUs = 0;
   #paceUs = 0;
   /** Whether playing stopped because the run was over. */
   #stoppedAtEnd = false;
   /** The furthest moment that the user has seen in the current run. */
   #seenUs = 0;
   #narrator: Narrator | null = null;
-  readonly #reader = new ReadingTimer();
+  readonly #readingTimer = new ReadingTimer();
   /** The moment at which a link opened this run. null if the user started or changed the run. */
   readonly linkedUs = signal<number | null>(null);
 
@@ -139,17 +139,17 @@ export class RunStore {
       this.pick.value = '';
       this.linkedUs.value = engine === '' ? null : atUs;
     });
-    this.#askedUs = 0;
+    this.#requestedUs = 0;
     this.#seenUs = 0;
     this.#isReplayed = false;
     this.#isOpening = atUs === null;
     this.#target = atUs === null ? null : { atUs, engine, plays: false };
     this.#isOpened = false;
-    this.#engine.send({ type: 'open', plan, opening: ++this.#opening, code: codeOf(plan.setup) });
+    this.#engine.send({ type: 'open', plan, opening: ++this.#openCount, code: findCodePath(plan.setup) });
     this.#runAheadTo(atUs ?? 0);
   }
 
-  /** Forgets the changes that are still to come, such as the rest of a lesson. */
+  /** Discards scheduled future changes, such as the rest of a lesson. */
   dropFuture(): void {
     const { changes, ...plan } = this.#plan.peek();
     const atUs = this.#target?.atUs ?? this.#atUs.peek();
@@ -185,7 +185,7 @@ export class RunStore {
     this.#isPlaying.value = false;
   }
 
-  /** Shows this moment, or the last one that is known. */
+  /** Moves the playhead to this time, clamped to the end of the recording. */
   seek(atUs: number): void {
     const endUs = this.#recordings.value[0]?.endUs ?? 0;
     this.#atUs.value = Math.round(Math.max(0, Math.min(atUs, endUs)));
@@ -202,25 +202,25 @@ export class RunStore {
   tick(seconds: number): void {
     const [recording] = this.#recordings.peek();
     if (recording === undefined || !this.#isPlaying.peek()) return;
-    const wantedUs = paceAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
+    const targetPaceUs = paceAt(recording, this.#atUs.peek()) * (this.setup.peek().variant === 'dare' ? DARE_SPEED : 1);
     // Eases towards the target speed.
-    this.#paceUs += (wantedUs - this.#paceUs) * Math.min(1, seconds * 5);
+    this.#paceUs += (targetPaceUs - this.#paceUs) * Math.min(1, seconds * 5);
     this.advance(this.#atUs.peek() + this.#paceUs * seconds, seconds);
     if (recording.ending === null || this.#atUs.peek() < recording.endUs) return;
     this.pause();
     this.#stoppedAtEnd = true;
   }
 
-  /** Plays on to this moment, `seconds` after the last call, unless the user needs more time to read the caption. */
+  /** Advances to `toUs`, `seconds` after the last call, unless the user needs more time to read the caption. */
   advance(toUs: number, seconds: number): void {
     const [recording] = this.#recordings.peek();
     // Just after a change, the engine has not caught up with the playhead yet. Playback never goes backwards.
     if (recording === undefined || recording.endUs < this.#atUs.peek()) return;
     const shown = this.scene.peek();
-    const tell = this.#narrator;
-    if (tell !== null && shown !== null) {
+    const narrator = this.#narrator;
+    if (narrator !== null && shown !== null) {
       const next = sceneAt(recording, Math.round(Math.min(toUs, recording.endUs)), 0);
-      if (!this.#reader.allows(tell(shown, recording), tell(next, recording), seconds)) return;
+      if (!this.#readingTimer.allows(narrator(shown, recording), narrator(next, recording), seconds)) return;
     }
     this.seek(toUs);
   }
@@ -238,7 +238,7 @@ export class RunStore {
 
   // ── what people do ──────────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Changes the run now, or at a later moment. A change drops all that were planned for after it. */
+  /** Changes the run now or at a later time. Discards any changes scheduled after that time. */
   change(change: Change, atUs = this.#atUs.peek()): void {
     const recording = this.#recordings.peek()[0];
     if (recording === undefined) return;
@@ -279,7 +279,7 @@ export class RunStore {
     this.#engine.send({ type: 'explain', atUs: this.#atUs.peek() });
   }
 
-  /** Keeps the present run beside a copy, which can then be changed. */
+  /** Forks the run, so that the original stays visible while the copy is changed. */
   fork(): void {
     const forkUs = this.#atUs.peek();
     const { setup, changes } = this.#plan.peek();
@@ -291,13 +291,13 @@ export class RunStore {
 
   #runAheadTo(atUs: number): void {
     const untilUs = atUs + AHEAD_US;
-    if (untilUs < this.#askedUs + AHEAD_US / 4 && this.#askedUs > 0) return;
-    this.#askedUs = untilUs;
+    if (untilUs < this.#requestedUs + AHEAD_US / 4 && this.#requestedUs > 0) return;
+    this.#requestedUs = untilUs;
     this.#engine.send({ type: 'run', untilUs });
   }
 
   #onMessage(message: ToPage): void {
-    if (message.type === 'opened') this.#isOpened = message.opening === this.#opening;
+    if (message.type === 'opened') this.#isOpened = message.opening === this.#openCount;
     // Ignores leftover messages of an earlier run.
     if (!this.#isOpened && message.type !== 'failed') return;
     switch (message.type) {
@@ -324,7 +324,7 @@ export class RunStore {
         if (message.atUs === this.#atUs.peek()) this.#explained.value = message.sentences;
         return;
       case 'failed':
-        if (message.opening !== null && message.opening !== this.#opening) return;
+        if (message.opening !== null && message.opening !== this.#openCount) return;
         // Falls back to the default run.
         if (message.opening !== null) this.begin(FIRST_SETUP);
         this.notice.value = message.sentence;
@@ -343,7 +343,7 @@ export class RunStore {
     });
   }
 
-  /** Goes on looking for the moment at which a new run is opened. */
+  /** Continues the search for the moment at which a new run opens. */
   #findOpening(): void {
     const [recording] = this.#recordings.value;
     if (recording === undefined) return;

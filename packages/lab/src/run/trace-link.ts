@@ -8,7 +8,7 @@ import { PROTOCOLS } from './setup.ts';
  * for the user.
  */
 export async function setupOfTrace(text: string, own: OwnScenario | null): Promise<Setup> {
-  const { scenario, members, seed } = headOf(text);
+  const { scenario, members, seed } = parseHeader(text);
   const course = `trace-${await encodeTrace(text)}` as const;
   if (scenario === own?.name) return { protocol: 'own', members, seed, course, scenario };
   const protocol = (Object.keys(PROTOCOLS) as ProtocolId[]).find((id) => id !== 'own' && scenario.split('-')[0] === id);
@@ -20,7 +20,7 @@ export async function setupOfTrace(text: string, own: OwnScenario | null): Promi
   return { protocol, members, seed, course };
 }
 
-function headOf(text: string): { readonly scenario: string; readonly members: number; readonly seed: number } {
+function parseHeader(text: string): { readonly scenario: string; readonly members: number; readonly seed: number } {
   const malformed = new Error('This file is not a trace. Choose one that "polder hunt" has written.');
   try {
     const trace = JSON.parse(text);
@@ -32,7 +32,7 @@ function headOf(text: string): { readonly scenario: string; readonly members: nu
 }
 
 async function encodeTrace(text: string): Promise<string> {
-  const bytes = await through(new TextEncoder().encode(text), new CompressionStream('deflate-raw'));
+  const bytes = await pipeBytes(new TextEncoder().encode(text), new CompressionStream('deflate-raw'));
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
     .replaceAll('+', '-')
     .replaceAll('/', '_')
@@ -43,13 +43,13 @@ export async function decodeTrace(code: string): Promise<string> {
   try {
     const characters = atob(code.replaceAll('-', '+').replaceAll('_', '/'));
     const bytes = Uint8Array.from(characters, (character) => character.charCodeAt(0));
-    return new TextDecoder().decode(await through(bytes, new DecompressionStream('deflate-raw')));
+    return new TextDecoder().decode(await pipeBytes(bytes, new DecompressionStream('deflate-raw')));
   } catch {
     throw new Error('The trace in this link is damaged. Copy the whole link.');
   }
 }
 
-async function through(
+async function pipeBytes(
   bytes: Uint8Array<ArrayBuffer>,
   stream: CompressionStream | DecompressionStream,
 ): Promise<Uint8Array> {

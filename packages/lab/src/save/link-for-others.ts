@@ -1,8 +1,8 @@
 /** Links that other people can open. */
 
 /** Whether the address shows the user's own scenario, whose code only their `polder lab` has. */
-export function isOwn(address: string): boolean {
-  return fieldsOf(address).has('own');
+export function isOwnScenario(address: string): boolean {
+  return parseFields(address).has('own');
 }
 
 /** Returns the full link to an address of the page. It omits the query, which may contain the server's secret. */
@@ -17,9 +17,9 @@ export function publicAddress(): string | null {
 
 /** `here` is this page's URL. `published` is that of its public copy, if the build knew it. */
 export function linkTo(address: string, here: string, published: string | null): string {
-  const home = published === null || isOwn(address) ? here : published;
+  const home = published === null || isOwnScenario(address) ? here : published;
   const [, path] = /^#lessons\b\/?([^?]*)/.exec(address) ?? [];
-  const viewState = path === undefined ? '' : (fieldsOf(address).get('view') ?? path);
+  const viewState = path === undefined ? '' : (parseFields(address).get('view') ?? path);
   const [, lesson, step = '1'] = /^([\w-]+)(?:\/(\d+))?$/.exec(viewState) ?? [];
   // Servers never see fragments, so only the lesson's own page can give a link preview the lesson's title and picture.
   return lesson === undefined ? home + address : new URL(`lessons/${lesson}.html#${step}`, home).href;
@@ -30,6 +30,6 @@ export function isLocal(link: string): boolean {
   return ['127.0.0.1', 'localhost', '[::1]'].includes(new URL(link).hostname);
 }
 
-function fieldsOf(address: string): URLSearchParams {
+function parseFields(address: string): URLSearchParams {
   return new URLSearchParams(address.split('?')[1]);
 }

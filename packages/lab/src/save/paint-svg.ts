@@ -6,8 +6,8 @@ type Context = CanvasRenderingContext2D;
 
 export function paintSvg(picture: SVGElement, scale: number): HTMLCanvasElement {
   const canvas = document.createElement('canvas');
-  canvas.width = Math.round(numberOf(picture, 'width') * scale);
-  canvas.height = Math.round(numberOf(picture, 'height') * scale);
+  canvas.width = Math.round(numberAttr(picture, 'width') * scale);
+  canvas.height = Math.round(numberAttr(picture, 'height') * scale);
   const context = canvas.getContext('2d') as Context;
   context.scale(scale, scale);
   new SvgPainter(picture, context).paintAll(picture);
@@ -42,30 +42,30 @@ class SvgPainter {
     switch (element.localName) {
       case 'g':
       case 'a': {
-        const clip = this.#named(element.getAttribute('clip-path'));
+        const clip = this.#resolveReference(element.getAttribute('clip-path'));
         if (clip !== null) context.clip(new Path2D(clip.firstElementChild?.getAttribute('d') ?? ''));
         return this.paintAll(element);
       }
       case 'text':
-        return this.#text(element);
+        return this.#paintText(element);
       case 'path':
       case 'rect':
       case 'circle':
       case 'line':
-        return this.#shape(element, pathOf(element));
+        return this.#paintShape(element, toPath2D(element));
       default:
         // The title and definitions are not painted.
         return;
     }
   }
 
-  #shape(element: Element, path: Path2D): void {
+  #paintShape(element: Element, path: Path2D): void {
     const context = this.#context;
-    const fill = this.#paintOf(element, 'fill');
-    const stroke = this.#paintOf(element, 'stroke');
+    const fill = this.#resolvePaint(element, 'fill');
+    const stroke = this.#resolvePaint(element, 'stroke');
     if (fill !== null) {
       const before = context.globalAlpha;
-      context.globalAlpha *= numberOf(element, 'fill-opacity', 1);
+      context.globalAlpha *= numberAttr(element, 'fill-opacity', 1);
       context.fillStyle = fill;
       context.fill(path);
       context.globalAlpha = before;
@@ -78,77 +78,77 @@ class SvgPainter {
   #prepareStroke(element: Element, stroke: string | CanvasPattern): void {
     const context = this.#context;
     context.strokeStyle = stroke;
-    context.lineWidth = numberOf(element, 'stroke-width', 1);
+    context.lineWidth = numberAttr(element, 'stroke-width', 1);
     context.lineCap = (element.getAttribute('stroke-linecap') ?? 'butt') as CanvasLineCap;
     context.lineJoin = (element.getAttribute('stroke-linejoin') ?? 'miter') as CanvasLineJoin;
     context.setLineDash((element.getAttribute('stroke-dasharray')?.match(/[\d.]+/g) ?? []).map(Number));
   }
 
   /** Paints a text element, whose spans may have different styles. */
-  #text(element: Element): void {
+  #paintText(element: Element): void {
     const context = this.#context;
     const parts = [...element.childNodes].map((node) => {
       const owner = node instanceof Element ? node : element;
-      return { owner, text: node.textContent ?? '', dx: owner === element ? 0 : numberOf(owner, 'dx') };
+      return { owner, text: node.textContent ?? '', dx: owner === element ? 0 : numberAttr(owner, 'dx') };
     });
     const widths = parts.map(({ owner, text, dx }) => {
       this.#setFont(owner);
       return dx + context.measureText(text).width;
     });
-    const whole = widths.reduce((sum, width) => sum + width, 0);
+    const totalWidth = widths.reduce((sum, width) => sum + width, 0);
     const anchor = element.getAttribute('text-anchor');
-    let x = numberOf(element, 'x') - (anchor === 'end' ? whole : anchor === 'middle' ? whole / 2 : 0);
-    const y = numberOf(element, 'y');
+    let x = numberAttr(element, 'x') - (anchor === 'end' ? totalWidth : anchor === 'middle' ? totalWidth / 2 : 0);
+    const y = numberAttr(element, 'y');
     for (const [i, { owner, text, dx }] of parts.entries()) {
       this.#setFont(owner);
-      const stroke = this.#paintOf(owner, 'stroke');
+      const stroke = this.#resolvePaint(owner, 'stroke');
       if (stroke !== null) {
         this.#prepareStroke(owner, stroke);
         context.strokeText(text, x + dx, y);
       }
-      context.fillStyle = this.#paintOf(owner, 'fill') ?? 'transparent';
+      context.fillStyle = this.#resolvePaint(owner, 'fill') ?? 'transparent';
       context.fillText(text, x + dx, y);
       x += widths[i] ?? 0;
     }
   }
 
   #setFont(element: Element): void {
-    const size = numberOf(element, 'font-size', 12);
+    const size = numberAttr(element, 'font-size', 12);
     this.#context.font = `${element.getAttribute('font-weight') ?? '400'} ${size}px ${element.getAttribute('font-family') ?? 'sans-serif'}`;
     this.#context.letterSpacing = element.getAttribute('letter-spacing') ?? '0px';
   }
 
-  /** Returns null for what is not painted. */
-  #paintOf(element: Element, name: 'fill' | 'stroke'): string | CanvasPattern | null {
+  /** Returns the element's fill or stroke style, or null if it has none. */
+  #resolvePaint(element: Element, name: 'fill' | 'stroke'): string | CanvasPattern | null {
     const value = element.getAttribute(name) ?? (name === 'fill' ? '#000' : 'none');
     if (!value.startsWith('url(')) return value === 'none' ? null : value;
-    const pattern = this.#named(value);
-    return pattern instanceof SVGPatternElement ? this.#patternOf(pattern) : null;
+    const pattern = this.#resolveReference(value);
+    return pattern instanceof SVGPatternElement ? this.#createPattern(pattern) : null;
   }
 
-  #patternOf(pattern: SVGPatternElement): CanvasPattern | null {
+  #createPattern(pattern: SVGPatternElement): CanvasPattern | null {
     const scale = 4;
     const tile = document.createElement('canvas');
-    tile.width = numberOf(pattern, 'width') * scale;
-    tile.height = numberOf(pattern, 'height') * scale;
+    tile.width = numberAttr(pattern, 'width') * scale;
+    tile.height = numberAttr(pattern, 'height') * scale;
     const context = tile.getContext('2d') as Context;
     context.scale(scale, scale);
     new SvgPainter(this.#picture, context).paintAll(pattern);
-    const made = this.#context.createPattern(tile, 'repeat');
-    const turned = pattern.patternTransform.baseVal.consolidate()?.matrix;
-    const matrix = turned === undefined ? new DOMMatrix() : DOMMatrix.fromMatrix(turned);
-    made?.setTransform(matrix.scale(1 / scale));
-    return made;
+    const canvasPattern = this.#context.createPattern(tile, 'repeat');
+    const transform = pattern.patternTransform.baseVal.consolidate()?.matrix;
+    const matrix = transform === undefined ? new DOMMatrix() : DOMMatrix.fromMatrix(transform);
+    canvasPattern?.setTransform(matrix.scale(1 / scale));
+    return canvasPattern;
   }
 
-  #named(reference: string | null): Element | null {
+  #resolveReference(reference: string | null): Element | null {
     const [, id] = /^url\(#(.+)\)$/.exec(reference ?? '') ?? [];
     return id === undefined ? null : this.#picture.querySelector(`#${CSS.escape(id)}`);
   }
 }
 
-function pathOf(element: Element): Path2D {
-  const n = (name: string): number => numberOf(element, name);
+function toPath2D(element: Element): Path2D {
+  const n = (name: string): number => numberAttr(element, name);
   const path = new Path2D(element.getAttribute('d') ?? '');
   if (element.localName === 'rect')
     path.roundRect(n('x'), n('y'), Math.max(0, n('width')), Math.max(0, n('height')), n('rx'));
@@ -160,7 +160,7 @@ function pathOf(element: Element): Path2D {
   return path;
 }
 
-function numberOf(element: Element, name: string, otherwise = 0): number {
+function numberAttr(element: Element, name: string, fallback = 0): number {
   const number = Number.parseFloat(element.getAttribute(name) ?? '');
-  return Number.isFinite(number) ? number : otherwise;
+  return Number.isFinite(number) ? number : fallback;
 }

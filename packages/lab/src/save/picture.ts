@@ -1,5 +1,5 @@
 /** Converts what a view shows into one self-contained SVG. */
-import { drawingOf } from '../page/drawings.ts';
+import { getDrawing } from '../page/drawings.ts';
 import { type Attributes, svgElement, xmlText } from './svg.ts';
 import { SvgPen } from './svg-pen.ts';
 
@@ -12,7 +12,7 @@ export interface PictureText {
 }
 
 /** Interactive elements, which the picture omits. */
-const LEFT_OUT = '.unseen, .grip, .gap, .controls, .overview, input, select, .round, title';
+const OMITTED_SELECTOR = '.unseen, .grip, .gap, .controls, .overview, input, select, .round, title';
 const MARGIN = 32;
 const TITLE = { size: 22, line: 30 } as const;
 const SMALL = { size: 12, line: 18 } as const;
@@ -21,25 +21,25 @@ const LINK_LINES = 24;
 const TOO_LONG =
   'The link to this run is too long to print. Save the picture as SVG to click it, or the run as a page.';
 
-export function pictureOf(stage: Element, text: PictureText): SVGElement {
+export function renderPicture(stage: Element, text: PictureText): SVGElement {
   const { left, top, width, height } = stage.getBoundingClientRect();
   const style = getComputedStyle(document.documentElement);
   const colour = (name: string): string => style.getPropertyValue(`--${name}`).trim();
   const family = style.getPropertyValue('--sans').trim();
-  const whole = width + 2 * MARGIN;
-  const titles = linesOf(text.title, `500 ${TITLE.size}px ${family}`, width);
-  const links = linesOf(text.link, `400 ${SMALL.size}px ${family}`, width);
+  const totalWidth = width + 2 * MARGIN;
+  const titles = wrapText(text.title, `500 ${TITLE.size}px ${family}`, width);
+  const links = wrapText(text.link, `400 ${SMALL.size}px ${family}`, width);
   const above = MARGIN + titles.length * TITLE.line + 12;
   const footer = [text.about, ...(links.length > LINK_LINES ? [TOO_LONG] : links)].filter((line) => line !== '');
   const below = above + height + 20;
-  const all = below + footer.length * SMALL.line + MARGIN - 8;
-  const picture = svgElement('svg', { width: whole, height: all, viewBox: `0 0 ${round(whole)} ${round(all)}` });
+  const totalHeight = below + footer.length * SMALL.line + MARGIN - 8;
+  const picture = svgElement('svg', { width: totalWidth, height: totalHeight, viewBox: `0 0 ${round(totalWidth)} ${round(totalHeight)}` });
   const paper = (y: number, tall: number): SVGElement =>
-    svgElement('rect', { y, width: whole, height: tall, fill: colour('paper') });
-  const drawn = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
-  copyElement(stage, drawn);
+    svgElement('rect', { y, width: totalWidth, height: tall, fill: colour('paper') });
+  const content = svgElement('g', { transform: `translate(${round(MARGIN - left)} ${round(above - top)})` });
+  copyElement(stage, content);
   // The river extends beyond the stage, so the title and the footer get an opaque background.
-  picture.append(svgElement('title', {}, text.title), paper(0, all), drawn, paper(0, above), paper(below, all - below));
+  picture.append(svgElement('title', {}, text.title), paper(0, totalHeight), content, paper(0, above), paper(below, totalHeight - below));
   for (const [i, line] of titles.entries()) {
     const y = MARGIN + TITLE.size + i * TITLE.line;
     const font = { 'font-family': family, 'font-size': TITLE.size, 'font-weight': '500' };
@@ -55,7 +55,7 @@ export function pictureOf(stage: Element, text: PictureText): SVGElement {
   return picture;
 }
 
-function linesOf(text: string, font: string, width: number): string[] {
+function wrapText(text: string, font: string, width: number): string[] {
   const context = document.createElement('canvas').getContext('2d') as CanvasRenderingContext2D;
   context.font = font;
   const lines: string[] = [];
@@ -64,29 +64,29 @@ function linesOf(text: string, font: string, width: number): string[] {
     const last = lines.at(-1);
     if (last !== undefined && context.measureText(last + part.trimEnd()).width <= width)
       lines[lines.length - 1] = last + part;
-    else lines.push(...pieces(part, (text) => context.measureText(text.trimEnd()).width <= width));
+    else lines.push(...splitToFit(part, (text) => context.measureText(text.trimEnd()).width <= width));
   }
   return lines;
 }
 
-/** Breaks a part that needs several lines for itself, such as the trace in a link. */
-function pieces(part: string, fits: (text: string) => boolean): string[] {
+/** Splits a word that is longer than a line, such as the trace in a link. */
+function splitToFit(part: string, fits: (text: string) => boolean): string[] {
   if (fits(part) || part.length < 2) return [part];
   let end = part.length;
   while (end > 1 && !fits(part.slice(0, end))) end = Math.floor(end * 0.98);
-  return [part.slice(0, end), ...pieces(part.slice(end), fits)];
+  return [part.slice(0, end), ...splitToFit(part.slice(end), fits)];
 }
 
 // ── Elements ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
 function copyElement(element: Element, into: SVGElement): void {
-  if (element.matches(LEFT_OUT) || !element.checkVisibility({ opacityProperty: true, visibilityProperty: true }))
+  if (element.matches(OMITTED_SELECTOR) || !element.checkVisibility({ opacityProperty: true, visibilityProperty: true }))
     return;
   if (element instanceof SVGSVGElement) return copyDrawing(element, into);
   const { left, top } = element.getBoundingClientRect();
   if (element instanceof HTMLCanvasElement) {
     const group = svgElement('g', { transform: `translate(${round(left)} ${round(top)})` });
-    drawingOf(element)?.(new SvgPen(group));
+    getDrawing(element)?.(new SvgPen(group));
     into.append(group);
     return;
   }
@@ -103,7 +103,7 @@ function copyBox(element: Element, into: SVGElement): void {
   const { borderTopLeftRadius } = style;
   // A gradient is approximated by its first colour.
   const [backgroundColor = style.backgroundColor] = /rgba?\([^)]*[1-9]\)/.exec(style.backgroundImage) ?? [];
-  const isClear = isHidden(backgroundColor);
+  const isTransparent = isHidden(backgroundColor);
   const radius = Number.parseFloat(borderTopLeftRadius);
   const rx = Math.min(borderTopLeftRadius.endsWith('%') ? (radius * width) / 100 : radius, width / 2, height / 2);
   const sides = [style.borderTopWidth, style.borderRightWidth, style.borderBottomWidth, style.borderLeftWidth].map(
@@ -115,11 +115,11 @@ function copyBox(element: Element, into: SVGElement): void {
     const box = { x: x + above / 2, y: y + above / 2, width: width - above, height: height - above, rx };
     const dash = style.borderTopStyle === 'dashed' ? { 'stroke-dasharray': '4 3' } : {};
     into.append(
-      svgElement('rect', { ...box, fill: isClear ? 'none' : backgroundColor, stroke, 'stroke-width': above, ...dash }),
+      svgElement('rect', { ...box, fill: isTransparent ? 'none' : backgroundColor, stroke, 'stroke-width': above, ...dash }),
     );
     return;
   }
-  if (!isClear) into.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
+  if (!isTransparent) into.append(svgElement('rect', { x, y, width, height, rx, fill: backgroundColor }));
   const line = (d: string, strokeWidth: number, colour: string): void => {
     if (strokeWidth > 0) into.append(svgElement('path', { d, stroke: colour, 'stroke-width': strokeWidth }));
   };
@@ -129,7 +129,7 @@ function copyBox(element: Element, into: SVGElement): void {
   line(`M${round(x + width)} ${round(y)}v${round(height)}`, right, style.borderRightColor);
 }
 
-/** Writes each line of a text where the browser has put it. */
+/** Copies each line of a text node to the position at which the browser laid it out. */
 function copyText(text: Text, element: Element, into: SVGElement): void {
   const { data } = text;
   const { color, fontFamily, fontSize, fontWeight, letterSpacing } = getComputedStyle(element);
@@ -203,7 +203,7 @@ function copyDrawing(drawing: SVGSVGElement, into: SVGElement): void {
 
 function copyShape(shape: Element, into: SVGElement): void {
   const style = getComputedStyle(shape);
-  if (style.display === 'none' || style.visibility === 'hidden' || shape.matches(LEFT_OUT)) return;
+  if (style.display === 'none' || style.visibility === 'hidden' || shape.matches(OMITTED_SELECTOR)) return;
   const attributes: Record<string, string> = {};
   for (const name of [...GEOMETRY, ...PATTERN]) {
     const value = shape.getAttribute(name);
@@ -214,9 +214,9 @@ function copyShape(shape: Element, into: SVGElement): void {
     const { fill, stroke } = style;
     // Skips invisible hit areas.
     if (isHidden(fill) && isHidden(stroke)) return;
-    for (const [name, usual] of Object.entries(STYLE_DEFAULTS)) {
+    for (const [name, defaultValue] of Object.entries(STYLE_DEFAULTS)) {
       const value = style.getPropertyValue(name);
-      if (value !== usual) attributes[name] = value.replaceAll(/url\("?[^#]*(#[^")]+)"?\)/g, 'url($1)');
+      if (value !== defaultValue) attributes[name] = value.replaceAll(/url\("?[^#]*(#[^")]+)"?\)/g, 'url($1)');
     }
   } else if (style.opacity !== '1') attributes['opacity'] = style.opacity;
   if (isText) for (const name of FONT) attributes[name] = style.getPropertyValue(name);

@@ -3,10 +3,10 @@
 import { titleOf } from '../run/setup.ts';
 import type { RunStore } from '../run/store.ts';
 import { currentLink, openFiles } from '../views/runs/open-files.ts';
-import { download, fileNameOf } from './download.ts';
+import { download, toFileName } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 import { paintSvg } from './paint-svg.ts';
-import { pictureOf } from './picture.ts';
+import { renderPicture } from './picture.ts';
 
 /** The pixel ratio of exported images, so that prints are sharp. */
 const SCALE = 2;
@@ -24,8 +24,8 @@ export async function savePicture(run: RunStore, view: SavedView, format: 'svg' 
   const heading = document.querySelector<HTMLElement>('.words h1')?.innerText.replace(/\s+/g, ' ').trim() ?? '';
   const title = heading === '' ? view.name : heading;
   const address = view.id === 'runs' ? await currentLink() : view.id === 'live' ? '' : run.address(view.id);
-  const picture = pictureOf(stage, { title, about: aboutOf(run, view), link: linkForOthers(address) });
-  const name = fileNameOf(title, format);
+  const picture = renderPicture(stage, { title, about: describeView(run, view), link: linkForOthers(address) });
+  const name = toFileName(title, format);
   if (format === 'svg') {
     const text = new XMLSerializer().serializeToString(picture);
     return download(name, new Blob([text], { type: 'image/svg+xml' }));
@@ -36,7 +36,7 @@ export async function savePicture(run: RunStore, view: SavedView, format: 'svg' 
   download(name, blob);
 }
 
-function aboutOf(run: RunStore, { id, name, hasRun }: SavedView): string {
+function describeView(run: RunStore, { id, name, hasRun }: SavedView): string {
   if (id === 'runs') return `Polder lab: ${openFiles.opened.peek()?.name ?? name}`;
   // A lesson with a picture of its own does not show the run of the page.
   if (!hasRun || (id === 'lessons' && document.querySelector('.stage .ring') === null)) return `Polder lab, ${name}`;

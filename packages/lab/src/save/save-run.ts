@@ -1,10 +1,10 @@
-/** Saves the run of the page, or the file of the Runs view, as a page in one file. */
+/** Saves the page's run, or the file in the Runs view, as a self-contained HTML page. */
 
-import { type ReportContent, reportOf } from '../report/content.ts';
+import { type ReportContent, renderReport } from '../report/content.ts';
 import type { RunStore } from '../run/store.ts';
 import { currentLink, currentRun, openFiles } from '../views/runs/open-files.ts';
 import type { OpenedFile, ToView } from '../views/runs/opened.ts';
-import { download, fileNameOf } from './download.ts';
+import { download, toFileName } from './download.ts';
 import { linkForOthers } from './link-for-others.ts';
 
 /** Only this many steps from the end of a longer run are saved. */
@@ -20,8 +20,8 @@ export async function saveRun(run: RunStore, view: string): Promise<void> {
   const content: ReportContent = { shown, hints: [], link: linkForOthers(link) };
   const response = await fetch('./report.html');
   if (!response.ok) throw new Error('The page has no template for runs. Build it with: npm run lab');
-  const page = await reportOf(await response.text(), content);
-  download(fileNameOf(opened.finding.title, 'html'), new Blob([page], { type: 'text/html' }));
+  const page = await renderReport(await response.text(), content);
+  download(toFileName(opened.finding.title, 'html'), new Blob([page], { type: 'text/html' }));
 }
 
 /** Replays the run in a worker, which records its story. */

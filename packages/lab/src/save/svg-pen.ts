@@ -78,39 +78,39 @@ export class SvgPen implements Pen {
   }
 
   moveTo(x: number, y: number): void {
-    this.#path += `M${this.#at(x, y)}`;
+    this.#path += `M${this.#point(x, y)}`;
   }
 
   lineTo(x: number, y: number): void {
-    this.#path += `L${this.#at(x, y)}`;
+    this.#path += `L${this.#point(x, y)}`;
   }
 
   /** All arcs of the page are whole circles. */
   arc(x: number, y: number, radius: number): void {
     const half = `A${radius} ${radius} 0 1 1 `;
-    this.#path += `M${this.#at(x - radius, y)}${half}${this.#at(x + radius, y)}${half}${this.#at(x - radius, y)}Z`;
+    this.#path += `M${this.#point(x - radius, y)}${half}${this.#point(x + radius, y)}${half}${this.#point(x - radius, y)}Z`;
   }
 
   rect(x: number, y: number, width: number, height: number): void {
-    this.#path += `M${this.#at(x, y)}h${round(width)}v${round(height)}h${round(-width)}Z`;
+    this.#path += `M${this.#point(x, y)}h${round(width)}v${round(height)}h${round(-width)}Z`;
   }
 
   roundRect(x: number, y: number, width: number, height: number, radii?: Parameters<Pen['roundRect']>[4]): void {
     const r = Math.min(typeof radii === 'number' ? radii : 0, width / 2, height / 2);
     const corner = (dx: number, dy: number): string => `a${round(r)} ${round(r)} 0 0 1 ${round(dx)} ${round(dy)}`;
     const [across, down] = [round(width - 2 * r), round(height - 2 * r)];
-    this.#path += `M${this.#at(x + r, y)}h${across}${corner(r, r)}v${down}${corner(-r, r)}h${-across}${corner(-r, -r)}v${-down}${corner(r, -r)}Z`;
+    this.#path += `M${this.#point(x + r, y)}h${across}${corner(r, r)}v${down}${corner(-r, r)}h${-across}${corner(-r, -r)}v${-down}${corner(r, -r)}Z`;
   }
 
   fill(): void {
-    this.#add('path', { d: this.#path, fill: colourOf(this.fillStyle) });
+    this.#add('path', { d: this.#path, fill: toColour(this.fillStyle) });
   }
 
   stroke(): void {
     this.#add('path', {
       d: this.#path,
       fill: 'none',
-      stroke: colourOf(this.strokeStyle),
+      stroke: toColour(this.strokeStyle),
       'stroke-width': this.lineWidth,
       ...(this.lineCap === 'butt' ? {} : { 'stroke-linecap': this.lineCap }),
       ...(this.#dash.length === 0 ? {} : { 'stroke-dasharray': this.#dash.join(' ') }),
@@ -139,7 +139,7 @@ export class SvgPen implements Pen {
       x: this.#x + x,
       // Not every SVG viewer supports other baselines than the default.
       y: this.#y + y + (this.textBaseline === 'middle' ? Number(size) * 0.35 : 0),
-      fill: colourOf(this.fillStyle),
+      fill: toColour(this.fillStyle),
       'font-family': family,
       'font-size': size,
       'font-weight': weight,
@@ -158,7 +158,7 @@ export class SvgPen implements Pen {
     this.#dash = dash;
   }
 
-  #at(x: number, y: number): string {
+  #point(x: number, y: number): string {
     return `${round(this.#x + x)} ${round(this.#y + y)}`;
   }
 
@@ -170,7 +170,7 @@ export class SvgPen implements Pen {
 }
 
 /** The page draws with plain colours only. */
-function colourOf(paint: Pen['fillStyle']): string {
+function toColour(paint: Pen['fillStyle']): string {
   return typeof paint === 'string' ? paint : 'none';
 }
 

@@ -12,7 +12,7 @@ export function svgElement(name: string, attributes: Attributes = {}, text = '')
   return element;
 }
 
-/** XML cannot contain some characters in any form. */
+/** Replaces the characters that XML cannot contain, even escaped. */
 export function xmlText(text: string): string {
   return text.replace(/[\p{Cc}\p{Cs}\ufffe\uffff]/gu, ' ');
 }

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LESSONS } from '../views/lessons/catalog.ts';
-import { pagesOf } from './pages.ts';
+import { renderPages } from './pages.ts';
 
 const TEMPLATES = { lab: '<!-- about -->', lesson: '<title></title><!-- about --><!-- text -->' };
 const MARKUP = '"><script>&';
@@ -20,7 +20,7 @@ test('markup in the words of a lesson stays text on every page', () => {
   override(lesson.source, { paper: MARKUP, section: MARKUP, file: MARKUP });
   override(step, { name: MARKUP, says: [MARKUP], because: [MARKUP] });
   override(step.question, { asks: MARKUP });
-  const pages = pagesOf(TEMPLATES, null);
+  const pages = renderPages(TEMPLATES, null);
   expect(pages.get(`lessons/${lesson.id}.html`)).toContain('content="&quot;&gt;&lt;script&gt;&amp;');
   for (const [path, html] of pages) expect(html, path).not.toContain('<script');
 });

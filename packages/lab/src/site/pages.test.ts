@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { LESSONS } from '../views/lessons/catalog.ts';
-import { pagesOf, publicAddressOf } from './pages.ts';
+import { renderPages, publicAddressOf } from './pages.ts';
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), 'utf8');
 const TEMPLATES = { lab: read('../../index.html'), lesson: read('../../lessons/index.html') };
@@ -15,13 +15,13 @@ test('the public address follows from the repository, and without one there is n
   expect(publicAddressOf('Owner/Owner.github.io')).toBe('https://owner.github.io/');
   expect(publicAddressOf(undefined)).toBeNull();
   expect(() => publicAddressOf('a/b"><script>')).toThrow('Set it to OWNER/NAME');
-  const pages = pagesOf(TEMPLATES, null);
+  const pages = renderPages(TEMPLATES, null);
   expect([...pages.values()].join()).not.toMatch(/https?:|canonical/);
   expect(pages.has('sitemap.xml')).toBe(false);
 });
 
 test.each(LESSONS)('the lesson $id has a page with its title and all its text', ({ id, name, about, ...lesson }) => {
-  const pages = pagesOf(TEMPLATES, HOME);
+  const pages = renderPages(TEMPLATES, HOME);
   const html = pages.get(`lessons/${id}.html`) ?? '';
   expect(textOf(/<title>.*<\/title>/.exec(html)?.[0])).toBe(`${name}: ${lesson.term} – ${about} · Polder lab`);
   const texts = lesson.steps.flatMap(({ says, question, because }) => [
@@ -38,7 +38,7 @@ test.each(LESSONS)('the lesson $id has a page with its title and all its text', 
 });
 
 test('the lab knows its public address, and replicas have their names in the text', () => {
-  const pages = pagesOf(TEMPLATES, HOME);
+  const pages = renderPages(TEMPLATES, HOME);
   expect(pages.get('index.html')).toContain(`<link rel="canonical" href="${HOME}">`);
   expect(pages.get('lessons/elections.html')).toMatch(/<p>[A-E] leads\./);
 });

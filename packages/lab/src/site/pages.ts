@@ -43,7 +43,7 @@ const LAB: Page = {
 };
 
 /** Returns the content of each file by its path. `home` is the public address. */
-export function pagesOf(templates: Templates, home: string | null): Map<string, string> {
+export function renderPages(templates: Templates, home: string | null): Map<string, string> {
   const files = new Map<string, string>();
   const urls: string[] = [];
   for (const page of [LAB, contentsPage(), ...LESSONS.map(lessonPage)]) {
@@ -56,7 +56,7 @@ export function pagesOf(templates: Templates, home: string | null): Map<string, 
             .replace('<!-- text -->', () => page.text ?? '');
     files.set(
       page.path,
-      html.replace('<!-- about -->', () => tagsOf(page, url)),
+      html.replace('<!-- about -->', () => renderMetaTags(page, url)),
     );
     if (url !== null) urls.push(`<url><loc>${url}</loc></url>`);
   }
@@ -65,7 +65,7 @@ export function pagesOf(templates: Templates, home: string | null): Map<string, 
   return files.set('sitemap.xml', `<?xml version="1.0" encoding="UTF-8"?>\n${sitemap}\n`);
 }
 
-function tagsOf({ title, description }: Page, url: string | null): string {
+function renderMetaTags({ title, description }: Page, url: string | null): string {
   return [
     `<meta name="description" content="${escapeMarkup(description)}">`,
     '<meta property="og:type" content="website">',
@@ -80,7 +80,7 @@ function tagsOf({ title, description }: Page, url: string | null): string {
 function contentsPage(): Page {
   const title = 'Lessons on Raft, Paxos and replication';
   const description = 'Guess what a cluster does, then watch it. You need to know nothing before the first lesson.';
-  const items = LESSONS.map((lesson) => `<li>${linkTo(lesson)}: ${escapeMarkup(lesson.about)}</li>`);
+  const items = LESSONS.map((lesson) => `<li>${renderLink(lesson)}: ${escapeMarkup(lesson.about)}</li>`);
   const text = [`<h1>${title}</h1>`, `<p>${description}</p>`, '<ol>', ...items, '</ol>'];
   return { path: 'lessons/index.html', title, description, text: text.join('\n') };
 }
@@ -95,11 +95,11 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
     '<!-- picture -->',
     ...steps.flatMap((step, i) => [
       `<h2>${i + 1}. ${escapeMarkup(step.name)}</h2>`,
-      `<p>${sentenceOf(step.says)}</p>`,
+      `<p>${renderSentence(step.says)}</p>`,
       `<p><strong>${escapeMarkup(step.question.asks)}</strong></p>`,
-      listOf(step.question.options.map(([option]) => option)),
-      `<details><summary>What happens</summary><p>${sentenceOf(step.because)}</p>`,
-      listOf(
+      renderList(step.question.options.map(([option]) => option)),
+      `<details><summary>What happens</summary><p>${renderSentence(step.because)}</p>`,
+      renderList(
         step.question.options.flatMap(([option, , whyNot]) =>
           whyNot === undefined ? [] : `Not “${option}”. ${whyNot}`,
         ),
@@ -107,23 +107,23 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
       `<p><a href="../#lessons/${id}/${i + 1}">Watch step ${i + 1}</a></p></details>`,
     ]),
     '<h2>What to remember</h2>',
-    listOf(learned),
+    renderList(learned),
     `<p>Read on: ${escapeMarkup(source.paper)}, ${escapeMarkup(source.section)}.</p>`,
     `<p>The code that runs here: <code>${escapeMarkup(source.file)}</code></p>`,
-    ...(next === undefined ? [] : [`<p>Next lesson: ${linkTo(next)}</p>`]),
+    ...(next === undefined ? [] : [`<p>Next lesson: ${renderLink(next)}</p>`]),
   ];
   const description = learned.join(' ');
   return { path: `lessons/${id}.html`, title: `${titleOf(lesson)} – ${about}`, description, text: text.join('\n') };
 }
 
-function linkTo(lesson: AnyLesson): string {
+function renderLink(lesson: AnyLesson): string {
   return `<a href="./${lesson.id}.html">${escapeMarkup(titleOf(lesson))}</a>`;
 }
 
-function listOf(items: readonly string[]): string {
+function renderList(items: readonly string[]): string {
   return `<ul>${items.map((item) => `<li>${escapeMarkup(item)}</li>`).join('')}</ul>`;
 }
 
-function sentenceOf(words: Words): string {
+function renderSentence(words: Words): string {
   return words.map((part) => (typeof part === 'string' ? escapeMarkup(part) : nameOf(part))).join('');
 }

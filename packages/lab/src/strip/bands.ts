@@ -11,7 +11,7 @@ export interface Band {
 }
 
 /** Returns the bands by start time. Two simultaneous leaders get a band each. */
-export function bandsOf(recording: Recording): Band[] {
+export function computeBands(recording: Recording): Band[] {
   const times = new Set([0, ...recording.cuts.map(({ atUs }) => atUs)]);
   for (const states of recording.members) {
     for (const [i, { atUs, up, role, paused }] of states.entries()) {
@@ -23,25 +23,25 @@ export function bandsOf(recording: Recording): Band[] {
   const open = new Map<string, { type: Band['type']; member: number; fromUs: number }>();
   const bands: Band[] = [];
   for (const atUs of ordered) {
-    const present = new Map(rulers(recording, atUs).map((ruler) => [`${ruler.type}${ruler.member}`, ruler]));
+    const current = new Map(leadershipAt(recording, atUs).map((entry) => [`${entry.type}${entry.member}`, entry]));
     for (const [key, band] of open) {
-      if (present.has(key)) continue;
+      if (current.has(key)) continue;
       bands.push({ ...band, toUs: atUs });
       open.delete(key);
     }
-    for (const [key, ruler] of present) if (!open.has(key)) open.set(key, { ...ruler, fromUs: atUs });
+    for (const [key, entry] of current) if (!open.has(key)) open.set(key, { ...entry, fromUs: atUs });
   }
   for (const band of open.values()) bands.push({ ...band, toUs: recording.endUs });
   return bands.sort((a, b) => a.fromUs - b.fromUs || a.member - b.member);
 }
 
-function rulers(recording: Recording, atUs: number): Pick<Band, 'type' | 'member'>[] {
+function leadershipAt(recording: Recording, atUs: number): Pick<Band, 'type' | 'member'>[] {
   const states = recording.members.map((each) => latest(each, atUs));
   const cuts = latest(recording.cuts, atUs)?.links ?? [];
   const leaders = states.flatMap((state, member) => (state?.up === true && state.role === 'leader' ? [member] : []));
   if (leaders.length > 0) {
     return leaders.map((member) => ({ type: leadsQuorum(states, cuts, member) ? 'leads' : 'alone', member }));
   }
-  const campaigns = states.some((state) => state?.up === true && state.role !== 'follower');
-  return [{ type: campaigns ? 'asks' : 'none', member: 0 }];
+  const hasCandidate = states.some((state) => state?.up === true && state.role !== 'follower');
+  return [{ type: hasCandidate ? 'asks' : 'none', member: 0 }];
 }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { newRun } from '../engine/session.test-support.ts';
 import { cutBetween } from '../ring/river.ts';
 import { FIRST_SETUP } from '../run/setup.ts';
-import { bandsOf } from './bands.ts';
+import { computeBands } from './bands.ts';
 import { stripShapes, timeText, windowEnd } from './shapes.ts';
 import { nextStep } from './steps.ts';
 
@@ -26,7 +26,7 @@ async function split() {
 describe('the strip', () => {
   test('shows two simultaneous leaders, and which of them has no quorum', async () => {
     const { recording } = await split();
-    const late = bandsOf(recording).filter(({ toUs }) => toUs > 650_000);
+    const late = computeBands(recording).filter(({ toUs }) => toUs > 650_000);
     expect(late.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));
     const ends = new Map(late.map((band) => [band.type, band.toUs]));
     expect(ends.get('alone')).toBeLessThan(recording.endUs);

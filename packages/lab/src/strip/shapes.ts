@@ -1,7 +1,7 @@
 /** Converts a recording to the shapes of the timeline strip under the picture. */
 import type { Moment, Recording } from '../run/recording.ts';
 import { nameOf } from '../run/scene.ts';
-import { type Band, bandsOf } from './bands.ts';
+import { type Band, computeBands } from './bands.ts';
 
 export interface StripInput {
   readonly recording: Recording;
@@ -32,7 +32,7 @@ export interface MarkShape {
 export interface StripShapes {
   readonly ticks: readonly { readonly x: number; readonly text: string; readonly anchor: 'start' | 'middle' | 'end' }[];
   readonly bands: readonly BandShape[];
-  /** The first run, as a thin line above. */
+  /** The bands of the original run, drawn as a thin line above the fork. */
   readonly past: readonly BandShape[];
   readonly pools: readonly { readonly x: number; readonly width: number }[];
   readonly marks: readonly MarkShape[];
@@ -42,7 +42,7 @@ export interface StripShapes {
 }
 
 const ROW = 18;
-const SAVED_MAX = 40;
+const COMMIT_MARKS_MAX = 40;
 /** Space between two bands. */
 const GAP = 1.5;
 
@@ -52,25 +52,25 @@ export function stripShapes(input: StripInput): StripShapes {
   const isVisible = (aUs: number, bUs: number): boolean => bUs > fromUs && aUs < toUs;
   // Until the fork both runs are identical, and only the original one is drawn.
   const ownUs = forkUs ?? 0;
-  const bands = bandsOf(recording)
+  const bands = computeBands(recording)
     .map((band) => ({ ...band, fromUs: Math.max(ownUs, band.fromUs) }))
     .filter((band) => band.toUs > band.fromUs && isVisible(band.fromUs, band.toUs));
-  const rows = rowsOf(bands);
+  const rows = assignRows(bands);
   // For plain protocols, the page does not know what leadership means.
   const isPlain = recording.members.some(([state]) => state?.state !== undefined);
-  const pools = poolsOf(recording).filter((pool) => pool.toUs > ownUs && isVisible(pool.fromUs, pool.toUs));
+  const pools = findPartitions(recording).filter((span) => span.toUs > ownUs && isVisible(span.fromUs, span.toUs));
   return {
-    ticks: ticksOf(input),
+    ticks: computeTicks(input),
     bands: bands
       .map((band, i) => bandShape(band, x, (rows[i] ?? 0) * ROW))
       .map((band) => (isPlain && band.type === 'none' ? { ...band, text: '' } : band)),
     past:
       first === null
         ? []
-        : bandsOf(first)
+        : computeBands(first)
             .filter((band) => isVisible(band.fromUs, band.toUs))
             .map((band) => bandShape(band, x, 0)),
-    pools: pools.map((pool) => ({ x: x(pool.fromUs), width: x(pool.toUs) - x(pool.fromUs) })),
+    pools: pools.map((span) => ({ x: x(span.fromUs), width: x(span.toUs) - x(span.fromUs) })),
     marks: markedMoments(recording.moments)
       .filter(({ type, atUs }) => type !== 'asks' && type !== 'elected' && atUs >= ownUs && isVisible(atUs, atUs + 1))
       .map(({ type, atUs, text, member }) => ({
@@ -86,11 +86,11 @@ export function stripShapes(input: StripInput): StripShapes {
 /** In a long run, the markers of committed writes would crowd out everything else. */
 function markedMoments(moments: readonly Moment[]): readonly Moment[] {
   const saved = moments.filter(({ type }) => type === 'saved').length;
-  return saved > SAVED_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
+  return saved > COMMIT_MARKS_MAX ? moments.filter(({ type }) => type !== 'saved') : moments;
 }
 
 /** Assigns each overlapping leader its own row. */
-function rowsOf(bands: readonly Band[]): number[] {
+function assignRows(bands: readonly Band[]): number[] {
   const rows: number[] = [];
   for (const [i, band] of bands.entries()) {
     const taken = bands.slice(0, i).flatMap((other, j) => (other.toUs > band.fromUs ? [rows[j] ?? 0] : []));
@@ -102,19 +102,19 @@ function rowsOf(bands: readonly Band[]): number[] {
 function bandShape(band: Band, x: (atUs: number) => number, y: number): BandShape {
   const left = x(band.fromUs);
   const width = Math.max(1, x(band.toUs) - left - GAP);
-  const long = textOf(band);
+  const long = bandLabel(band);
   const short = band.member === 0 ? '' : nameOf(band.member);
   const text = width > long.length * 6.4 + 12 ? long : width > 18 ? short : '';
   return { x: left, y, width, type: band.type, text };
 }
 
-function textOf({ type, member }: Band): string {
+function bandLabel({ type, member }: Band): string {
   if (type === 'leads') return `${nameOf(member)} leads`;
   if (type === 'alone') return `${nameOf(member)}, unheard`;
   return type === 'none' ? 'no leader' : '';
 }
 
-function poolsOf({ cuts, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
+function findPartitions({ cuts, endUs }: Recording): { readonly fromUs: number; readonly toUs: number }[] {
   const pools: { fromUs: number; toUs: number }[] = [];
   let fromUs: number | null = null;
   for (const { atUs, links } of cuts) {
@@ -138,10 +138,10 @@ function faultText(type: string, member: number): string {
 const ROUND_DIGITS = [1, 2, 3, 5];
 
 /** Returns about five ticks at round times. */
-function ticksOf({ fromUs, toUs, width }: StripInput): StripShapes['ticks'] {
-  const aboutUs = (toUs - fromUs) / (width < 500 ? 4 : 5);
-  const power = 10 ** Math.floor(Math.log10(aboutUs));
-  const stepUs = (ROUND_DIGITS.find((digit) => digit * power >= aboutUs) ?? 10) * power;
+function computeTicks({ fromUs, toUs, width }: StripInput): StripShapes['ticks'] {
+  const roughStepUs = (toUs - fromUs) / (width < 500 ? 4 : 5);
+  const power = 10 ** Math.floor(Math.log10(roughStepUs));
+  const stepUs = (ROUND_DIGITS.find((digit) => digit * power >= roughStepUs) ?? 10) * power;
   const ticks: StripShapes['ticks'][number][] = [];
   for (let atUs = Math.ceil(fromUs / stepUs) * stepUs; atUs <= toUs; atUs += stepUs) {
     const x = ((atUs - fromUs) / (toUs - fromUs)) * width;
@@ -163,7 +163,7 @@ export function timeText(atUs: number, stepUs: number): string {
 
 const FIRST_WINDOW_US = 1_200_000;
 
-/** Returns the end of the strip: it doubles when the run comes close to it. */
+/** Returns the time at the strip's right end, which doubles whenever the run gets close to it. */
 export function windowEnd(reachedUs: number, typicalUs: number): number {
   let endUs = Math.max(1_000, (FIRST_WINDOW_US * typicalUs) / 13_000);
   endUs = Number(endUs.toPrecision(2));

@@ -28,6 +28,6 @@ function visibleTimes(recording: Recording, atUs: number, direction: 1 | -1): nu
     return states.slice(Math.max(0, index - 2), index + 1).map((state) => state.atUs);
   });
   const times = [...sent, ...arrived, ...changed].filter((each) => each <= recording.endUs);
-  const isThere = times.some((each) => (direction === 1 ? each > atUs : each < atUs));
-  return isThere ? times : events;
+  const hasCandidate = times.some((each) => (direction === 1 ? each > atUs : each < atUs));
+  return hasCandidate ? times : events;
 }

@@ -66,16 +66,16 @@ interface Zoom {
 
 /** Returns the visible part of the run: everything played so far, until the user zooms. */
 function useSpan(run: RunStore): Zoom {
-  const chosen = useSignal<Span | null>(null);
+  const zoomedSpan = useSignal<Span | null>(null);
   const reached = useRef<{ recording: Recording | null; atUs: number }>({ recording: null, atUs: 0 });
   const { recording } = run;
   const atUs = run.atUs.value;
   if (reached.current.recording !== recording) reached.current = { recording, atUs: 0 };
   reached.current.atUs = Math.max(reached.current.atUs, atUs);
-  const wholeUs = recording === null ? 1 : (wholeOf(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
-  const span = chosen.value === null ? { fromUs: 0, toUs: wholeUs } : scrollSpanTo(chosen.value, atUs);
+  const wholeUs = recording === null ? 1 : (finalDurationUs(recording) ?? windowEnd(reached.current.atUs, recording.typicalUs));
+  const span = zoomedSpan.value === null ? { fromUs: 0, toUs: wholeUs } : scrollSpanTo(zoomedSpan.value, atUs);
   const zoomBy = (factor: number, centreUs: number): void => {
-    chosen.value = zoomSpan(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);
+    zoomedSpan.value = zoomSpan(span, centreUs, factor, wholeUs, recording?.typicalUs ?? 1);
   };
   return { span, zoomBy };
 }
@@ -95,7 +95,7 @@ function useShapes(run: RunStore, { fromUs, toUs }: Span, width: number): StripS
 }
 
 /** Returns the length of a run that has ended, or null while it can grow. */
-function wholeOf({ ending, endUs }: Recording): number | null {
+function finalDurationUs({ ending, endUs }: Recording): number | null {
   return ending === null ? null : endUs;
 }
 

@@ -4,7 +4,7 @@ import { Icon, PauseIcon } from '../page/icons.tsx';
 import type { RunStore } from '../run/store.ts';
 import { nextStep } from './steps.ts';
 
-/** Where messages take less than this, little happens in a hundredth of a second. */
+/** Below this typical latency, the clock shows milliseconds instead of seconds. */
 const QUICK_US = 2_000;
 
 export function Transport({ run }: { readonly run: RunStore }): JSX.Element {

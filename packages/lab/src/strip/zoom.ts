@@ -5,7 +5,7 @@ export interface Span {
 }
 
 /** The strip spans at least this many typical message latencies. */
-const SMALLEST = 4;
+const MIN_SPAN_LATENCIES = 4;
 
 /** Returns a span that is `factor` times as long and keeps `centreUs` fixed, or null for the whole run. */
 export function zoomSpan(
@@ -15,10 +15,10 @@ export function zoomSpan(
   wholeUs: number,
   typicalUs: number,
 ): Span | null {
-  const lengthUs = Math.max(SMALLEST * typicalUs, (span.toUs - span.fromUs) * factor);
+  const lengthUs = Math.max(MIN_SPAN_LATENCIES * typicalUs, (span.toUs - span.fromUs) * factor);
   if (lengthUs >= wholeUs) return null;
-  const share = (centreUs - span.fromUs) / (span.toUs - span.fromUs);
-  const fromUs = Math.max(0, Math.min(wholeUs - lengthUs, centreUs - share * lengthUs));
+  const fraction = (centreUs - span.fromUs) / (span.toUs - span.fromUs);
+  const fromUs = Math.max(0, Math.min(wholeUs - lengthUs, centreUs - fraction * lengthUs));
   return { fromUs, toUs: fromUs + lengthUs };
 }
 

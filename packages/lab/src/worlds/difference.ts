@@ -1,6 +1,6 @@
 /** Finds the first visible event that occurs in one of two worlds but not in the other. */
 import type { Words } from '../ring/names.tsx';
-import { type ClientOperation, operationsIn, valueText } from '../run/client-operations.ts';
+import { type ClientOperation, listOperations, valueText } from '../run/client-operations.ts';
 import { latest, type MemberState, type Recording } from '../run/recording.ts';
 
 /** Two runs with the same clients and the same faults. The replicas of one keep a rule, and those of the other do not. */
@@ -33,7 +33,7 @@ interface VisibleEvent {
   readonly does: Words;
   /** Details that may differ between the worlds without counting as a difference. */
   readonly detail?: string;
-  /** What the actor does in a world without this event. */
+  /** The phrase for what the actor does in the world without this event. */
   readonly otherwise: string;
 }
 
@@ -45,45 +45,45 @@ interface VisibleEvent {
 export function firstDifference(recordings: Worlds<Recording>, untilUs: number): Difference | null {
   const size = Math.min(recordings.withRule.size, recordings.withoutRule.size);
   const endUs = recordings.withoutRule.ending === null ? Number.POSITIVE_INFINITY : recordings.withoutRule.endUs;
-  const [kept = [], broken = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
-    visibleEventsOf(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
+  const [withRule = [], withoutRule = []] = [recordings.withRule, recordings.withoutRule].map((recording) =>
+    listVisibleEvents(recording).filter(({ atUs, member }) => atUs <= endUs && member <= size),
   );
-  const toleranceUs = flightUs(recordings.withRule);
+  const toleranceUs = initialLatencyUs(recordings.withRule);
   const near = (one: VisibleEvent, others: readonly VisibleEvent[]): VisibleEvent[] =>
     others.filter(({ subject, atUs }) => subject === one.subject && Math.abs(atUs - one.atUs) <= toleranceUs);
-  const firstOf = (own: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
+  const firstUnmatched = (own: readonly VisibleEvent[], others: readonly VisibleEvent[]): VisibleEvent | undefined =>
     own.find((one) => !near(one, others).some(({ does }) => does.join() === one.does.join()));
-  const [onlyKept, onlyBroken] = [firstOf(kept, broken), firstOf(broken, kept)];
-  const isKept = (onlyKept?.atUs ?? Number.POSITIVE_INFINITY) < (onlyBroken?.atUs ?? Number.POSITIVE_INFINITY);
-  const first = isKept ? onlyKept : onlyBroken;
+  const [onlyWith, onlyWithout] = [firstUnmatched(withRule, withoutRule), firstUnmatched(withoutRule, withRule)];
+  const isWithRule = (onlyWith?.atUs ?? Number.POSITIVE_INFINITY) < (onlyWithout?.atUs ?? Number.POSITIVE_INFINITY);
+  const first = isWithRule ? onlyWith : onlyWithout;
   if (first === undefined || first.atUs > untilUs) return null;
-  const [other] = near(first, isKept ? broken : kept);
+  const [other] = near(first, isWithRule ? withoutRule : withRule);
   const seenUs = Math.max(...[first, other ?? first].map((each) => each.seenUs ?? each.atUs));
   const instead = other?.does ?? [first.otherwise];
-  const [one, two] = isKept ? ['With', 'without'] : ['Without', 'with'];
+  const [one, two] = isWithRule ? ['With', 'without'] : ['Without', 'with'];
   const does = [...first.who, ' ', ...first.does, first.detail ?? ''];
   const words = [`${one} the rule, `, ...does, `; ${two} the rule, it `, ...instead, '.'];
   return { atUs: Math.min(seenUs, untilUs), words, member: first.member, request: first.request ?? null };
 }
 
-/** Returns how long the first messages of a run take. Unlike `typicalUs`, this does not change while a recording grows. */
-function flightUs({ flights }: Recording): number {
+/** Returns the longest latency of a run's first messages. Unlike `typicalUs`, it is stable while a recording grows. */
+function initialLatencyUs({ flights }: Recording): number {
   return Math.max(0, ...flights.slice(0, 8).map(({ sentUs, arrivesUs: [atUs = sentUs] }) => atUs - sentUs));
 }
 
 /** Returns the visible events in time order. Simultaneous ones are sorted by relevance. */
-function visibleEventsOf(recording: Recording): VisibleEvent[] {
+function listVisibleEvents(recording: Recording): VisibleEvent[] {
   const all = [
-    ...operationsIn(recording, []).flatMap((asked, request) => answerOf(asked, request, flightUs(recording))),
-    ...decisionsOf(recording),
-    ...recording.members.flatMap(resignationsOf),
-    ...repliesOf(recording),
-    ...recording.members.flatMap(copiesOf),
+    ...listOperations(recording, []).flatMap((operation, request) => responseEvents(operation, request, initialLatencyUs(recording))),
+    ...decisionEvents(recording),
+    ...recording.members.flatMap(stepDownEvents),
+    ...voteEvents(recording),
+    ...recording.members.flatMap(appendEvents),
   ];
   return all.sort((a, b) => a.atUs - b.atUs);
 }
 
-function answerOf({ f, key, value, end }: ClientOperation, request: number, messageUs: number): VisibleEvent[] {
+function responseEvents({ f, key, value, end }: ClientOperation, request: number, messageUs: number): VisibleEvent[] {
   if (end === null) return [];
   const text = valueText(value, key);
   const read = value === null ? `hears that ${key} has no value` : `reads ${text}`;
@@ -97,10 +97,10 @@ function answerOf({ f, key, value, end }: ClientOperation, request: number, mess
 }
 
 /** Returns the won elections and the commits. */
-function decisionsOf({ moments, members, size }: Recording): VisibleEvent[] {
+function decisionEvents({ moments, members, size }: Recording): VisibleEvent[] {
   return moments.flatMap(({ atUs, type, member, text }): VisibleEvent[] => {
     const common = { atUs, member, who: [member], subject: `${type} ${type === 'saved' ? text : member}` };
-    if (type === 'saved') return [{ ...common, does: [`calls ${spaced(text)} saved`], otherwise: 'does not' }];
+    if (type === 'saved') return [{ ...common, does: [`calls ${formatWrite(text)} saved`], otherwise: 'does not' }];
     if (type !== 'elected') return [];
     const { votes = [], decides } = latest(members[member] ?? [], atUs) ?? {};
     const count = votes.length === 0 ? '' : ` with ${votes.length} of ${size} ${decides?.by ?? 'vote'}s`;
@@ -108,7 +108,7 @@ function decisionsOf({ moments, members, size }: Recording): VisibleEvent[] {
   });
 }
 
-function resignationsOf(states: readonly MemberState[], member: number): VisibleEvent[] {
+function stepDownEvents(states: readonly MemberState[], member: number): VisibleEvent[] {
   const resignation = { subject: `resigns ${member}`, member, who: [member], does: ['stops leading'] };
   return states.flatMap(({ atUs, up, role }, i) =>
     up && role !== 'leader' && states[i - 1]?.role === 'leader'
@@ -118,7 +118,7 @@ function resignationsOf(states: readonly MemberState[], member: number): Visible
 }
 
 /** Returns the granted and rejected votes. The picture shows each while its message is in flight. */
-function repliesOf({ flights, members }: Recording): VisibleEvent[] {
+function voteEvents({ flights, members }: Recording): VisibleEvent[] {
   return flights.flatMap(({ from, to, word, tone, sentUs, arrivesUs, lost }) => {
     if (word !== tone || (tone !== 'yes' && tone !== 'no')) return [];
     const seenUs = Math.round((sentUs + (lost?.atUs ?? arrivesUs[0] ?? sentUs)) / 2);
@@ -131,7 +131,7 @@ function repliesOf({ flights, members }: Recording): VisibleEvent[] {
 }
 
 /** Returns a replica's log appends. */
-function copiesOf(states: readonly MemberState[], member: number): VisibleEvent[] {
+function appendEvents(states: readonly MemberState[], member: number): VisibleEvent[] {
   return states.flatMap(({ atUs, log }, i) => {
     const before = states[i - 1]?.log ?? [];
     const added = log.filter(
@@ -139,12 +139,12 @@ function copiesOf(states: readonly MemberState[], member: number): VisibleEvent[
     );
     return added.map(({ index, text }) => {
       const again = log.some((entry) => entry.text === text && entry.index < index) ? ' a second time' : '';
-      const copy = { who: [member], does: [`puts ${spaced(text)} into its log${again}`], otherwise: 'does not' };
+      const copy = { who: [member], does: [`puts ${formatWrite(text)} into its log${again}`], otherwise: 'does not' };
       return { atUs, subject: `copy ${member} ${index}`, member, ...copy };
     });
   });
 }
 
-function spaced(text: string): string {
+function formatWrite(text: string): string {
   return text.replace('=', ' = ');
 }

@@ -2,38 +2,38 @@
 import { effect } from '@preact/signals';
 import type { Plan } from '../run/messages.ts';
 import type { Recording } from '../run/recording.ts';
-import { storeWithWorker } from '../run/start.ts';
+import { createWorkerStore } from '../run/start.ts';
 import type { RunStore } from '../run/store.ts';
 
-let other: RunStore | null = null;
-let opened = '';
+let otherStore: RunStore | null = null;
+let openedKey = '';
 
 /**
  * Returns the recording of this plan, or null until it reaches `untilUs`; the calling component is then re-rendered.
  * There is one other world at a time, so all views must ask for the same one. Its failures become notices of `run`.
  */
 export function otherWorld(run: RunStore, plan: Plan, untilUs: number): Recording | null {
-  other ??= start(run);
-  const store = other;
-  const wanted = JSON.stringify([plan, untilUs]);
+  otherStore ??= start(run);
+  const store = otherStore;
+  const key = JSON.stringify([plan, untilUs]);
   const { recording } = store;
-  if (wanted !== opened) {
-    opened = wanted;
+  if (key !== openedKey) {
+    openedKey = key;
     // Signals must not change during rendering.
     queueMicrotask(() => store.open(plan, untilUs, ''));
     return null;
   }
   const isWanted = JSON.stringify(store.plan) === JSON.stringify(plan);
-  return isWanted && store.scene.value !== null && recording !== null && isKnown(recording, untilUs) ? recording : null;
+  return isWanted && store.scene.value !== null && recording !== null && isRecordedUntil(recording, untilUs) ? recording : null;
 }
 
-/** Whether a recording has everything until this time. */
-export function isKnown({ endUs, ending }: Recording, untilUs: number): boolean {
+/** Whether a recording is complete up to this time. */
+export function isRecordedUntil({ endUs, ending }: Recording, untilUs: number): boolean {
   return endUs >= untilUs || ending !== null;
 }
 
 function start(run: RunStore): RunStore {
-  const store = storeWithWorker();
+  const store = createWorkerStore();
   effect(() => {
     if (store.notice.value !== '') run.notice.value = store.notice.value;
   });

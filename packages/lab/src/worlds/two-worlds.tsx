@@ -1,4 +1,4 @@
-/** Two rings on one time line: one with a rule, and one without it. A sentence names their first difference. */
+/** Two rings on one timeline: one with a rule, and one without it. A sentence names their first difference. */
 import type { JSX } from 'preact';
 import { Sentence, type Words } from '../ring/names.tsx';
 import { Ring } from '../ring/ring.tsx';
@@ -16,19 +16,19 @@ export interface TwoWorldsProps {
   readonly outcome?: Words | null;
 }
 
-const NOTHING: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
+const EMPTY_SCENE: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
 
 export function TwoWorlds({ scenes, difference, notes, outcome = null }: TwoWorldsProps): JSX.Element {
   const atUs = scenes?.withRule.atUs ?? 0;
-  const differ = difference !== null && atUs >= difference.atUs;
+  const hasDiverged = difference !== null && atUs >= difference.atUs;
   const marked = atUs === difference?.atUs ? difference.member : 0;
   const first = atUs === difference?.atUs ? 'The first difference' : 'Earlier, the first difference';
-  const words = outcome ?? (differ ? difference.words : ['Both worlds have the same clients and the same crashes.']);
+  const words = outcome ?? (hasDiverged ? difference.words : ['Both worlds have the same clients and the same crashes.']);
   return (
     <div class="worlds">
-      <p class={differ ? 'difference' : 'difference none'} role="status">
-        <b>{outcome !== null ? 'In the end' : differ ? first : 'No difference yet'}</b>{' '}
-        <Sentence words={words.map(unbroken)} scene={NOTHING} />
+      <p class={hasDiverged ? 'difference' : 'difference none'} role="status">
+        <b>{outcome !== null ? 'In the end' : hasDiverged ? first : 'No difference yet'}</b>{' '}
+        <Sentence words={words.map(preventLineBreaks)} scene={EMPTY_SCENE} />
       </p>
       <World
         title="With the rule"
@@ -49,7 +49,7 @@ export function TwoWorlds({ scenes, difference, notes, outcome = null }: TwoWorl
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function unbroken(part: Words[number]): Words[number] {
+function preventLineBreaks(part: Words[number]): Words[number] {
   return typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0');
 }
 

@@ -1,16 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
-import { layoutOf } from '../../ring/layout.ts';
+import { computeLayout } from '../../ring/layout.ts';
 import { toPlainText as text } from '../../ring/names.tsx';
-import { cutBetween, riverOf } from '../../ring/river.ts';
+import { cutBetween, getRiver } from '../../ring/river.ts';
 import { sideLabelShapes } from '../../ring/sides.ts';
 import { DARE_SETUP } from '../../run/dare.ts';
-import { enter } from '../../run/entering.ts';
-import { leaderOf, type Scene } from '../../run/scene.ts';
+import { enterView } from '../../run/entering.ts';
+import { findLeader, type Scene } from '../../run/scene.ts';
 import { FIRST_SETUP } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
-import { actionsOf } from './actions.ts';
-import { captionOf, narrationOf, withWaitingWrites } from './caption.ts';
+import { listActions } from './actions.ts';
+import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 
 async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
   const { run, settle } = newRun();
@@ -21,7 +21,7 @@ async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_S
   for (let frame = 0; frame < 60 * 18; frame++) {
     const scene = run.scene.value;
     if (scene === null) expect.fail('nothing is shown');
-    const { main } = captionOf(scene);
+    const { main } = buildCaption(scene);
     if (told.at(-1) !== text(main)) told.push(text(main));
     if (!hasActed && scene.members.some(({ hasQuorum }) => hasQuorum) && scene.flights.length === 0) {
       act(run, scene);
@@ -61,7 +61,7 @@ describe('the caption', () => {
     run.open({ setup: { ...FIRST_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
     await settle();
     const scene = run.scene.value ?? expect.fail('nothing is shown');
-    expect(text(captionOf(scene).more)).toBe(
+    expect(text(buildCaption(scene).more)).toBe(
       'Four of seven are too few. Some may lie, so it takes five to save anything.',
     );
     expect(scene.members.filter(({ hasQuorum }) => hasQuorum)).toEqual([]);
@@ -84,7 +84,7 @@ async function watching() {
   run.begin(FIRST_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
-  const told = (): string => text([...captionOf(scene()).main, ' ', ...captionOf(scene()).more]);
+  const told = (): string => text([...buildCaption(scene()).main, ' ', ...buildCaption(scene()).more]);
   /** Returns how many seconds it took. */
   const until = async (sentence: RegExp): Promise<number> => {
     let frames = 0;
@@ -100,7 +100,7 @@ async function watching() {
 
 test('playback pauses while the user reads who has won the election', async () => {
   const { run, until } = await watching();
-  run.narrate(narrationOf);
+  run.narrate(buildNarration);
   await until(/^B has three votes/);
   const wonUs = run.atUs.value;
   for (let frame = 0; frame < 30; frame++) run.tick(1 / 20);
@@ -111,7 +111,7 @@ test('playback pauses while the user reads who has won the election', async () =
 test('a cut has its story: one side goes on, and the write of the other travels when the network heals', async () => {
   const { run, settle, scene, told, until } = await watching();
   const press = async (key: string): Promise<void> => {
-    const action = actionsOf(
+    const action = listActions(
       scene(),
       run.changes.value.filter(({ change }) => change.type === 'write').length + 1,
     ).find(({ shortcut }) => shortcut === key);
@@ -121,14 +121,14 @@ test('a cut has its story: one side goes on, and the write of the other travels 
   await until(/^B leads/);
   await press('P');
   await until(/^The network is cut\. [CDE] has a majority and goes on\. A and B are cut off, and no majority/);
-  const layout = layoutOf(5, { width: 904, height: 724 });
-  const sides = sideLabelShapes(scene(), layout, riverOf(layout, scene().cuts) ?? expect.fail('there is no river'));
+  const layout = computeLayout(5, { width: 904, height: 724 });
+  const sides = sideLabelShapes(scene(), layout, getRiver(layout, scene().cuts) ?? expect.fail('there is no river'));
   expect(sides.flatMap(({ lines }) => lines)).toEqual(['2 of 5 · writes wait', '3 of 5 · goes on']);
   await press('W');
   await press('V');
   await until(/ copies x = 2 /);
   await until(/x = 1 waits there until the network heals/);
-  expect(leaderOf(scene())?.log).toMatchObject([{ text: 'x=2', isSaved: true }]);
+  expect(findLeader(scene())?.log).toMatchObject([{ text: 'x=2', isSaved: true }]);
   await press('H');
   expect(told()).toMatch(/^x = 1 has waited at A\. Now it can travel to [CDE]/);
   await until(/^x = 1 is saved/);
@@ -147,7 +147,7 @@ test('quick writes stay in one run and in order, although the engine answers lat
   }
   await until(/^x = 6 is saved/);
   expect(run.first).toBeNull();
-  expect(leaderOf(scene())?.log.map((entry) => entry.text)).toEqual(['x=1', 'x=2', 'x=3', 'x=4', 'x=5', 'x=6']);
+  expect(findLeader(scene())?.log.map((entry) => entry.text)).toEqual(['x=1', 'x=2', 'x=3', 'x=4', 'x=5', 'x=6']);
 });
 
 describe('who enters the cluster', () => {
@@ -156,7 +156,7 @@ describe('who enters the cluster', () => {
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
     run.open({ setup: FIRST_SETUP, changes, first: null }, 300_000, '');
     await settle();
-    enter(run, 'cluster', FIRST_SETUP);
+    enterView(run, 'cluster', FIRST_SETUP);
     await settle();
     expect(run.atUs.value).toBe(300_000);
     run.seek(600_000);
@@ -165,10 +165,10 @@ describe('who enters the cluster', () => {
 
   test('from the dare leaves Ann and Ben behind', async () => {
     const { run, settle } = newRun();
-    enter(run, 'dare', FIRST_SETUP);
+    enterView(run, 'dare', FIRST_SETUP);
     await settle();
     expect(run.setup.value).toEqual(DARE_SETUP);
-    enter(run, 'cluster', FIRST_SETUP);
+    enterView(run, 'cluster', FIRST_SETUP);
     expect(run.setup.value).toEqual(FIRST_SETUP);
   });
 });
@@ -178,7 +178,7 @@ describe('the buttons', () => {
     const { run, settle } = newRun();
     run.begin(FIRST_SETUP);
     await settle();
-    const labels = () => (run.scene.value === null ? [] : actionsOf(run.scene.value, 4).map(({ label }) => label));
+    const labels = () => (run.scene.value === null ? [] : listActions(run.scene.value, 4).map(({ label }) => label));
     expect(labels()).toEqual(['Stop B', 'Cut the network', 'Write x = 4']);
     run.stop(1);
     run.cut(cutBetween([1, 2], 5));

@@ -2,10 +2,10 @@
 import { defined } from '@polder/core';
 import { formatTrace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
-import { engineOf } from '../../engine/prepare-run.ts';
+import { loadEngine } from '../../engine/prepare-run.ts';
 import type { ToSearch, ToSearcher } from '../zoo/search.ts';
 import type { ShrunkRun } from '../zoo/trials.ts';
-import type { Hunted } from './seed-hunt.ts';
+import type { HuntTarget } from './seed-hunt.ts';
 
 /** More attempts hardly shrink a run further, but keep the user waiting. */
 const ATTEMPTS_MAX = 300;
@@ -14,8 +14,8 @@ let scenario: Promise<AnyScenario> | null = null;
 
 onmessage = async ({ data: { type, bug: hunted, seed } }: MessageEvent<ToSearcher>): Promise<void> => {
   try {
-    scenario ??= scenarioOf(JSON.parse(hunted));
-    postMessage(answerTo(type, await scenario, seed));
+    scenario ??= loadScenario(JSON.parse(hunted));
+    postMessage(handleRequest(type, await scenario, seed));
   } catch (error) {
     // Rethrown outside the promise, so that the page gets the worker's error event.
     setTimeout(() => {
@@ -24,8 +24,8 @@ onmessage = async ({ data: { type, bug: hunted, seed } }: MessageEvent<ToSearche
   }
 };
 
-async function scenarioOf({ setup, code }: Hunted): Promise<AnyScenario> {
-  const campaigns = await (await engineOf(setup, code)).campaigns();
+async function loadScenario({ setup, code }: HuntTarget): Promise<AnyScenario> {
+  const campaigns = await (await loadEngine(setup, code)).campaigns();
   return defined(
     Object.values(campaigns)[0],
     'every protocol has a campaign',
@@ -35,14 +35,14 @@ async function scenarioOf({ setup, code }: Hunted): Promise<AnyScenario> {
   });
 }
 
-function answerTo(type: ToSearcher['type'], chosen: AnyScenario, seed: number): ToSearch {
+function handleRequest(type: ToSearcher['type'], chosen: AnyScenario, seed: number): ToSearch {
   const { events, violation, trace } = chosen.record(seed);
   if (type === 'try') return { type: 'tried', trial: { seed, events, isFailure: violation !== null } };
-  const short = shortened(chosen, defined(trace ?? undefined, 'the run was recorded'));
+  const short = shrinkTrace(chosen, defined(trace ?? undefined, 'the run was recorded'));
   return { type: 'shortened', short: { seed, trace: formatTrace(short), asked: [] } satisfies ShrunkRun };
 }
 
-function shortened(chosen: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {
+function shrinkTrace(chosen: AnyScenario, trace: Parameters<AnyScenario['shrink']>[0]): typeof trace {
   try {
     return chosen.shrink(trace, { maxRuns: ATTEMPTS_MAX }).trace;
   } catch (error) {

@@ -1,11 +1,11 @@
 /** The picture as a table, for screen readers. */
 import type { JSX } from 'preact';
-import { lookOf } from '../../ring/shapes.ts';
+import { memberLook } from '../../ring/shapes.ts';
 import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
 
-function roleOf(member: SceneMember): string {
+function describeRole(member: SceneMember): string {
   if (member.title !== undefined && member.title !== '') return member.title;
-  return member.role === 'leader' && !member.hasQuorum ? 'leader that no majority hears' : lookOf(member);
+  return member.role === 'leader' && !member.hasQuorum ? 'leader that no majority hears' : memberLook(member);
 }
 
 export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element {
@@ -27,7 +27,7 @@ export function MembersTable({ scene }: { readonly scene: Scene }): JSX.Element 
           {scene.members.map((member) => (
             <tr key={member.id}>
               <th scope="row">{member.name}</th>
-              <td>{roleOf(member)}</td>
+              <td>{describeRole(member)}</td>
               <td>{member.term}</td>
               <td>{member.leader === 0 ? 'nobody' : nameOf(member.leader)}</td>
               <td>

@@ -5,7 +5,7 @@ import { Sentence } from '../../ring/names.tsx';
 import { type Fact, latest } from '../../run/recording.ts';
 import { nameOf, type Scene, type SceneFlight } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
-import { spaced } from './caption.ts';
+import { formatWrite } from './caption.ts';
 
 export interface MessagePanelProps {
   readonly run: RunStore;
@@ -15,7 +15,7 @@ export interface MessagePanelProps {
 
 export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Element {
   const { from, to, facts, word, lost } = flight;
-  const says = word === '' ? 'says that it is alive' : `says “${spaced(word)}”`;
+  const says = word === '' ? 'says that it is alive' : `says “${formatWrite(word)}”`;
   return (
     <>
       <div class="caption" aria-live="polite">
@@ -24,19 +24,19 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
         </h1>
         <table class="facts">
           <tbody>
-            <Facts title="Message" facts={[['name', flight.kind], ...facts]} />
-            <Facts title={`${nameOf(from)} when it sent this`} facts={senderFacts(run, flight)} />
+            <FieldRows title="Message" facts={[['name', flight.kind], ...facts]} />
+            <FieldRows title={`${nameOf(from)} when it sent this`} facts={senderFields(run, flight)} />
           </tbody>
         </table>
       </div>
       <div class="acts">
-        {fatesOf(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
+        {deliveryActions(run, flight).map(({ icon, label, shortcut, arrivesUs }) => (
           <Act
             key={shortcut}
             icon={icon}
             label={label}
             shortcut={shortcut}
-            onClick={() => decide(run, flight, arrivesUs)}
+            onClick={() => overrideDelivery(run, flight, arrivesUs)}
           />
         ))}
         <Act icon="back" label="Back" shortcut="Escape" onClick={() => (run.pick.value = '')} />
@@ -45,7 +45,7 @@ export function MessagePanel({ run, scene, flight }: MessagePanelProps): JSX.Ele
   );
 }
 
-function Facts({ title, facts }: { readonly title: string; readonly facts: readonly Fact[] }): JSX.Element {
+function FieldRows({ title, facts }: { readonly title: string; readonly facts: readonly Fact[] }): JSX.Element {
   return (
     <>
       <tr>
@@ -63,7 +63,7 @@ function Facts({ title, facts }: { readonly title: string; readonly facts: reado
   );
 }
 
-function senderFacts({ recording }: RunStore, { from, sentUs }: SceneFlight): Fact[] {
+function senderFields({ recording }: RunStore, { from, sentUs }: SceneFlight): Fact[] {
   const state = latest(recording?.members[from] ?? [], sentUs);
   if (state === null) return [];
   const log = state.log.map(({ text }) => text).filter((text) => text !== '');
@@ -74,22 +74,22 @@ function senderFacts({ recording }: RunStore, { from, sentUs }: SceneFlight): Fa
   ];
 }
 
-/** A delayed message needs this many times as long as usual. */
-const DELAY = 6;
+/** The extra delay of a delayed message, in multiples of the typical latency. */
+const DELAY_LATENCIES = 6;
 
-function fatesOf({ recording, atUs }: RunStore, { arrivesUs, isLost, copy }: SceneFlight) {
+function deliveryActions({ recording, atUs }: RunStore, { arrivesUs, isLost, copy }: SceneFlight) {
   const dueUs = arrivesUs[copy];
   if (dueUs === undefined || isLost) return [];
-  const usualUs = Math.round(recording?.typicalUs ?? 0);
+  const typicalUs = Math.round(recording?.typicalUs ?? 0);
   return [
     { icon: 'drop', label: 'Drop it', shortcut: 'D', arrivesUs: [] },
-    { icon: 'clock', label: 'Delay it', shortcut: 'Z', arrivesUs: [dueUs + DELAY * usualUs] },
-    { icon: 'repeat', label: 'Deliver it twice', shortcut: 'V', arrivesUs: [dueUs, dueUs + usualUs] },
+    { icon: 'clock', label: 'Delay it', shortcut: 'Z', arrivesUs: [dueUs + DELAY_LATENCIES * typicalUs] },
+    { icon: 'repeat', label: 'Deliver it twice', shortcut: 'V', arrivesUs: [dueUs, dueUs + typicalUs] },
     { icon: 'deliver', label: 'Deliver it now', shortcut: 'N', arrivesUs: [Math.round(atUs.value) + 1] },
   ] as const;
 }
 
-function decide(run: RunStore, flight: SceneFlight, arrivesUs: readonly number[]): void {
+function overrideDelivery(run: RunStore, flight: SceneFlight, arrivesUs: readonly number[]): void {
   const { from, to, copy } = flight;
   const dueUs = flight.arrivesUs[copy];
   if (dueUs !== undefined) run.change({ type: 'message', from, to, dueUs, arrivesUs });

@@ -16,26 +16,26 @@ export function plainCaption(history: readonly HistoryEvent[], atUs: number): Pl
   const last = past.at(-1);
   if (last === undefined) return { main: 'No client has asked for anything yet.', more: HINT };
   const count = (type: HistoryEvent['type']): number => past.filter((event) => event.type === type).length;
-  const open = count('invoke') - count('ok') - count('fail') - count('info');
+  const pending = count('invoke') - count('ok') - count('fail') - count('info');
   const parts = [
     `${count('ok')} answered`,
     ...(count('fail') > 0 ? [`${count('fail')} failed`] : []),
     ...(count('info') > 0 ? [`${count('info')} unknown`] : []),
-    ...(open > 0 ? [`${open} waiting`] : []),
+    ...(pending > 0 ? [`${pending} waiting`] : []),
   ];
-  return { main: sentenceOf(last), more: `Requests so far: ${parts.join(', ')}.` };
+  return { main: describeEvent(last), more: `Requests so far: ${parts.join(', ')}.` };
 }
 
 const HINT = 'Click a replica to stop it, or draw a line through the ring to cut the network.';
 
-function sentenceOf({ type, process, f, key, value }: HistoryEvent): string {
-  const terms = termsOf(value);
-  const name = [terms.level, printableText(f), printableText(key)].filter((part) => part !== '').join(' ');
+function describeEvent({ type, process, f, key, value }: HistoryEvent): string {
+  const unwrapped = unwrapValue(value);
+  const name = [unwrapped.level, printableText(f), printableText(key)].filter((part) => part !== '').join(' ');
   switch (type) {
     case 'invoke':
-      return `Client ${process} asks: ${name}${terms.value === null ? '' : ` ${valueText(terms.value)}`}.`;
+      return `Client ${process} asks: ${name}${unwrapped.value === null ? '' : ` ${valueText(unwrapped.value)}`}.`;
     case 'ok':
-      return `Client ${process} has its answer to ${name}: ${valueText(terms.value)}.`;
+      return `Client ${process} has its answer to ${name}: ${valueText(unwrapped.value)}.`;
     case 'fail':
       return `Client ${process} hears that ${name} has failed.`;
     case 'info':
@@ -46,7 +46,7 @@ function sentenceOf({ type, process, f, key, value }: HistoryEvent): string {
 }
 
 /** Extracts the level and value of a register request, without its session token. */
-function termsOf(value: unknown): { readonly level: string; readonly value: unknown } {
+function unwrapValue(value: unknown): { readonly level: string; readonly value: unknown } {
   if (typeof value !== 'object' || value === null || !('level' in value) || !('v' in value))
     return { level: '', value: value ?? null };
   return { level: String(value.level), value: value.v };

@@ -1,33 +1,33 @@
-/** What happens in a protocol whose messages and states the page shows as text. */
+/** The text column for protocols whose messages and states the page shows as text. */
 import './plain.css';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Act } from '../../page/act.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import type { Scene } from '../../run/scene.ts';
-import { actionsOf, protagonist } from './actions.ts';
+import { listActions, focusedMember } from './actions.ts';
 import { plainCaption } from './plain-caption.ts';
-import { seedHuntOf } from './seed-hunt.ts';
+import { getSeedHunt } from './seed-hunt.ts';
 
 export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }): JSX.Element {
-  const hunt = seedHuntOf(run);
+  const hunt = getSeedHunt(run);
   useEffect(() => () => hunt.search.stop(), []);
   const { main, more } = plainCaption(run.recording?.history ?? [], scene.atUs);
-  const { id, name, up } = protagonist(scene);
+  const { id, name, up } = focusedMember(scene);
   const isHunting = hunt.search.isWaiting.value;
   const trials = [...hunt.search.trials.value.values()];
-  const broken = trials.find(({ isFailure }) => isFailure);
-  const hunted =
-    broken === undefined ? `${trials.length} seeds have kept every promise.` : `Seed ${broken.seed} breaks a promise.`;
-  const hope =
-    broken === undefined
+  const failure = trials.find(({ isFailure }) => isFailure);
+  const huntStatus =
+    failure === undefined ? `${trials.length} seeds have kept every promise.` : `Seed ${failure.seed} breaks a promise.`;
+  const huntDetail =
+    failure === undefined
       ? 'The first that breaks one will open here.'
       : 'It opens as soon as it is as short as possible.';
   return (
     <>
       <div class="caption" aria-live="polite">
-        <h1>{isHunting ? hunted : main}</h1>
-        <p class="more">{isHunting ? hope : more}</p>
+        <h1>{isHunting ? huntStatus : main}</h1>
+        <p class="more">{isHunting ? huntDetail : more}</p>
       </div>
       <div class="acts">
         {isHunting ? (
@@ -35,7 +35,7 @@ export function PlainWords({ run, scene }: ViewProps & { readonly scene: Scene }
         ) : (
           <Act icon="repeat" label="Hunt for a broken promise" shortcut="G" onClick={() => hunt.find()} />
         )}
-        {actionsOf(scene, 0)
+        {listActions(scene, 0)
           .filter(({ change }) => change.type !== 'write')
           .map(({ change, ...act }) => (
             <Act key={act.shortcut} {...act} onClick={() => run.change(change)} />

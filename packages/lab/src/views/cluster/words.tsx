@@ -6,8 +6,8 @@ import { Sentence } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { type Scene, withNames } from '../../run/scene.ts';
 import { PROTOCOLS } from '../../run/setup.ts';
-import { actionsOf } from './actions.ts';
-import { captionOf, narrationOf, withWaitingWrites } from './caption.ts';
+import { listActions } from './actions.ts';
+import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 import { MembersTable } from './members-table.tsx';
 import { MessagePanel } from './message-panel.tsx';
 
@@ -15,8 +15,8 @@ export function Words({ run }: ViewProps): JSX.Element | null {
   const scene = run.scene.value;
   const { course, protocol } = run.setup.value;
   // Runs with their own faults change too often for playback to wait for each caption.
-  const isTold = course === 'calm' && !PROTOCOLS[protocol].isPlain;
-  useEffect(() => (isTold ? run.narrate(narrationOf) : undefined), [isTold]);
+  const isNarrated = course === 'calm' && !PROTOCOLS[protocol].isPlain;
+  useEffect(() => (isNarrated ? run.narrate(buildNarration) : undefined), [isNarrated]);
   if (scene === null || scene.members.length === 0) return <div class="caption" />;
   const flight = scene.flights.find(({ id }) => String(id) === run.pick.value);
   if (flight !== undefined) return <MessagePanel run={run} scene={scene} flight={flight} />;
@@ -24,8 +24,8 @@ export function Words({ run }: ViewProps): JSX.Element | null {
   if (recording !== null && recording.ending !== null && scene.atUs >= recording.endUs)
     return <Ending run={run} ending={recording.ending} />;
   if (PROTOCOLS[protocol].isPlain) return <Plain run={run} scene={scene} />;
-  const { main, more } = captionOf(withWaitingWrites(scene, recording));
-  const written = run.changes.value.filter(({ change }) => change.type === 'write').length;
+  const { main, more } = buildCaption(withWaitingWrites(scene, recording));
+  const writeCount = run.changes.value.filter(({ change }) => change.type === 'write').length;
   return (
     <>
       <div class="caption" aria-live="polite">
@@ -37,7 +37,7 @@ export function Words({ run }: ViewProps): JSX.Element | null {
         </p>
       </div>
       <div class="acts">
-        {actionsOf(scene, written + 1).map(({ change, ...act }) => (
+        {listActions(scene, writeCount + 1).map(({ change, ...act }) => (
           <Act key={act.shortcut} {...act} onClick={() => run.change(change)} />
         ))}
       </div>
@@ -67,8 +67,8 @@ function Explanation({ run }: ViewProps): JSX.Element {
   const atUs = run.atUs.value;
   useEffect(() => {
     // Debounced, so that scrubbing explains only the last moment.
-    const soon = setTimeout(() => run.explain(), 150);
-    return () => clearTimeout(soon);
+    const timer = setTimeout(() => run.explain(), 150);
+    return () => clearTimeout(timer);
   }, [atUs]);
   return (
     <ol class="explanation" aria-label="What happened, the last event first">
@@ -79,7 +79,7 @@ function Explanation({ run }: ViewProps): JSX.Element {
   );
 }
 
-/** The end of a run that was hunted or recorded. Calm runs never end. */
+/** The text column at the end of a hunted or replayed run. Fault-free runs never end. */
 function Ending({ run, ending }: ViewProps & { readonly ending: NonNullable<Recording['ending']> }): JSX.Element {
   const { violation } = ending;
   const main = violation === null ? 'This run is over. It kept every promise.' : `${violation.rule} is broken.`;

@@ -1,10 +1,10 @@
-/** Switches and sliders of the views in which people set conditions. */
+/** Switches and sliders for the views with adjustable settings. */
 import type { JSX } from 'preact';
 import './controls.css';
 
 export interface SwitchProps {
   readonly label: string;
-  /** What it does, in a few words. */
+  /** A short description of the switch's effect. */
   readonly detail: string;
   readonly shortcut: string;
   readonly isOn: boolean;
@@ -37,7 +37,7 @@ export interface SliderProps {
   readonly min: number;
   readonly max: number;
   readonly step?: number;
-  /** The value for people, with its unit. */
+  /** The value formatted for display, with its unit. */
   readonly text: string;
   readonly onChange: (value: number) => void;
 }

@@ -2,10 +2,7 @@ import { useSignalEffect } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import type { ViewProps } from '../../page/views.ts';
 
-/**
- * Stands for the strip in views that show something else than the run, and pauses the run. It plays on when people
- * leave the view.
- */
+/** Replaces the timeline in views that do not show the page's run. Pauses that run until the user leaves the view. */
 export function OwnTime({ run }: ViewProps): null {
   const wasPlaying = useRef(false);
   useSignalEffect(() => {

@@ -5,11 +5,11 @@ import { toPlainText } from '../../ring/names.tsx';
 import { cutBetween } from '../../ring/river.ts';
 import { parseAddress } from '../../run/address.ts';
 import { DARE_BUG, DARE_SETUP } from '../../run/dare.ts';
-import { leaderOf } from '../../run/scene.ts';
+import { findLeader } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
-import { movesOf, stop } from './moves.ts';
-import { scoreAt, stoppedLeaders } from './score.ts';
-import { captionAt, dareScene, resultOf } from './story.ts';
+import { listMoves, stop } from './moves.ts';
+import { scoreAt, countStoppedLeaders } from './score.ts';
+import { captionAt, dareScene, formatResult } from './story.ts';
 
 /** How many seeds the searches try. */
 const SEEDS = 8;
@@ -28,7 +28,7 @@ function viewOf(run: RunStore) {
     scene: dareScene(scene, score),
     score,
     told: toPlainText(captionAt(recording, scene, score, hasBug).words),
-    result: (who: 'You' | 'Somebody') => resultOf(who, stoppedLeaders(recording, scene.atUs), score, hasBug),
+    result: (who: 'You' | 'Somebody') => formatResult(who, countStoppedLeaders(recording, scene.atUs), score, hasBug),
   };
 }
 
@@ -37,7 +37,7 @@ async function visit(seed: number, hasBug = false) {
   run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
   await settle();
   const view = () => viewOf(run);
-  const moves = () => movesOf(run, view().scene);
+  const moves = () => listMoves(run, view().scene);
   const wait = async (us: number): Promise<void> => {
     await settle();
     for (let left = us; left > 0; left -= 100_000) {
@@ -77,7 +77,7 @@ describe('without the bug', () => {
     for (let move = 0; move < 14; move++) {
       const any = 1 + below(5);
       const deeds = [
-        () => run.stop(leaderOf(view().scene)?.id ?? any),
+        () => run.stop(findLeader(view().scene)?.id ?? any),
         () => run.stop(any),
         () =>
           run.cut(

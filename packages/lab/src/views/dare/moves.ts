@@ -1,18 +1,18 @@
-/** What a visitor of the dare can do now. */
+/** The buttons available in the Dare, the lab's opening challenge. */
 import type { ActProps } from '../../page/act.tsx';
-import { groupsOf } from '../../ring/river.ts';
+import { partitionGroups } from '../../ring/river.ts';
 import { DARE_BUG, DARE_SETUP, WRITERS } from '../../run/dare.ts';
-import { leaderOf, type Scene } from '../../run/scene.ts';
+import { findLeader, type Scene } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
-import { uncopiedAt } from './score.ts';
-import { cutOf } from './story.ts';
+import { findUnreplicatedAck } from './score.ts';
+import { choosePartition } from './story.ts';
 
 export interface Move extends ActProps {
   readonly look: string;
 }
 
 const MOVES_BEFORE_BUG = 2;
-/** Without a leader this long after the last move, the main button repairs instead of waiting for an election. */
+/** If there is no leader this long after the last move, the main button offers a repair instead of waiting. */
 const STALLED_US = 700_000;
 
 /** How often the visitor has skipped a wait. That counts as a move, but leaves no change in the run. */
@@ -24,28 +24,31 @@ function plannedStop(run: RunStore): number | null {
   return last?.change.type === 'stop' && run.isPlanned(last) ? last.change.member : null;
 }
 
-/** With the bug, a leader is stopped when it has just confirmed a write without copies, so that the first try works. */
+/**
+ * With the bug on, delays the stop until the leader has acknowledged an unreplicated write, so that the visitor's first
+ * attempt loses data.
+ */
 export function stop(run: RunStore, member: number): void {
   const { recording } = run;
   if (plannedStop(run) === member) return;
-  const waits = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
-  run.change({ type: 'stop', member }, (waits ? uncopiedAt(recording, member, run.atUs.value) : null) ?? undefined);
+  const shouldDelay = recording !== null && run.setup.value.bug === DARE_BUG && run.isPlaying.value;
+  run.change({ type: 'stop', member }, (shouldDelay ? findUnreplicatedAck(recording, member, run.atUs.value) : null) ?? undefined);
 }
 
-/** Begins a run that differs from the present one. */
-export function beginAgain(run: RunStore, hasBug: boolean): void {
+/** Starts a new run with the next seed. */
+export function startNewRun(run: RunStore, hasBug: boolean): void {
   const seed = (run.setup.value.seed + 1) % 2 ** 32;
   run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
 }
 
 /**
- * Returns the buttons under the caption. The first is the main one, and is never idle: while no write can be confirmed,
- * it repairs the cause. `knowsBug`: the visitor has seen the bug's button before.
+ * Returns the buttons under the caption. The first is the main one and is never disabled: while no write can be
+ * confirmed, it repairs the cause. `knowsBug` is whether the visitor has seen the bug's button before.
  */
-export function movesOf(run: RunStore, scene: Scene, knowsBug = false): Move[] {
+export function listMoves(run: RunStore, scene: Scene, knowsBug = false): Move[] {
   const { recording } = run;
   const isOver = recording?.ending != null && scene.atUs >= recording.endUs;
-  const bug = toggleBug(run);
+  const bug = toggleBugMove(run);
   if (isOver) return [{ ...bug, look: 'main' }];
   const [main, ...others] = faultMoves(run, scene);
   const offersBug = knowsBug || run.setup.value.bug !== undefined || countMoves(run) >= MOVES_BEFORE_BUG;
@@ -58,9 +61,9 @@ function countMoves(run: RunStore): number {
   return new Set([...changes, ...(first?.changes ?? [])]).size + (skips.get(run) ?? 0);
 }
 
-function toggleBug(run: RunStore): Move {
+function toggleBugMove(run: RunStore): Move {
   const hasBug = run.setup.value.bug !== undefined;
-  const move = { shortcut: 'B', onClick: () => beginAgain(run, !hasBug) };
+  const move = { shortcut: 'B', onClick: () => startNewRun(run, !hasBug) };
   return hasBug
     ? { ...move, icon: 'repeat', label: 'Take the bug out, in a new run', look: 'bug on' }
     : { ...move, icon: 'write', label: 'Give them a bug in a new run: confirm before copying', look: 'bug' };
@@ -78,10 +81,10 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
   const network: Move =
     scene.cuts.length > 0
       ? { icon: 'heal', label: 'Heal the network', shortcut: 'H', look: '', onClick: () => run.cut([]) }
-      : { icon: 'cut', label: 'Cut the network', shortcut: 'P', look: '', onClick: () => run.cut(cutOf(scene)) };
-  const stopLeader = stopping(run, scene);
+      : { icon: 'cut', label: 'Cut the network', shortcut: 'P', look: '', onClick: () => run.cut(choosePartition(scene)) };
+  const stopLeader = stopLeaderMove(run, scene);
   if (scene.members.length - stopped.length < scene.majority) return [start, network, stopLeader];
-  // Once it has appeared, the button stays, so that the others do not move.
+  // Once the restart button has appeared it stays, so that the other buttons do not move.
   const wasNeeded = stopped.length > 0 || run.changes.value.some(({ change }) => change.type === 'start');
   const last = wasNeeded ? [start] : [];
   if (!canConfirm(scene)) return [network, stopLeader, ...last];
@@ -94,7 +97,7 @@ function faultMoves(run: RunStore, scene: Scene): [Move, ...Move[]] {
 
 /** Whether a client shares its side of the partition with a majority of running members that all reach each other. */
 function canConfirm({ members, cuts, majority }: Scene): boolean {
-  return groupsOf(members.length, cuts).some((side) => {
+  return partitionGroups(members.length, cuts).some((side) => {
     const running = members.filter(({ id, up }) => up && side.includes(id));
     const hasClient = WRITERS.some(({ homeOf }) => side.includes(homeOf(members.length)));
     return hasClient && running.length >= majority && running.every(({ reaches }) => reaches.length === running.length);
@@ -104,18 +107,18 @@ function canConfirm({ members, cuts, majority }: Scene): boolean {
 /** A majority is not always enough for an election: a new cluster needs four of five members for its first one. */
 function isStalled(run: RunStore, scene: Scene): boolean {
   const changedUs = run.changes.value.findLast(({ atUs }) => atUs <= scene.atUs)?.atUs ?? 0;
-  return leaderOf(scene) === null && scene.atUs > changedUs + STALLED_US;
+  return findLeader(scene) === null && scene.atUs > changedUs + STALLED_US;
 }
 
-function stopping(run: RunStore, scene: Scene): Move {
-  const leader = leaderOf(scene);
-  const idle = { icon: 'stop', shortcut: 'K', look: 'idle', onClick: () => {} } as const;
-  if (plannedStop(run) !== null) return { ...idle, label: 'Waiting for the next “saved” …' };
-  if (leader === null) return { ...idle, label: 'No leader has a majority' };
-  return { ...idle, label: `Stop ${leader.name}, which leads`, look: '', onClick: () => stop(run, leader.id) };
+function stopLeaderMove(run: RunStore, scene: Scene): Move {
+  const leader = findLeader(scene);
+  const disabled = { icon: 'stop', shortcut: 'K', look: 'idle', onClick: () => {} } as const;
+  if (plannedStop(run) !== null) return { ...disabled, label: 'Waiting for the next “saved” …' };
+  if (leader === null) return { ...disabled, label: 'No leader has a majority' };
+  return { ...disabled, label: `Stop ${leader.name}, which leads`, look: '', onClick: () => stop(run, leader.id) };
 }
 
-/** Skips a wait that ends by itself: for a planned stop, or for an election. */
+/** Returns the button that skips ahead to a scheduled stop or to the next election. */
 function skipMove(run: RunStore): Move {
   const plannedUs = plannedStop(run) === null ? undefined : run.changes.value.at(-1)?.atUs;
   const onClick = (): void => {

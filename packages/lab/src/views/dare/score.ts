@@ -12,46 +12,46 @@ export interface Write {
 }
 
 export interface Loss extends Write {
-  /** When a smaller number was read, and which. */
+  /** When a client read a smaller number. `read` is that number. */
   readonly seenUs: number;
   readonly read: number;
 }
 
 export interface Turn {
   readonly sinceUs: number;
-  /** When its present operation began. */
+  /** When the client's current operation began. */
   readonly askedUs: number;
-  /** The member that has the operation, or 0 after an operation failed. */
+  /** The member that received the operation, or 0 after the operation failed. */
   readonly member: number;
-  /** The number that it writes, or null while it reads. */
+  /** The number that the client is writing, or null while it reads. */
   readonly value: number | null;
 }
 
 export interface Score {
   readonly confirmed: readonly Write[];
   readonly lost: readonly Loss[];
-  /** For each client, the turn in which it waits, or null. */
+  /** Each client's turn in progress, or null if the client is idle. */
   readonly turns: readonly (Turn | null)[];
 }
 
 /** Caches the score, because most frames have the same history as the previous one. */
-const known = new WeakMap<object, Score>();
+const scoreCache = new WeakMap<object, Score>();
 
 export function scoreAt({ history }: Recording, atUs: number): Score {
   const count = countUntil(history, atUs, ({ time }) => time);
   const last = history[count - 1] ?? history;
-  const score = known.get(last) ?? scoreOf(history.slice(0, count));
-  known.set(last, score);
+  const score = scoreCache.get(last) ?? computeScore(history.slice(0, count));
+  scoreCache.set(last, score);
   return score;
 }
 
 /** A write is lost when a read that began after its confirmation returns a smaller number. */
-function scoreOf(history: Recording['history']): Score {
+function computeScore(history: Recording['history']): Score {
   const confirmed: Write[] = [];
   const lost: Loss[] = [];
   const turns: (Turn | null)[] = WRITERS.map(() => null);
   /** The confirmed writes that are not lost, and the highest of them. */
-  let kept: Write[] = [];
+  let surviving: Write[] = [];
   let highest = 0;
   for (const { process, type, value, time, member = 0 } of history) {
     const writer = process % CLIENTS;
@@ -64,21 +64,21 @@ function scoreOf(history: Recording['history']): Score {
     else if (written !== null) {
       const write = { writer, value: written, atUs: time, member: turn.member };
       confirmed.push(write);
-      kept.push(write);
+      surviving.push(write);
       highest = Math.max(highest, written);
       turns[writer] = null;
     } else if (Number(value) < highest) {
       const read = Number(value);
-      const gone = kept.filter((write) => write.value > read && write.atUs < turn.askedUs);
+      const gone = surviving.filter((write) => write.value > read && write.atUs < turn.askedUs);
       lost.push(...gone.map((write) => ({ ...write, seenUs: time, read })));
-      kept = kept.filter((write) => !gone.includes(write));
+      surviving = surviving.filter((write) => !gone.includes(write));
     }
   }
   return { confirmed, lost, turns };
 }
 
-/** How often a member was stopped while it led. */
-export function stoppedLeaders({ faults, members }: Recording, untilUs: number): number {
+/** Counts the crashes of members that were leader at the time. */
+export function countStoppedLeaders({ faults, members }: Recording, untilUs: number): number {
   return faults.filter(({ atUs, fault }) => {
     if (fault.type !== 'crash' || atUs > untilUs) return false;
     return latest(members[fault.member] ?? [], atUs - 1)?.role === 'leader';
@@ -89,7 +89,7 @@ export function stoppedLeaders({ faults, members }: Recording, untilUs: number):
  * Returns the next moment at which this leader has acknowledged a write without having replicated it, or null if the
  * recording has none. The engine is a few writes ahead of the playhead.
  */
-export function uncopiedAt(recording: Recording, leader: number, fromUs: number): number | null {
+export function findUnreplicatedAck(recording: Recording, leader: number, fromUs: number): number | null {
   const found = scoreAt(recording, recording.endUs).confirmed.find(({ atUs, member, value }) => {
     if (atUs < fromUs || member !== leader) return false;
     const isCopy = (word: string): boolean => word.split(' ')[0] === `x=${value}`;

@@ -1,24 +1,24 @@
-/** What the dare shows and says at a moment. */
+/** The scene and the caption of the Dare at a given moment. */
 import type { Words } from '../../ring/names.tsx';
-import { cutBetween, groupsOf } from '../../ring/river.ts';
+import { cutBetween, partitionGroups } from '../../ring/river.ts';
 import { WRITERS } from '../../run/dare.ts';
 import type { Link, Recording } from '../../run/recording.ts';
-import { leaderOf, type Scene, type SceneClient, type SceneMember } from '../../run/scene.ts';
+import { findLeader, type Scene, type SceneClient, type SceneMember } from '../../run/scene.ts';
 import type { Loss, Score } from './score.ts';
 
-/** A client protests for this long. */
+/** How long a client's bubble protests about a lost write. */
 const PROTEST_US = 200_000;
 /** The caption reports an election's winner, or a member that stops itself, for this long. */
 const NEWS_US = 60_000;
 
-/** Returns the scene with Ann and Ben in it, and with the one number that each computer has instead of its log. */
+/** Adds Ann and Ben to the scene, and reduces each member's log to its highest number. */
 export function dareScene(scene: Scene, score: Score): Scene {
-  const newest = scene.members.map(({ log }) => log.toSorted((a, b) => numberOf(a) - numberOf(b)).at(-1));
+  const newest = scene.members.map(({ log }) => log.toSorted((a, b) => entryValue(a) - entryValue(b)).at(-1));
   const members = scene.members.map((member, i): SceneMember => {
     const entry = newest[i];
     if (entry === undefined) return member;
-    const value = numberOf(entry);
-    const copies = newest.filter((other) => other !== undefined && numberOf(other) >= value).length;
+    const value = entryValue(entry);
+    const copies = newest.filter((other) => other !== undefined && entryValue(other) >= value).length;
     const isSaved = copies >= scene.majority && !score.lost.some((loss) => loss.value === value);
     return { ...member, log: [{ ...entry, isSaved }] };
   });
@@ -29,22 +29,22 @@ export function dareScene(scene: Scene, score: Score): Scene {
     members,
     flights,
     showsTerms: false,
-    clients: WRITERS.map(({ name }, i) => ({ name, ...clientOf(i, scene, score) })),
+    clients: WRITERS.map(({ name }, i) => ({ name, ...describeClient(i, scene, score) })),
   };
 }
 
-function numberOf({ text }: { readonly text: string }): number {
+function entryValue({ text }: { readonly text: string }): number {
   return Number(text.slice('x='.length));
 }
 
-function clientOf(writer: number, scene: Scene, score: Score): Omit<SceneClient, 'name'> {
-  const loss = freshLosses(scene, score).findLast((each) => each.writer === writer);
+function describeClient(writer: number, scene: Scene, score: Score): Omit<SceneClient, 'name'> {
+  const loss = recentLosses(scene, score).findLast((each) => each.writer === writer);
   if (loss !== undefined) return { says: `You said ${loss.value} was saved!`, mood: 'protests', member: 0 };
   const turn = score.turns[writer] ?? null;
   if (turn !== null) {
     const member = scene.members[turn.member - 1]?.up === true ? turn.member : 0;
-    const does = turn.value !== null && member !== 0 ? `writes ${turn.value}` : 'waits';
-    return { says: `${does} … ${((scene.atUs - turn.sinceUs) / 1e6).toFixed(2)} s`, mood: 'waits', member };
+    const action = turn.value !== null && member !== 0 ? `writes ${turn.value}` : 'waits';
+    return { says: `${action} … ${((scene.atUs - turn.sinceUs) / 1e6).toFixed(2)} s`, mood: 'waits', member };
   }
   const last = score.confirmed.findLast((each) => each.writer === writer);
   if (last === undefined || score.lost.some(({ atUs }) => atUs === last.atUs))
@@ -52,7 +52,7 @@ function clientOf(writer: number, scene: Scene, score: Score): Omit<SceneClient,
   return { says: `${last.value} is saved`, mood: 'saved', member: 0 };
 }
 
-function freshLosses({ atUs }: Scene, { lost }: Score): readonly Loss[] {
+function recentLosses({ atUs }: Scene, { lost }: Score): readonly Loss[] {
   return lost.filter(({ seenUs }) => atUs < seenUs + PROTEST_US);
 }
 
@@ -64,28 +64,28 @@ export interface DareCaption {
 
 export function captionAt(recording: Recording, scene: Scene, score: Score, hasBug: boolean): DareCaption {
   const { members, majority } = scene;
-  const loss = freshLosses(scene, score).at(-1);
+  const loss = recentLosses(scene, score).at(-1);
   if (loss !== undefined) {
     const back = `The number is back at ${loss.read}. `;
     return { words: [back, loss.member, ` said “${loss.value} is saved” before a majority had a copy.`], stillS: 4 };
   }
-  const quitter = members.find(({ id, up, atUs }) => {
+  const selfStopped = members.find(({ id, up, atUs }) => {
     if (up || scene.atUs > atUs + NEWS_US) return false;
     return !recording.faults.some(
       ({ fault, atUs: faultUs }) => faultUs === atUs && 'member' in fault && fault.member === id,
     );
   });
-  if (quitter !== undefined && hasBug)
-    return { words: [quitter.id, ' finds that what it took for saved differs from the others. It stops itself.'] };
+  if (selfStopped !== undefined && hasBug)
+    return { words: [selfStopped.id, ' finds that what it took for saved differs from the others. It stops itself.'] };
   const running = members.filter(({ up }) => up).length;
   if (running < majority) {
     const few = `${running} of ${members.length} ${running === 1 ? 'runs' : 'run'}, and that is no majority.`;
     return { words: [`${few} Nobody is told “saved”, so Ann and Ben wait.`] };
   }
-  const leader = leaderOf(scene);
-  const groups = groupsOf(members.length, scene.cuts);
-  const goesOn = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= majority);
-  if (goesOn === undefined) return { words: ['No side of the water has a majority. Ann and Ben wait.'] };
+  const leader = findLeader(scene);
+  const groups = partitionGroups(members.length, scene.cuts);
+  const majoritySide = groups.find((group) => group.filter((id) => members[id - 1]?.up === true).length >= majority);
+  if (majoritySide === undefined) return { words: ['No side of the water has a majority. Ann and Ben wait.'] };
   if (leader === null) {
     const why =
       groups.length > 1
@@ -94,17 +94,17 @@ export function captionAt(recording: Recording, scene: Scene, score: Score, hasB
     return { words: [`${why} a new one, while Ann and Ben wait.`] };
   }
   const elected = recording.moments.findLast(({ type, atUs }) => type === 'elected' && atUs <= scene.atUs);
-  const isNews = elected !== undefined && scene.atUs < elected.atUs + NEWS_US;
-  if (isNews && score.confirmed.some(({ atUs }) => atUs < elected.atUs)) {
+  const isRecent = elected !== undefined && scene.atUs < elected.atUs + NEWS_US;
+  if (isRecent && score.confirmed.some(({ atUs }) => atUs < elected.atUs)) {
     const why = hasBug
       ? 'Does it have the last number?'
       : 'Any majority includes somebody who has the last saved number.';
     return { words: [leader.id, ` wins with ${leader.votes.length} of ${members.length} votes. ${why}`], stillS: 2 };
   }
-  return { words: groups.length > 1 ? cutWords(scene, goesOn) : ledWords(scene, leader, hasBug) };
+  return { words: groups.length > 1 ? describePartition(scene, majoritySide) : describeLeader(scene, leader, hasBug) };
 }
 
-function ledWords({ majority, members }: Scene, { id }: SceneMember, hasBug: boolean): Words {
+function describeLeader({ majority, members }: Scene, { id }: SceneMember, hasBug: boolean): Words {
   if (hasBug)
     return [
       'With the bug, ',
@@ -115,17 +115,17 @@ function ledWords({ majority, members }: Scene, { id }: SceneMember, hasBug: boo
   return ['Ann and Ben write the next number in turn. ', id, when];
 }
 
-function cutWords({ members }: Scene, goesOn: readonly number[]): Words {
-  const waiting = WRITERS.filter(({ homeOf }) => !goesOn.includes(homeOf(members.length))).map(({ name }) => name);
+function describePartition({ members }: Scene, majoritySide: readonly number[]): Words {
+  const waiting = WRITERS.filter(({ homeOf }) => !majoritySide.includes(homeOf(members.length))).map(({ name }) => name);
   const only = 'Only the side with a majority may say “saved”, so the two sides never disagree.';
   if (waiting.length === 0) return [only];
   return [`${only} ${waiting.join(' and ')} ${waiting.length === 1 ? 'waits' : 'wait'}.`];
 }
 
-/** Returns a cut that leaves the leader and one client with a minority, and the other client with the rest. */
-export function cutOf(scene: Scene): readonly Link[] {
+/** Returns a partition that puts the leader and one client in the minority, and the other client in the majority. */
+export function choosePartition(scene: Scene): readonly Link[] {
   const size = scene.members.length;
-  const leader = leaderOf(scene)?.id ?? 1;
+  const leader = findLeader(scene)?.id ?? 1;
   const homes = WRITERS.map(({ homeOf }) => homeOf(size));
   const length = Math.max(1, scene.majority - 1);
   const minorities = scene.members
@@ -135,7 +135,7 @@ export function cutOf(scene: Scene): readonly Link[] {
 }
 
 /** Returns the result line: for the visitor, for a shared message, or for its recipients. */
-export function resultOf(who: 'You' | 'I' | 'Somebody', leaders: number, score: Score, hasBug: boolean): string {
+export function formatResult(who: 'You' | 'I' | 'Somebody', leaders: number, score: Score, hasBug: boolean): string {
   const { lost, confirmed } = score;
   const stopped = `${hasBug ? 'gave them a bug and ' : ''}stopped ${leaders} ${leaders === 1 ? 'leader' : 'leaders'}`;
   const writes = `lost ${lost.length} of ${confirmed.length} ${confirmed.length === 1 ? 'write' : 'writes'}.`;

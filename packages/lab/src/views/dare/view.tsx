@@ -10,9 +10,9 @@ import type { Recording } from '../../run/recording.ts';
 import type { Scene } from '../../run/scene.ts';
 import { MembersTable } from '../cluster/members-table.tsx';
 import './dare.css';
-import { beginAgain, movesOf, stop } from './moves.ts';
-import { scoreAt, stoppedLeaders } from './score.ts';
-import { captionAt, dareScene, resultOf } from './story.ts';
+import { startNewRun, listMoves, stop } from './moves.ts';
+import { scoreAt, countStoppedLeaders } from './score.ts';
+import { captionAt, dareScene, formatResult } from './story.ts';
 
 export const view: View = { Words, Stage };
 
@@ -76,13 +76,13 @@ interface PlayProps extends ViewProps {
 function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
   const hasBug = run.setup.value.bug !== undefined;
   const score = scoreAt(recording, scene.atUs);
-  const leaders = stoppedLeaders(recording, scene.atUs);
+  const leaders = countStoppedLeaders(recording, scene.atUs);
   const linkedUs = run.linkedUs.value;
   const isOver = recording.ending !== null && scene.atUs >= recording.endUs;
   const words = isOver
     ? ['The bug has damaged their data, and they cannot go on.']
     : captionAt(recording, scene, score, hasBug).words;
-  const told = (
+  const caption = (
     <p class="told" aria-live="polite">
       <Sentence words={words} scene={scene} />
     </p>
@@ -91,20 +91,20 @@ function Play({ run, recording, scene, knowsBug }: PlayProps): JSX.Element {
     return (
       <div class="play">
         <Invitation run={run} recording={recording} atUs={linkedUs} />
-        {told}
+        {caption}
       </div>
     );
   return (
     <div class="play">
-      {told}
+      {caption}
       <div class="acts">
-        {movesOf(run, scene, knowsBug).map((move, i) => (
+        {listMoves(run, scene, knowsBug).map((move, i) => (
           <Act key={i} {...move} />
         ))}
       </div>
       {(leaders > 0 || score.lost.length > 0) && (
         <p class={score.lost.length > 0 ? 'result lost' : 'result'}>
-          {resultOf('You', leaders, score, hasBug)} <Share run={run} text={resultOf('I', leaders, score, hasBug)} />
+          {formatResult('You', leaders, score, hasBug)} <Share run={run} text={formatResult('I', leaders, score, hasBug)} />
         </p>
       )}
       <MembersTable scene={scene} />
@@ -141,10 +141,10 @@ function Invitation({
   return (
     <>
       <p class="told invites">
-        {resultOf('Somebody', stoppedLeaders(recording, atUs), scoreAt(recording, atUs), hasBug)}
+        {formatResult('Somebody', countStoppedLeaders(recording, atUs), scoreAt(recording, atUs), hasBug)}
       </p>
       <div class="acts">
-        <Act icon="start" label="Try it in a new run" shortcut="N" look="main" onClick={() => beginAgain(run, false)} />
+        <Act icon="start" label="Try it in a new run" shortcut="N" look="main" onClick={() => startNewRun(run, false)} />
         <Act icon="clock" label="Watch what they did" shortcut="Home" onClick={watch} />
       </div>
     </>

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
 import type { Size } from '../../page/size.ts';
-import { layoutOf } from '../../ring/layout.ts';
+import { computeLayout } from '../../ring/layout.ts';
 import type { Words } from '../../ring/names.tsx';
 import { ringShapes } from '../../ring/shapes.ts';
 import type { Plan } from '../../run/messages.ts';
@@ -61,7 +61,7 @@ const STAGES = [
 
 /** Checks that each replica shows its log, or says that it leaves something out. Returns all boxes and bubbles. */
 function expectDrawn(scene: Scene, size: Size): string[] {
-  const { replicas, clients } = ringShapes(scene, layoutOf(scene.members.length, size, scene.clients !== undefined));
+  const { replicas, clients } = ringShapes(scene, computeLayout(scene.members.length, size, scene.clients !== undefined));
   for (const { id, name, cells } of replicas) {
     const log = member(scene, id).log.map((entry) => entry.text);
     const whole = cells.length === log.length && cells[0]?.look !== 'earlier';
@@ -137,7 +137,7 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
         expect(across, 'No client talks across the water').toEqual([]);
       }
       const words = [text(step.says), step.question.asks, text(step.because)].join(' ');
-      const { replicas } = ringShapes(end, layoutOf(recording.size, STAGES[2]));
+      const { replicas } = ringShapes(end, computeLayout(recording.size, STAGES[2]));
       if (/term \d|its term/.test(words)) expect(replicas[0]?.term, 'Set showsTerms').toMatch(/^term/);
       const marked = replicas.flatMap(({ cells }) => cells).filter(({ look }) => look === 'lost');
       expect(marked.length > 0, 'What the text calls lost is marked').toBe(/saved write is lost/.test(words));

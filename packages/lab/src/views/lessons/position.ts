@@ -1,7 +1,7 @@
 /**
  * The user's position in the lessons, from the link: `#lessons/quorums/2` is the second step of the lesson "quorums".
  */
-import { clientsAt, operationsIn } from '../../run/client-operations.ts';
+import { clientsAt, listOperations } from '../../run/client-operations.ts';
 import type { Plan } from '../../run/messages.ts';
 import type { Recording } from '../../run/recording.ts';
 import { markLost, type Scene, sceneAt } from '../../run/scene.ts';
@@ -97,7 +97,7 @@ export function drawnScene({ lesson, schedule, index, step }: RingPosition, reco
   const asked = runOf(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
     change.type === 'write' || change.type === 'read' ? [change.member] : [],
   );
-  return { ...drawn, clients: clientsAt(operationsIn(recording, asked), recording.size, scene.atUs, beforeUs) };
+  return { ...drawn, clients: clientsAt(listOperations(recording, asked), recording.size, scene.atUs, beforeUs) };
 }
 
 /** Returns the index of the option that the run makes right. */

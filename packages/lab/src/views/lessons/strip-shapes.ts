@@ -1,7 +1,7 @@
 /** The strip of a lesson: each step has the same width and its name below, however long it takes. */
 import type { Moment, Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
-import { type Band, bandsOf } from '../../strip/bands.ts';
+import { type Band, computeBands } from '../../strip/bands.ts';
 import type { AnyLesson } from './lesson.ts';
 import { type PicturePosition, type RingPosition, runOf, timesOf } from './position.ts';
 
@@ -55,7 +55,7 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
     const left = Math.min(nowX, x(fromUs));
     return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : x(toUs)) - left) };
   };
-  const bands = bandsOf(recording).filter((band) => band.fromUs < atUs && band.toUs > firstUs);
+  const bands = computeBands(recording).filter((band) => band.fromUs < atUs && band.toUs > firstUs);
   return {
     steps,
     bands: bands.map((band, i) => {

@@ -1,7 +1,7 @@
 /** Summarizes the health of a real cluster in one sentence, with its consequence. */
 import type { LiveState } from '../../../live-api.d.ts';
 import type { Words } from '../../ring/names.tsx';
-import { leaderOf, type Scene, type SceneMember } from '../../run/scene.ts';
+import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { type Caption, NUMBERS } from '../cluster/caption.ts';
 import { behindOf, grouped } from './live-scene.ts';
 
@@ -12,7 +12,7 @@ export function healthOf(state: LiveState, scene: Scene): Caption {
   const { members, cuts, majority } = scene;
   const up = members.filter((member) => member.up);
   const silent = members.filter((member) => !member.up);
-  const leader = leaderOf(scene);
+  const leader = findLeader(scene);
   if (up.length === 0) return { main: ['No member answers.'], more: ['Is the cluster running?'] };
   if (leader === null) {
     if (up.length < majority)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
-import { layoutOf } from '../../ring/layout.ts';
+import { computeLayout } from '../../ring/layout.ts';
 import { ringShapes } from '../../ring/shapes.ts';
 import { Connection, encode } from './connection.ts';
 import { healthOf } from './health.ts';
@@ -89,7 +89,7 @@ describe('the sentence on health', () => {
 });
 
 describe('the scene', () => {
-  const shapesOf = (state: LiveState) => ringShapes(sceneOf(state), layoutOf(5, { width: 904, height: 700 }));
+  const shapesOf = (state: LiveState) => ringShapes(sceneOf(state), computeLayout(5, { width: 904, height: 700 }));
 
   test('shows roles and positions in the log with the shapes of the simulated cluster', () => {
     const changes = {

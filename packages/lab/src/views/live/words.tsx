@@ -4,7 +4,7 @@ import type { JSX } from 'preact';
 import { Act } from '../../page/act.tsx';
 import { Sentence } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
-import { actionsOf } from '../cluster/actions.ts';
+import { listActions } from '../cluster/actions.ts';
 import type { Connection, Phase } from './connection.ts';
 import { healthOf } from './health.ts';
 import { Keys } from './keys.tsx';
@@ -29,7 +29,7 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
   const scene = sceneOf(state);
   const { main, more } = healthOf(state, scene);
   const { may } = state;
-  const actions = actionsOf(scene, 0).filter(({ change: { type } }) => {
+  const actions = listActions(scene, 0).filter(({ change: { type } }) => {
     return type === 'cut' ? may.cut && scene.members.length > 1 : type !== 'write' && may.stop;
   });
   return (

@@ -3,7 +3,7 @@
 import { decodeText } from '@polder/core';
 import { formatAddress } from '../../run/address.ts';
 import type { Plan } from '../../run/messages.ts';
-import { codeOf } from '../../run/own-scenario.ts';
+import { findCodePath } from '../../run/own-scenario.ts';
 import { titleOf } from '../../run/setup.ts';
 import type { RunStore } from '../../run/store.ts';
 import { setupOfTrace } from '../../run/trace-link.ts';
@@ -53,5 +53,5 @@ export function currentRun(run: RunStore): ToWorker {
   // Several things may happen at the last moment.
   const untilUs = course === 'calm' ? run.atUs.peek() + 1 : null;
   const past = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
-  return { name, source: { setup, code: codeOf(setup), changes: past, untilUs }, bug: null, own: null };
+  return { name, source: { setup, code: findCodePath(setup), changes: past, untilUs }, bug: null, own: null };
 }

@@ -1,7 +1,7 @@
 /** Replays a trace, a seed or the user's changes, and records the story of the run. */
 import { type ProtocolTypes, type Run, StoryRecorder, type StoryStep, Timeline } from '@polder/core/simulation';
 import { Lane, type RecorderSlot, reapply } from '../../engine/lane.ts';
-import { engineOf, prepareRun } from '../../engine/prepare-run.ts';
+import { loadEngine, prepareRun } from '../../engine/prepare-run.ts';
 import type { TimedChange } from '../../run/changes.ts';
 import type { Setup } from '../../run/setup.ts';
 import type { PostToView } from './opened.ts';
@@ -25,7 +25,7 @@ export async function replay(
   { setup, code, changes, untilUs }: ReplayRequest,
   post: PostToView,
 ): Promise<Omit<ReplayedRun, 'name' | 'broken'>> {
-  const engine = await engineOf(setup, code);
+  const engine = await loadEngine(setup, code);
   const listening: RecorderSlot = { recorder: null };
   const { begin, adapter } = await prepareRun(setup, engine, () => listening.recorder);
   const lane = new Lane(new Timeline(begin), listening, adapter);

@@ -5,7 +5,7 @@ import { formatHistory, type HistoryEvent } from '@polder/core/checkers';
 import { type Chart, ChartBuilder } from '@polder/core/clocks';
 import { describe, expect, test, vi } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
-import { type ReportContent, reportOf } from '../../report/content.ts';
+import { type ReportContent, renderReport } from '../../report/content.ts';
 import { FIRST_SETUP } from '../../run/setup.ts';
 import { clientLanes } from './file-charts.ts';
 import { coneOf, Files, type ReaderWorker } from './files.ts';
@@ -57,7 +57,7 @@ const frame = (chart: Chart) => ({ width: 900, height: 600, top: 0, window: { fr
 describe('a saved page', () => {
   const TEMPLATE = readFileSync(new URL('../../../report.html', import.meta.url), 'utf8');
   const pageOf = (shown: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
-    reportOf(TEMPLATE, { shown, hints, link });
+    renderReport(TEMPLATE, { shown, hints, link });
 
   test('shows its run again, and can play it only if it has a link', async () => {
     const { told, finding } = await opened(example('stale-read.trace.json'), BUG);

@@ -1,7 +1,7 @@
 /** The shapes of the view: a moment as a small picture, and the runs of a search as a strip with one line each. */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
-import { groupsOf, riverOf } from '../../ring/river.ts';
-import { type Look, lookOf } from '../../ring/shapes.ts';
+import { partitionGroups, getRiver } from '../../ring/river.ts';
+import { type Look, memberLook } from '../../ring/shapes.ts';
 import type { Scene, SceneEntry } from '../../run/scene.ts';
 import type { Trial } from './trials.ts';
 
@@ -35,10 +35,10 @@ export function pictureOf(scene: Scene, lost = ''): Picture {
     const [, value = ''] = newest?.text.split('=') ?? [];
     const aside = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
     const cell = newest === undefined ? null : { x: x + aside, y, text: value, look: lookOfCell(newest, lost) };
-    return { id: member.id, name: member.name, look: lookOf(member), x, y, cell };
+    return { id: member.id, name: member.name, look: memberLook(member), x, y, cell };
   });
-  const isCut = groupsOf(scene.members.length, scene.cuts).length > 1;
-  return { members, river: isCut ? (riverOf(layout, scene.cuts)?.path ?? null) : null };
+  const isCut = partitionGroups(scene.members.length, scene.cuts).length > 1;
+  return { members, river: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
 }
 
 function lookOfCell({ text, isSaved }: SceneEntry, lost: string): CellLook {

@@ -3,7 +3,7 @@ import {
   assignFigures,
   type ClientOperation,
   clientsAt,
-  operationsIn,
+  listOperations,
   valueText,
 } from '../../run/client-operations.ts';
 import type { Recording } from '../../run/recording.ts';
@@ -44,7 +44,7 @@ export function drawnWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compa
   const asked = differing === undefined ? toldRequests(story) : [differing];
   const drawn = drawnScene(withoutRule, story, asked);
   if (asked.length === 0) return { withRule, withoutRule: drawn };
-  const others = operationsIn(recordings.withRule, []);
+  const others = listOperations(recordings.withRule, []);
   const answered = asked.map((each): ClientOperation => {
     const { value = each.value, end = null } = others[requests.findIndex((other) => isSame(each, other))] ?? {};
     return { ...each, value, end };

@@ -3,8 +3,8 @@
 import type { HistoryEvent } from '@polder/core/checkers';
 import type { TracedViolation } from '@polder/core/simulation';
 import type { Words } from '../../ring/names.tsx';
-import { groupsOf } from '../../ring/river.ts';
-import { type ClientOperation, operationsIn, valueText } from '../../run/client-operations.ts';
+import { partitionGroups } from '../../ring/river.ts';
+import { type ClientOperation, listOperations, valueText } from '../../run/client-operations.ts';
 import { countUntil, latest, type MemberState, type Moment, type Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
@@ -48,8 +48,8 @@ interface Known {
 
 /** Returns all client operations of a run. */
 export function requestsOf(recording: Recording, { asked: members }: Pick<Known, 'asked'>): readonly ClientOperation[] {
-  const reads = operationsIn(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
-  return operationsIn(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
+  const reads = listOperations(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
+  return listOperations(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
 }
 
 /** Returns an empty story while the end of the run is not known. */
@@ -451,7 +451,7 @@ function said(members: readonly number[], one: string, many: string): Words {
 }
 
 function cutText(recording: Recording, fromUs: number, toUs: number): Words {
-  const groupsAt = (atUs: number): number[][] => groupsOf(recording.size, latest(recording.cuts, atUs)?.links ?? []);
+  const groupsAt = (atUs: number): number[][] => partitionGroups(recording.size, latest(recording.cuts, atUs)?.links ?? []);
   const [before, now] = [groupsAt(fromUs), groupsAt(toUs)];
   if (JSON.stringify(before) === JSON.stringify(now)) return [];
   if (now.length === 1) return ['The network works again.'];

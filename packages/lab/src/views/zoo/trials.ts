@@ -1,7 +1,7 @@
 /** Runs seeds with an injected bug, and shrinks the first run that fails. */
 import { defined } from '@polder/core';
 import { formatTrace, Run, type RunOptions, type RunReport, shrinking, type Trace } from '@polder/core/simulation';
-import { groupsOf } from '../../ring/river.ts';
+import { partitionGroups } from '../../ring/river.ts';
 import type { Link } from '../../run/recording.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, type Written } from './bug-scenario.ts';
 import type { Guarantee, ZooBug } from './bugs.ts';
@@ -96,6 +96,6 @@ function isDrawn({ faultTimes, members }: RunReport): boolean {
   return faultTimes.every(({ fault }) => {
     if (fault.type === 'heal') cuts = [];
     if (fault.type === 'partition') cuts = [...cuts, ...fault.links];
-    return groupsOf(members, cuts).length <= 2;
+    return partitionGroups(members, cuts).length <= 2;
   });
 }

@@ -9,7 +9,7 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { type AnyScenario, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
-import { optionsOf } from '../../../engine/paxos.ts';
+import { createPaxosOptions } from '../../../engine/paxos.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type Written } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
@@ -39,7 +39,7 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean)
   };
   return scenario({
     name: scenarioName(bug, untilRead),
-    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...optionsOf(tap, broken) }),
+    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(tap, broken) }),
     mayStop: true,
     clients: 5,
     latency: LATENCY,

@@ -10,8 +10,8 @@ import {
   scenario,
 } from '@polder/core/simulation';
 import { type AnyScenario, type Instrumentation, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
-import { oneTermEach } from '../../../engine/one-term-each.ts';
-import { optionsOf } from '../../../engine/raft.ts';
+import { splitAppendsByTerm } from '../../../engine/one-term-each.ts';
+import { createRaftOptions } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';
 import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type Written } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
@@ -35,7 +35,7 @@ function ruleOf({ guarantee }: ZooBug): { readonly rule: string } {
 }
 
 function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean): Scenario<RaftTypes> {
-  const options = optionsOf({ tap, bug: sabotageOf(bug, written, untilRead) });
+  const options = createRaftOptions({ tap, bug: sabotageOf(bug, written, untilRead) });
   return scenario<RaftTypes>({
     name: scenarioName(bug, untilRead),
     replicas: (_, members = 5) => raft(members, { timing: TIMING, ...options }),
@@ -58,7 +58,7 @@ function sabotageOf({ id }: ZooBug, written: Written, untilRead: boolean): Instr
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
   const bug = (caughtBy !== undefined && 'raft' in caughtBy && caughtBy.raft) || {};
   const outbox = (inner: Outbox<RaftMessage>): Outbox<RaftMessage> =>
-    recordWrites(bug.outbox?.(inner) ?? oneTermEach(inner), written);
+    recordWrites(bug.outbox?.(inner) ?? splitAppendsByTerm(inner), written);
   const broken = { ...noSabotage<RaftMessage, RaftRules>(), ...bug };
   const replica: typeof broken.replica = (inner, ...rest) =>
     broken.replica(untilRead ? forgetful(inner) : inner, ...rest);

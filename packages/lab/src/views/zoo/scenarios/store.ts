@@ -1,7 +1,7 @@
 /** The zoo's workloads for the replicated key-value store, and the detection of lost writes. */
 import type { Effect, Outbox } from '@polder/core';
 import { kv, type RaftTypes, type RunReport, type Workload } from '@polder/core/simulation';
-import { logEntryOf } from '../../../engine/entry-text.ts';
+import { toLogEntry } from '../../../engine/entry-text.ts';
 import type { Written } from '../bug-scenario.ts';
 
 /** A disk write takes as long as a message, so that their order matters. */
@@ -28,7 +28,7 @@ export function recordWrites<Message>(inner: Outbox<Message>, written: Written):
       const record = effect.type === 'persist' ? effect.record : null;
       const entry =
         record?.type === 'entry' ? record.entry : record?.type === 'accepted' ? record.accepted.entry : null;
-      if (entry !== null) written.set(logEntryOf(entry).text, entry.index);
+      if (entry !== null) written.set(toLogEntry(entry).text, entry.index);
       inner.put(effect);
     },
   };
