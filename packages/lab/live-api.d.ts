@@ -74,7 +74,7 @@ export interface LatencySample {
 /** A page of keys. Everything before the next `/` is one row. */
 export interface LiveKeys {
   readonly rows: readonly LiveKey[];
-  /** Where the next page begins, in base64url. null: this is the last one. */
+  /** The cursor of the next page, in base64url. null on the last page. */
   readonly next: string | null;
 }
 
@@ -90,7 +90,7 @@ export interface LiveKey {
 export interface LiveHistory {
   readonly key: string;
   readonly values: readonly LiveValue[];
-  /** The revision before which older values can be read. null: there are none. */
+  /** The revision before which older values can be read, or null if there are none. */
   readonly before: number | null;
   /** Whether older values were removed by a compaction. */
   readonly isCompacted: boolean;

@@ -1,4 +1,4 @@
-/** Builds the page into `dist/`, as files for any web server, below any path. */
+/** Builds the page into `dist/`, as static files that work under any base path. */
 import { rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin } from 'vite';
@@ -6,10 +6,13 @@ import { renderPages, publicAddressOf } from './src/site/pages.ts';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
 
-/** On a busy machine it would report each time what took how long. */
+/** On a busy machine, the bundler would print a timing report for every build. */
 const rolldownOptions = { checks: { bundlerTimings: false } };
 
-/** One chunk for the part of core that a worker needs at its start, which compresses better than one for each set of lazy importers. */
+/**
+ * Puts the core modules that a worker needs at startup into one chunk, which compresses better than one chunk per set
+ * of lazy importers.
+ */
 const codeSplitting = { groups: [{ name: 'core', test: /[\\/]core[\\/]dist[\\/]/, tags: ['$initial' as const] }] };
 
 export default defineConfig({
@@ -17,7 +20,7 @@ export default defineConfig({
   base: './',
   build: {
     target: 'es2023',
-    // The compiler keeps its notes in dist/, too, so only the page's own files are replaced.
+    // TypeScript keeps its build info in dist/ too, so only the page's own files are replaced.
     emptyOutDir: false,
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
@@ -46,7 +49,7 @@ export default defineConfig({
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
 });
 
-/** Fills the two templates, and so makes a page for each lesson. */
+/** Renders the two HTML templates, generating a page for each lesson. */
 function plainPages(): Plugin {
   return {
     name: 'plain-pages',

@@ -13,7 +13,7 @@ export default defineConfig({
   },
 });
 
-/** Moves scripts and styles into the page, and allows only these. */
+/** Inlines scripts and styles into the page, and allows only those in its Content-Security-Policy. */
 function inOneFile(): Plugin {
   return {
     name: 'in-one-file',

@@ -172,7 +172,7 @@ export class Recorder implements Watcher {
     });
   }
 
-  // ── what the watched members do ─────────────────────────────────────────────────────────────────────────────────
+  // ── callbacks from instrumented members ─────────────────────────────────────────────────────────────────────────
 
   onSent(from: number, to: number, frame: Uint8Array): void {
     if (!this.#isNew) return;

@@ -12,7 +12,7 @@ import type { RunStore } from '../run/store.ts';
 import { Strip } from '../strip/strip.tsx';
 import { Transport } from '../strip/transport.tsx';
 import type { Files } from '../views/runs/files.ts';
-import { Chosen, Controls, Diagram, Overview, Told } from '../views/runs/viewer.tsx';
+import { SelectedEvent, Controls, Diagram, Overview, FindingView } from '../views/runs/viewer.tsx';
 import type { ReportContent } from './content.ts';
 import { findLastMark, type ReportState, loadReport, timeOfMark } from './saved-run.ts';
 
@@ -73,7 +73,7 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
     <div class="file-words">
       <div class="about-file">
         <p class="file-name">{opened?.name}</p>
-        {opened !== null && <Told finding={opened.finding} files={files} />}
+        {opened !== null && <FindingView finding={opened.finding} files={files} />}
         {story.length > 0 && (
           <section class="order whole-story" aria-label="What happened">
             <h2>What happened</h2>
@@ -107,7 +107,7 @@ function Words({ files, run, story, content: { hints, link } }: WordsProps): JSX
           </p>
         )}
       </div>
-      {run === null && <Chosen files={files} />}
+      {run === null && <SelectedEvent files={files} />}
     </div>
   );
 }

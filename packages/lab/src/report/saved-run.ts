@@ -4,8 +4,8 @@ import { FIRST_SETUP } from '../run/setup.ts';
 import { RunStore } from '../run/store.ts';
 import { timeAt } from '../views/runs/axis.ts';
 import { Files } from '../views/runs/files.ts';
-import { LAST_MOMENTS, openedOf, type ReplayedRun, renumberSteps } from '../views/runs/replayed-run.ts';
-import { storyOf } from '../views/runs/trace-chart.ts';
+import { LAST_MOMENTS, toOpenedFile, type ReplayedRun, renumberSteps } from '../views/runs/replayed-run.ts';
+import { narrateSteps } from '../views/runs/trace-chart.ts';
 import type { ReportContent } from './content.ts';
 import { createRecordedEngine } from './recorded-engine.ts';
 import { recordingOfSteps } from './recording-of-steps.ts';
@@ -30,14 +30,14 @@ export function loadReport({ shown }: ReportContent): ReportState {
   }
   const told = { ...shown.told, steps: renumberSteps(shown.told.steps) };
   const run = createRunStore(told);
-  const { finding, ...opened } = openedOf(told);
+  const { finding, ...opened } = toOpenedFile(told);
   // Omits the list of last moments, because the full story includes them.
   const order = finding.order?.title === LAST_MOMENTS ? null : finding.order;
   files.show({ ...opened, finding: { ...finding, order } });
   return {
     files,
     run,
-    story: storyOf(causalSlice(told.steps), MOMENTS_MAX[told.violation === null ? 'kept' : 'broken']),
+    story: narrateSteps(causalSlice(told.steps), MOMENTS_MAX[told.violation === null ? 'kept' : 'broken']),
   };
 }
 

@@ -117,7 +117,7 @@ export class RunStore {
     return this.#recordings.value[1] ?? null;
   }
 
-  // ── which run ───────────────────────────────────────────────────────────────────────────────────────────────────
+  // ── opening runs ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Opens a new run, at the first election that the user can follow. */
   begin(setup: Setup): void {
@@ -236,7 +236,7 @@ export class RunStore {
     };
   }
 
-  // ── what people do ──────────────────────────────────────────────────────────────────────────────────────────────
+  // ── user actions ────────────────────────────────────────────────────────────────────────────────────────────────
 
   /** Changes the run now or at a later time. Discards any changes scheduled after that time. */
   change(change: Change, atUs = this.#atUs.peek()): void {

@@ -6,7 +6,7 @@ import { escapeMarkup } from '@polder/core/clocks';
 import type { Words } from '../ring/names.tsx';
 import { nameOf } from '../run/scene.ts';
 import { LESSONS } from '../views/lessons/catalog.ts';
-import { type AnyLesson, titleOf } from '../views/lessons/lesson.ts';
+import { type AnyLesson, lessonTitle } from '../views/lessons/lesson.ts';
 
 /** Returns where GitHub Pages publishes a repository, given as OWNER/NAME, or null if there is none. */
 export function publicAddressOf(repository = ''): string | null {
@@ -89,7 +89,7 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
   const { id, about, steps, learned, source } = lesson;
   const next = LESSONS[index + 1];
   const text = [
-    `<p class="where">Lesson ${index + 1} · ${escapeMarkup(titleOf(lesson))}</p>`,
+    `<p class="where">Lesson ${index + 1} · ${escapeMarkup(lessonTitle(lesson))}</p>`,
     `<h1>${escapeMarkup(about)}</h1>`,
     `<a class="start" href="../#lessons/${id}/1">Guess, then watch it happen</a>`,
     '<!-- picture -->',
@@ -113,11 +113,11 @@ function lessonPage(lesson: AnyLesson, index: number): Page {
     ...(next === undefined ? [] : [`<p>Next lesson: ${renderLink(next)}</p>`]),
   ];
   const description = learned.join(' ');
-  return { path: `lessons/${id}.html`, title: `${titleOf(lesson)} – ${about}`, description, text: text.join('\n') };
+  return { path: `lessons/${id}.html`, title: `${lessonTitle(lesson)} – ${about}`, description, text: text.join('\n') };
 }
 
 function renderLink(lesson: AnyLesson): string {
-  return `<a href="./${lesson.id}.html">${escapeMarkup(titleOf(lesson))}</a>`;
+  return `<a href="./${lesson.id}.html">${escapeMarkup(lessonTitle(lesson))}</a>`;
 }
 
 function renderList(items: readonly string[]): string {

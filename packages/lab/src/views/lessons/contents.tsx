@@ -1,12 +1,12 @@
-/** All lessons, with the question that each of them answers, and how far a person has come. */
+/** The table of contents: each lesson with the question that it answers, and the user's progress. */
 import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
 import { LESSONS } from './catalog.ts';
 import { isFinished } from './finished.ts';
 import { linkTo } from './position.ts';
 
-/** The first lessons have the keys 1 to 9. */
-const KEYS = 9;
+/** The first lessons have the keyboard shortcuts 1 to 9. */
+const SHORTCUT_COUNT = 9;
 
 export function Welcome(): JSX.Element {
   const finished = LESSONS.filter(isFinished).length;
@@ -38,7 +38,7 @@ export function Contents(): JSX.Element {
     <ol class="contents" aria-label="Lessons">
       {LESSONS.map((lesson, i) => (
         <li key={lesson.id}>
-          <a href={linkTo(lesson, 0)} aria-keyshortcuts={i < KEYS ? String(i + 1) : undefined}>
+          <a href={linkTo(lesson, 0)} aria-keyshortcuts={i < SHORTCUT_COUNT ? String(i + 1) : undefined}>
             <span class="number">{i + 1}</span>
             <span>
               <strong>

@@ -1,9 +1,9 @@
-/** The cues of lessons, and queries on the scenes that they show. */
+/** The cues that script a lesson's run, and queries on the scenes that it shows. */
 import { cutBetween } from '../../ring/river.ts';
 import type { MemberChanges } from '../../run/changes.ts';
 import type { Flight, Moment, Recording } from '../../run/recording.ts';
 import { nameOf, type Scene, type SceneMember, sceneAt } from '../../run/scene.ts';
-import type { Cue, Seen } from './lesson.ts';
+import type { Cue, Observation } from './lesson.ts';
 
 export const stop = (member: number): Cue => ({ type: 'change', change: { type: 'stop', member } });
 export const start = (member: number): Cue => ({ type: 'change', change: { type: 'start', member } });
@@ -32,25 +32,25 @@ export const cutOff = (group: readonly number[], members: number): Cue => ({
 });
 export const heal: Cue = { type: 'change', change: { type: 'cut', links: [] } };
 
-function moment(name: string, isIt: (moment: Moment) => boolean): Cue {
+function untilMoment(name: string, predicate: (untilMoment: Moment) => boolean): Cue {
   const find: Extract<Cue, { type: 'event' }>['find'] = (recording, afterUs) =>
-    recording.moments.find((each) => each.atUs > afterUs && isIt(each))?.atUs ?? null;
+    recording.moments.find((each) => each.atUs > afterUs && predicate(each))?.atUs ?? null;
   return { type: 'event', name, find };
 }
 
-export const someoneAsks = moment('a replica asks for votes', ({ type }) => type === 'asks');
-export const someoneLeads = moment('a leader is elected', ({ type }) => type === 'elected');
+export const someoneCampaigns = untilMoment('a replica asks for votes', ({ type }) => type === 'asks');
+export const someoneLeads = untilMoment('a leader is elected', ({ type }) => type === 'elected');
 export const leads = (member: number): Cue =>
-  moment(`${nameOf(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
+  untilMoment(`${nameOf(member)} is elected`, (each) => each.type === 'elected' && each.member === member);
 export const saved = (value: number): Cue =>
-  moment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
+  untilMoment(`x = ${value} is saved`, ({ type, text }) => type === 'saved' && text === `x=${value}`);
 
-/** Time passes until the scene satisfies `isSo`. `name` describes the condition. */
-export function until(name: string, isSo: (states: Scene) => boolean): Cue {
-  return { type: 'event', name, find: (recording, afterUs) => firstScene(recording, afterUs, isSo) };
+/** Waits until the scene satisfies `predicate`. `name` describes the condition. */
+export function until(name: string, predicate: (states: Scene) => boolean): Cue {
+  return { type: 'event', name, find: (recording, afterUs) => findFirstMatch(recording, afterUs, predicate) };
 }
 
-/** Time passes until these followers' acknowledgements have reached the leader. */
+/** Waits until these followers' acknowledgements have reached the leader. */
 export function confirmed(leader: number, followers: readonly number[]): Cue {
   const name = `${followers.map(nameOf).join(' and ')} confirm their copies to ${nameOf(leader)}`;
   const find = (recording: Recording, afterUs: number): number | null => {
@@ -66,14 +66,17 @@ export function confirmed(leader: number, followers: readonly number[]): Cue {
   return { type: 'event', name, find };
 }
 
-/** Tests only the times at which a member's state changes. */
-function firstScene(recording: Recording, afterUs: number, isSo: (scene: Scene) => boolean): number | null {
+/**
+ * Returns the first time after `afterUs` at which `predicate` holds. Tests only times at which a member's state
+ * changes.
+ */
+function findFirstMatch(recording: Recording, afterUs: number, predicate: (scene: Scene) => boolean): number | null {
   const times = recording.members.flatMap((states) => states.map(({ atUs }) => atUs)).filter((atUs) => atUs > afterUs);
-  return [...new Set(times)].sort((a, b) => a - b).find((atUs) => isSo(sceneAt(recording, atUs, 0))) ?? null;
+  return [...new Set(times)].sort((a, b) => a - b).find((atUs) => predicate(sceneAt(recording, atUs, 0))) ?? null;
 }
 
-/** All replicas follow a leader. */
-export const calm = until('all replicas follow a leader', ({ members }) =>
+/** Waits until all running replicas follow a leader. */
+export const allFollow = until('all replicas follow a leader', ({ members }) =>
   members.every(({ leader, up }) => !up || (leader !== 0 && members[leader - 1]?.hasQuorum === true)),
 );
 
@@ -84,7 +87,7 @@ export function member({ members }: Scene, id: number): SceneMember {
 }
 
 /** The replicas whose log has this value. */
-export function copiesOf({ members }: Scene, value: number): number[] {
+export function replicasWith({ members }: Scene, value: number): number[] {
   return members.filter(({ log }) => log.some((entry) => entry.text === text(value))).map(({ id }) => id);
 }
 
@@ -103,11 +106,11 @@ export function isAnswered({ history }: Recording, { atUs }: Scene, value: numbe
 }
 
 /** The result of the read at this replica, or null. */
-export function answerAt(scene: Scene, id: number): string | null {
+export function readResultAt(scene: Scene, id: number): string | null {
   return member(scene, id).read?.answer ?? null;
 }
 
-/** The replicas that have voted for this one. */
+/** The IDs of the replicas that have voted for this one, comma-separated. */
 export function votesFor({ members }: Scene, id: number): string {
   return members
     .filter((voter) => members[id - 1]?.votes.includes(voter.id))
@@ -123,12 +126,12 @@ export function votersFor(scene: Scene, id: number): string {
 }
 
 /** The leaders that reach a quorum. */
-export function leadersOf({ members }: Scene): number[] {
+export function leaderIds({ members }: Scene): number[] {
   return members.filter(({ hasQuorum }) => hasQuorum).map(({ id }) => id);
 }
 
 /** The candidates and pre-candidates. */
-export function requestsOf({ members }: Scene): number[] {
+export function candidateIds({ members }: Scene): number[] {
   return members.filter(({ up, role }) => up && (role === 'precandidate' || role === 'candidate')).map(({ id }) => id);
 }
 
@@ -136,8 +139,8 @@ export function running({ members }: Scene): number[] {
   return members.filter(({ up }) => up).map(({ id }) => id);
 }
 
-/** The values that a replica has, oldest first. */
-export function valuesOf(scene: Scene, id: number): string {
+/** The writes in a replica's log, oldest first, separated by spaces. */
+export function logText(scene: Scene, id: number): string {
   return member(scene, id)
     .log.map((entry) => entry.text)
     .join(' ');
@@ -145,16 +148,16 @@ export function valuesOf(scene: Scene, id: number): string {
 
 /** Whether all replicas have these values. */
 export function haveAll(scene: Scene, ...values: readonly number[]): boolean {
-  return values.every((value) => copiesOf(scene, value).length === scene.members.length);
+  return values.every((value) => replicasWith(scene, value).length === scene.members.length);
 }
 
 /** The messages with this label that are sent between the question and the answer. */
-export function messagesOf({ recording, start: { atUs }, end }: Seen, word: string): Flight[] {
+export function messagesLabelled({ recording, start: { atUs }, end }: Observation, word: string): Flight[] {
   return recording.flights.filter((each) => each.word === word && each.sentUs >= atUs && each.sentUs <= end.atUs);
 }
 
 /** The labels of the entries that one replica sends to another, in time order. */
-export function entriesSent({ recording, start: { atUs }, end }: Seen, from: number, to: number): string[] {
+export function entriesSent({ recording, start: { atUs }, end }: Observation, from: number, to: number): string[] {
   return recording.flights
     .filter((each) => each.from === from && each.to === to && each.sentUs >= atUs && each.sentUs <= end.atUs)
     .flatMap(({ word, tone }) => (tone === 'entry' ? [word] : []));

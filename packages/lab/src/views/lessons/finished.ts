@@ -2,7 +2,7 @@
 import { readStored, writeStored } from '../../run/stored.ts';
 import type { AnyLesson } from './lesson.ts';
 
-const STORED = 'polder-lessons';
+const STORAGE_KEY = 'polder-lessons';
 
 /** The steps whose answers were seen, such as "quorums/1". Without storage they last until the page is closed. */
 const seenSteps = new Set<string>();
@@ -11,7 +11,7 @@ const seenSteps = new Set<string>();
 export function remember({ id }: AnyLesson, index: number): void {
   load();
   seenSteps.add(`${id}/${index + 1}`);
-  writeStored(STORED, [...seenSteps].join(' '));
+  writeStored(STORAGE_KEY, [...seenSteps].join(' '));
 }
 
 /** Whether the user has seen all answers of a lesson. Following a link to its end does not count. */
@@ -22,5 +22,5 @@ export function isFinished({ id, steps }: AnyLesson): boolean {
 
 /** Adds what earlier visits and other tabs have stored. */
 function load(): void {
-  for (const step of readStored(STORED)?.split(' ') ?? []) seenSteps.add(step);
+  for (const step of readStored(STORAGE_KEY)?.split(' ') ?? []) seenSteps.add(step);
 }

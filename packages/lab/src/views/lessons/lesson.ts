@@ -15,9 +15,9 @@ import type { FrameOf, PartOf, PictureId } from './pictures/pictures.ts';
 export type Cue =
   | { readonly type: 'change'; readonly change: Change }
   | { readonly type: 'wait'; readonly ms: number }
-  /** Time passes until the two worlds of the step differ. */
+  /** Waits until the two worlds of the step differ. */
   | { readonly type: 'difference' }
-  /** Time passes until this event. */
+  /** Waits until the event that `find` locates. */
   | {
       readonly type: 'event';
       readonly name: string;
@@ -25,7 +25,7 @@ export type Cue =
     };
 
 /** What the user has seen of a step. */
-export interface Seen {
+export interface Observation {
   readonly recording: Recording;
   /** The moment of the question. */
   readonly start: Scene;
@@ -34,30 +34,30 @@ export interface Seen {
 }
 
 /** A predicate on what the user has seen. */
-export type Check<What = Seen> = (seen: What) => boolean;
+export type Check<Observed = Observation> = (seen: Observed) => boolean;
 
-export interface Question<What = Seen> {
+export interface Question<Observed = Observation> {
   readonly asks: string;
   /**
-   * The possible answers, each with a check of whether the run makes it right. Exactly one is. Each of the others has
-   * one sentence that tells the user why it is wrong.
+   * The possible answers, each with a check of whether it is correct for the run. Exactly one is correct. Each wrong
+   * answer has a sentence that explains why it is wrong.
    */
-  readonly options: readonly (readonly [text: string, isRight: Check<What>, whyNot?: string | undefined])[];
+  readonly options: readonly (readonly [text: string, isRight: Check<Observed>, whyNot?: string | undefined])[];
 }
 
-interface StepOf<Part, What> {
-  /** One to three words, for the strip. */
+interface BaseStep<Part, Observed> {
+  /** The step's label on the timeline, of one to three words. */
   readonly name: string;
   /** The cues before the question, which play while the caption is read. */
   readonly before: readonly Part[];
   readonly says: Words;
-  readonly question: Question<What>;
+  readonly question: Question<Observed>;
   /** The cues that show the answer. */
   readonly shows: readonly Part[];
   /** The explanation of the answer. */
   readonly because: Words;
   /** Each claim in the step's text, with the check that verifies it against the run. */
-  readonly claims: Readonly<Record<string, Check<What>>>;
+  readonly claims: Readonly<Record<string, Check<Observed>>>;
 }
 
 /** Further reading. */
@@ -72,8 +72,8 @@ export interface Source {
 export const RAFT_PAPER =
   'Ongaro and Ousterhout, “In Search of an Understandable Consensus Algorithm” (extended version, 2014)';
 
-interface LessonOf<Step> {
-  /** Its name in links. */
+interface BaseLesson<Step> {
+  /** The lesson's name in links. */
   readonly id: string;
   readonly name: string;
   /** The technical term, so that readers can look it up. */
@@ -88,7 +88,7 @@ interface LessonOf<Step> {
   readonly view?: { readonly link: string; readonly text: string };
 }
 
-export interface Step extends StepOf<Cue, Seen> {
+export interface Step extends BaseStep<Cue, Observation> {
   /** Starts a new run at this step. Default: the previous step's run continues. */
   readonly setup?: Setup;
   /** A committed value that the step loses. The answer marks its remaining copies. */
@@ -101,7 +101,7 @@ export interface Step extends StepOf<Cue, Seen> {
 }
 
 /** A lesson about a cluster in the ring. */
-export interface Lesson extends LessonOf<Step> {
+export interface Lesson extends BaseLesson<Step> {
   readonly setup: Setup;
   /** Whether clients are drawn beside the ring. Set in each lesson that mentions them. */
   readonly hasClients?: true;
@@ -110,28 +110,28 @@ export interface Lesson extends LessonOf<Step> {
 }
 
 /** What the user has seen of a step with its own picture. */
-export interface Shown<Frame> {
+export interface ShownFrames<Frame> {
   /** The moment of the question. */
   readonly start: Frame;
-  /** All frames from the question on, and the last one, which shows the answer. */
+  /** All frames from the question on. The last one, `end`, shows the answer. */
   readonly frames: readonly Frame[];
   readonly end: Frame;
 }
 
 /** A lesson with a picture of its own, which is loaded when the lesson is opened. */
-export interface PictureLesson<Id extends PictureId> extends LessonOf<StepOf<PartOf<Id>, Shown<FrameOf<Id>>>> {
+export interface PictureLesson<Id extends PictureId> extends BaseLesson<BaseStep<PartOf<Id>, ShownFrames<FrameOf<Id>>>> {
   readonly picture: Id;
 }
 
 /** Any lesson with its own picture, with the types of its parts and frames erased. */
-export interface AnyPictureLesson extends LessonOf<StepOf<unknown, never>> {
+export interface AnyPictureLesson extends BaseLesson<BaseStep<unknown, never>> {
   readonly picture: PictureId;
 }
 
 export type AnyLesson = Lesson | AnyPictureLesson;
 
 /** Returns both names of a lesson, such as "A liar: PBFT". */
-export function titleOf({ name, term }: AnyLesson): string {
+export function lessonTitle({ name, term }: AnyLesson): string {
   return `${name}: ${term}`;
 }
 
@@ -139,11 +139,11 @@ export function titleOf({ name, term }: AnyLesson): string {
 export function say(texts: TemplateStringsArray, ...members: readonly number[]): Words {
   return texts.flatMap((text, i) => {
     const member = members[i];
-    return member === undefined ? [unbroken(text)] : [unbroken(text), member];
+    return member === undefined ? [preventLineBreaks(text)] : [preventLineBreaks(text), member];
   });
 }
 
 /** Keeps writes such as x = 1 on one line. */
-export function unbroken(text: string): string {
+export function preventLineBreaks(text: string): string {
   return text.replaceAll(' = ', '\u00a0=\u00a0');
 }

@@ -12,11 +12,11 @@ import type { Recording } from '../../run/recording.ts';
 import { isCut, nameOf, type Scene, sceneAt } from '../../run/scene.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { LESSONS } from './catalog.ts';
-import { answerAt, member } from './cues.ts';
+import { readResultAt, member } from './cues.ts';
 import type { Lesson } from './lesson.ts';
-import { drawnScene, runOf } from './position.ts';
+import { decorateScene, findRun } from './position.ts';
 import { rehearse } from './rehearse.ts';
-import { drawnWorlds, otherWorldOf } from './worlds.ts';
+import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
 async function project(plan: Plan, untilUs: number): Promise<Recording> {
   const { run, settle } = newRun();
@@ -29,7 +29,7 @@ async function shown(lesson: Lesson) {
   const schedule = await rehearse(lesson, project);
   const recordings: Recording[] = [];
   for (const { first } of schedule.runs) {
-    const { plan, last } = runOf(lesson, schedule, first);
+    const { plan, last } = findRun(lesson, schedule, first);
     recordings.push(await project(plan, schedule.steps[last]?.[1] ?? 0));
   }
   return {
@@ -116,7 +116,7 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
       const recording = recordingOf(index) ?? expect.fail('each step has a recording');
       const place = { lesson, schedule, index, step, number: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
-        drawnScene(place, recording, sceneAt(recording, atUs, 0)),
+        decorateScene(place, recording, sceneAt(recording, atUs, 0)),
       );
       if (start === undefined || end === undefined) expect.fail('each step has two moments');
       for (const size of STAGES) {
@@ -127,7 +127,7 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
           if (isInLog) expect(after, `The answer speaks of ${value}`).toContain(value);
         }
         const heard = end.members
-          .map(({ id }) => answerAt(sceneAt(recording, end.atUs, 0), id))
+          .map(({ id }) => readResultAt(sceneAt(recording, end.atUs, 0), id))
           .find((each) => each !== null);
         if (heard !== undefined) expect(after).toContain(`I get ${heard.replace('=', ' = ')}`);
       }
@@ -163,7 +163,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
       if (step.worlds === undefined) continue;
       const place = { lesson, schedule, index, step, number: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
-      const { plan, recordingsOf } = otherWorldOf(place, step.worlds);
+      const { plan, recordingsOf } = planOtherWorld(place, step.worlds);
       const recordings = recordingsOf(
         recordingOf(index) ?? expect.fail('each step has a recording'),
         await project(plan, endUs),
@@ -173,7 +173,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
       const isSeen = Object.values(told).some(({ difference }) => difference === text(words));
       if (!isSeen) expect([startUs, endUs], step.name).toContain(atUs);
       expect(recordings.withRule.ending, step.name).toBe(null);
-      const { withRule, withoutRule } = drawnWorlds(place, recordings, endUs);
+      const { withRule, withoutRule } = decorateWorlds(place, recordings, endUs);
       for (const size of WORLDS) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
       told[`${lesson.id}/${index + 1}`] = {
         difference: text(words),

@@ -55,13 +55,13 @@ export function linkTo(lesson: AnyLesson, index: number): string {
 
 export interface LessonRun {
   readonly plan: Plan;
-  /** Its first and last step. */
+  /** The indexes of the run's first and last step. */
   readonly first: number;
   readonly last: number;
 }
 
 /** Returns the run to which a step belongs. */
-export function runOf({ steps, setup }: Lesson, { runs }: Schedule, index: number): LessonRun {
+export function findRun({ steps, setup }: Lesson, { runs }: Schedule, index: number): LessonRun {
   const { first, changes } = runs.findLast((run) => run.first <= index) ?? { first: 0, changes: [] };
   const next = runs.find((run) => run.first > index)?.first ?? steps.length;
   return { plan: { setup: steps[first]?.setup ?? setup, changes, first: null }, first, last: next - 1 };
@@ -78,7 +78,7 @@ export interface Times {
   readonly endUs: number;
 }
 
-export function timesOf({ steps, runs }: Schedule, index: number): Times {
+export function stepTimes({ steps, runs }: Schedule, index: number): Times {
   const beforeUs = runs.some(({ first }) => first === index) ? 0 : (steps[index - 1]?.[1] ?? 0);
   const [startUs, endUs] = steps[index] ?? [beforeUs, Number.POSITIVE_INFINITY];
   return { beforeUs, fromUs: Math.max(beforeUs, startUs - LEAD_IN_US), startUs, endUs };
@@ -87,21 +87,21 @@ export function timesOf({ steps, runs }: Schedule, index: number): Times {
 /**
  * Returns a scene as the lesson draws it. Clients show only this step's responses, so that none gives the answer away.
  */
-export function drawnScene({ lesson, schedule, index, step }: RingPosition, recording: Recording, scene: Scene): Scene {
-  const { beforeUs, endUs } = timesOf(schedule, index);
+export function decorateScene({ lesson, schedule, index, step }: RingPosition, recording: Recording, scene: Scene): Scene {
+  const { beforeUs, endUs } = stepTimes(schedule, index);
   const lost = step?.loses !== undefined && scene.atUs >= endUs ? `x=${step.loses}` : '';
   // The clients replace the bubbles at the replicas.
   const members = markLost(scene, lost).members.map(({ read: _read, ...member }) => member);
   const drawn = { ...scene, members, showsTerms: lesson.showsTerms === true };
   if (lesson.hasClients !== true) return drawn;
-  const asked = runOf(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
+  const receivers = findRun(lesson, schedule, index).plan.changes.flatMap(({ change }) =>
     change.type === 'write' || change.type === 'read' ? [change.member] : [],
   );
-  return { ...drawn, clients: clientsAt(listOperations(recording, asked), recording.size, scene.atUs, beforeUs) };
+  return { ...drawn, clients: clientsAt(listOperations(recording, receivers), recording.size, scene.atUs, beforeUs) };
 }
 
 /** Returns the index of the option that the run makes right. */
-export function answerOf({ options }: Question, recording: Recording, { startUs, endUs }: Times): number {
+export function findCorrectOption({ options }: Question, recording: Recording, { startUs, endUs }: Times): number {
   const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
   return options.findIndex(([, isRight]) => isRight(seen));
 }

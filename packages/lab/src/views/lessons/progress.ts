@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 
 export interface Progress {
-  /** The step to which this belongs, as in its link. */
+  /** The step's identifier, as in its link. */
   readonly viewState: string;
   /** The option that the user has chosen, or null. */
   readonly guess: number | null;
@@ -12,12 +12,12 @@ export interface Progress {
 
 const progress = signal<Progress>({ viewState: '', guess: null, isSeen: false });
 
-export function progressOf(viewState: string): Progress {
+export function getProgress(viewState: string): Progress {
   return progress.value.viewState === viewState ? progress.value : { viewState, guess: null, isSeen: false };
 }
 
 /** Begins a step, with no answer yet. */
-export function begin(viewState: string): void {
+export function beginStep(viewState: string): void {
   progress.value = { viewState, guess: null, isSeen: false };
 }
 
@@ -25,16 +25,16 @@ export function hasBegun(viewState: string): boolean {
   return progress.peek().viewState === viewState;
 }
 
-/** Records the user's guess. Only the first one counts; returns whether this was it. */
+/** Records the user's guess. Only the first guess counts; returns whether this was the first. */
 export function guess(viewState: string, option: number): boolean {
-  const before = progressOf(viewState);
+  const before = getProgress(viewState);
   if (before.guess !== null) return false;
   progress.value = { ...before, guess: option };
   return true;
 }
 
 export function markSeen(viewState: string): void {
-  progress.value = { ...progressOf(viewState), isSeen: true };
+  progress.value = { ...getProgress(viewState), isSeen: true };
 }
 
 /** Controls the playback of any kind of picture. */

@@ -10,17 +10,17 @@ import type { Cue, Lesson, Step } from './lesson.ts';
 export interface Schedule {
   /** The runs of the lesson: the 0-based step at which each begins, and its changes. */
   readonly runs: readonly { readonly first: number; readonly changes: readonly TimedChange[] }[];
-  /** When each step asks, and when the answer has been seen. */
+  /** The time of each step's question, and the time at which its answer has been shown. */
   readonly steps: readonly (readonly [startUs: number, endUs: number])[];
 }
 
 /** Returns the recording of a run until at least this time. */
 export type RecordRun = (plan: Plan, untilUs: number) => Promise<Recording>;
 
-/** Separates what a question shows from what follows it. */
+/** The gap before each list of cues, so that it starts after the previous question or answer. */
 const PAUSE_US = 1_000;
 /** The maximum wait for a cue's event, because the user has to watch it. */
-const LONGEST_US = 2_000_000;
+const MAX_WAIT_US = 2_000_000;
 
 export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Schedule> {
   let { setup } = lesson;
@@ -32,12 +32,12 @@ export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Sc
     for (const cue of cues) {
       if (cue.type === 'change') changes.push({ atUs: nowUs, change: cue.change });
       else if (cue.type === 'wait') nowUs += cue.ms * 1_000;
-      else if (cue.type === 'difference') nowUs = await differenceUs(worlds, changes, nowUs, recordRun, where);
+      else if (cue.type === 'difference') nowUs = await findDifferenceUs(worlds, changes, nowUs, recordRun, where);
       else {
-        const recording = await recordRun({ setup, changes, first: null }, nowUs + LONGEST_US);
+        const recording = await recordRun({ setup, changes, first: null }, nowUs + MAX_WAIT_US);
         const foundUs = cue.find(recording, nowUs);
-        if (foundUs === null || foundUs > nowUs + LONGEST_US) {
-          const sentence = `${where}: "${cue.name}" does not happen within ${LONGEST_US / 1e6} s after ${nowUs} us.`;
+        if (foundUs === null || foundUs > nowUs + MAX_WAIT_US) {
+          const sentence = `${where}: "${cue.name}" does not happen within ${MAX_WAIT_US / 1e6} s after ${nowUs} us.`;
           throw new Error(`${sentence} Change the lesson's seed, or what it waits for.`);
         }
         nowUs = foundUs;
@@ -57,17 +57,17 @@ export async function rehearse(lesson: Lesson, recordRun: RecordRun): Promise<Sc
   return { runs, steps };
 }
 
-async function differenceUs(
+async function findDifferenceUs(
   worlds: Step['worlds'],
   changes: readonly TimedChange[],
   nowUs: number,
-  project: RecordRun,
+  recordRun: RecordRun,
   where: string,
 ): Promise<number> {
   if (worlds === undefined) throw new Error(`${where} waits for a difference, but has one world. Set "worlds".`);
-  const untilUs = nowUs + LONGEST_US;
-  const withRule = await project({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
-  const withoutRule = await project({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
+  const untilUs = nowUs + MAX_WAIT_US;
+  const withRule = await recordRun({ setup: worlds.withRule.setup, changes, first: null }, untilUs);
+  const withoutRule = await recordRun({ setup: worlds.withoutRule.setup, changes, first: null }, untilUs);
   const difference = firstDifference({ withRule, withoutRule }, untilUs);
   if (difference !== null && difference.atUs >= nowUs) return difference.atUs;
   const found = difference === null ? 'never differ' : `differ at ${difference.atUs} us (${difference.words.join('')})`;

@@ -1,9 +1,9 @@
-/** The strip of a lesson: each step has the same width and its name below, however long it takes. */
+/** The timeline of a lesson. Every step has the same width, whatever its duration. */
 import type { Moment, Recording } from '../../run/recording.ts';
 import { nameOf } from '../../run/scene.ts';
 import { type Band, computeBands } from '../../strip/bands.ts';
 import type { AnyLesson } from './lesson.ts';
-import { type PicturePosition, type RingPosition, runOf, timesOf } from './position.ts';
+import { type PicturePosition, type RingPosition, findRun, stepTimes } from './position.ts';
 
 export interface LessonStrip {
   readonly steps: readonly { readonly x: number; readonly name: string; readonly index: number }[];
@@ -19,38 +19,38 @@ export interface LessonStrip {
   readonly nowX: number;
 }
 
-const LAST = 'Your turn';
+const SUMMARY_LABEL = 'Your turn';
 const ROW = 17;
-const NEAR = 24;
+const MERGE_DISTANCE = 24;
 
-/** Returns the strip of a lesson with a picture of its own: only its steps, and the present one. */
+/** Returns the timeline of a lesson with its own picture, which shows only the steps and the current position. */
 export function pictureStrip({ lesson, index }: PicturePosition, width: number): LessonStrip {
-  const steps = stepsOf(lesson, width);
+  const steps = layOutSteps(lesson, width);
   return { steps, bands: [], pools: [], stops: [], nowX: steps[index]?.x ?? 0 };
 }
 
-function stepsOf({ steps }: AnyLesson, width: number): LessonStrip['steps'] {
-  const names = [...steps.map(({ name }) => name), LAST];
+function layOutSteps({ steps }: AnyLesson, width: number): LessonStrip['steps'] {
+  const names = [...steps.map(({ name }) => name), SUMMARY_LABEL];
   return names.map((name, i) => ({ x: (width / names.length) * (i + 0.5), name, index: i }));
 }
 
 /** Shows only what has happened until now: the rest would give the answers away. */
 export function lessonStrip(recording: Recording, place: RingPosition, atUs: number, width: number): LessonStrip {
   const { lesson, schedule, index } = place;
-  const steps = stepsOf(lesson, width);
-  const share = width / steps.length;
+  const steps = layOutSteps(lesson, width);
+  const stepWidth = width / steps.length;
   // Only the steps of the present run have something to show.
-  const { first, last } = runOf(lesson, schedule, index);
-  const firstUs = timesOf(schedule, first).fromUs;
+  const { first, last } = findRun(lesson, schedule, index);
+  const firstUs = stepTimes(schedule, first).fromUs;
   const borders = [firstUs, ...schedule.steps.slice(first, last + 1).map(([, endUs]) => endUs)];
   const x = (us: number): number => {
     const step = borders.findLastIndex((border) => border <= us);
     const [fromUs = 0, toUs] = borders.slice(Math.max(0, step));
-    if (step < 0) return share * first;
-    // After the last step, time has no end.
-    return share * (first + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
+    if (step < 0) return stepWidth * first;
+    // Times after the last step all map to that step's end.
+    return stepWidth * (first + step + (toUs === undefined ? 0 : (us - fromUs) / (toUs - fromUs)));
   };
-  const nowX = index === lesson.steps.length ? share * (index + 0.5) : x(atUs);
+  const nowX = index === lesson.steps.length ? stepWidth * (index + 0.5) : x(atUs);
   const visible = (fromUs: number, toUs: number): { x: number; width: number } => {
     const left = Math.min(nowX, x(fromUs));
     return { x: left, width: Math.max(0, Math.min(nowX, toUs >= atUs ? nowX : x(toUs)) - left) };
@@ -66,15 +66,15 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
         width: Math.max(0, place.width - 1.5),
         y: isSecond ? ROW : 0,
         type: band.type,
-        text: textOf(band, place.width),
+        text: bandLabel(band, place.width),
       };
     }),
-    pools: poolsOf(recording, atUs).map(([fromUs, toUs]) => visible(fromUs, toUs)),
-    stops: stopsOf(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
+    pools: findPartitions(recording, atUs).map(([fromUs, toUs]) => visible(fromUs, toUs)),
+    stops: findCrashes(recording, firstUs, atUs).reduce<{ x: number; name: string }[]>(
       (stops, { atUs: stopUs, member }) => {
         const last = stops.at(-1);
-        // Who stops at almost the same time shares a sign.
-        if (last !== undefined && x(stopUs) - last.x < NEAR) last.name += `, ${nameOf(member)}`;
+        // Replicas that crash at almost the same time share one marker.
+        if (last !== undefined && x(stopUs) - last.x < MERGE_DISTANCE) last.name += `, ${nameOf(member)}`;
         else stops.push({ x: x(stopUs), name: nameOf(member) });
         return stops;
       },
@@ -84,19 +84,19 @@ export function lessonStrip(recording: Recording, place: RingPosition, atUs: num
   };
 }
 
-function stopsOf({ moments }: Recording, fromUs: number, toUs: number): readonly Moment[] {
+function findCrashes({ moments }: Recording, fromUs: number, toUs: number): readonly Moment[] {
   return moments.filter(
     ({ type, text, atUs }) => type === 'fault' && text === 'crash' && atUs >= fromUs && atUs <= toUs,
   );
 }
 
-function textOf({ type, member }: Band, width: number): string {
+function bandLabel({ type, member }: Band, width: number): string {
   if (member === 0 || width < 18) return '';
   const text = type === 'leads' ? `${nameOf(member)} leads` : `${nameOf(member)}, unheard`;
   return width > text.length * 6.4 + 12 ? text : nameOf(member);
 }
 
-function poolsOf({ cuts }: Recording, atUs: number): [fromUs: number, toUs: number][] {
+function findPartitions({ cuts }: Recording, atUs: number): [fromUs: number, toUs: number][] {
   const past = cuts.filter((each) => each.atUs <= atUs);
   return past.flatMap(({ atUs: fromUs, links }, i) => (links.length > 0 ? [[fromUs, past[i + 1]?.atUs ?? atUs]] : []));
 }

@@ -1,4 +1,4 @@
-/** The steps of a lesson, and the run as a strip that names them. */
+/** The step controls of a lesson, and its timeline with the names of the steps. */
 import type { JSX } from 'preact';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import { useSize } from '../../page/size.ts';
@@ -8,7 +8,7 @@ import { OwnTime } from '../controls/own-time.tsx';
 import { picturePlayer } from './pictures/show.ts';
 import { ringPlayer } from './play.ts';
 import { type LessonPosition, linkTo, type PicturePosition, parsePosition, type RingPosition } from './position.ts';
-import { type Player, progressOf } from './progress.ts';
+import { type Player, getProgress } from './progress.ts';
 import { type LessonStrip, lessonStrip, pictureStrip } from './strip-shapes.ts';
 
 export function Time({ run }: ViewProps): JSX.Element {
@@ -36,7 +36,7 @@ interface StepsProps {
 function Steps({ viewState, position, player }: StepsProps): JSX.Element {
   const { lesson, index } = position;
   const { isPlaying } = player;
-  const { isSeen } = progressOf(viewState);
+  const { isSeen } = getProgress(viewState);
   return (
     <div class="transport steps">
       <StepLink position={position} index={index - 1} icon="left" label="Previous step" shortcut="ArrowLeft" />
@@ -66,8 +66,8 @@ interface StepLinkProps {
 }
 
 function StepLink({ position: { lesson }, index, icon, label, shortcut }: StepLinkProps): JSX.Element {
-  const isThere = index >= 0 && index <= lesson.steps.length;
-  if (!isThere) return <span class="round quiet" />;
+  const isAvailable = index >= 0 && index <= lesson.steps.length;
+  if (!isAvailable) return <span class="round quiet" />;
   return (
     <a class="round quiet" href={linkTo(lesson, index)} aria-label={label} aria-keyshortcuts={shortcut}>
       <Icon name={icon} />
@@ -75,26 +75,26 @@ function StepLink({ position: { lesson }, index, icon, label, shortcut }: StepLi
   );
 }
 
-interface LessonTimeProps<AnyPlace extends LessonPosition> {
+interface LessonTimeProps<Position extends LessonPosition> {
   readonly run: RunStore;
-  readonly position: AnyPlace;
+  readonly position: Position;
 }
 
 function LessonTime({ run, position }: LessonTimeProps<RingPosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   const { recording } = run;
-  const isThere = recording !== null && run.scene.value !== null && width > 0;
+  const isAvailable = recording !== null && run.scene.value !== null && width > 0;
   return (
     <div class="strip lesson-strip" ref={box}>
-      {isThere && (
+      {isAvailable && (
         <Drawing position={position} strip={lessonStrip(recording, position, run.atUs.value, width)} width={width} />
       )}
     </div>
   );
 }
 
-/** Pictures have no strip of their own, so it only names the steps. */
+/** A lesson with its own picture has no run to draw, so its timeline only names the steps. */
 function PictureTime({ run, position }: LessonTimeProps<PicturePosition>): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;

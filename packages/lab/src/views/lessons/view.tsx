@@ -11,11 +11,11 @@ import { differ } from './cues.ts';
 import type { Step } from './lesson.ts';
 import './lessons.css';
 import { PictureStage } from './pictures/picture-stage.tsx';
-import { drawnScene, parsePosition, type RingPosition, timesOf } from './position.ts';
-import { progressOf } from './progress.ts';
+import { decorateScene, parsePosition, type RingPosition, stepTimes } from './position.ts';
+import { getProgress } from './progress.ts';
 import { Time } from './time.tsx';
 import { Words } from './words.tsx';
-import { drawnWorlds, otherWorldOf } from './worlds.ts';
+import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
 export const view: View = { Words, Stage, Time };
 
@@ -33,7 +33,7 @@ function Stage({ run }: ViewProps): JSX.Element {
 function RingStage({ run, position }: ViewProps & { readonly position: RingPosition }): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
-  return <Ring scene={recording === null || scene === null ? scene : drawnScene(position, recording, scene)} />;
+  return <Ring scene={recording === null || scene === null ? scene : decorateScene(position, recording, scene)} />;
 }
 
 interface WorldsStageProps extends ViewProps {
@@ -42,23 +42,23 @@ interface WorldsStageProps extends ViewProps {
 }
 
 function WorldsStage({ run, position, worlds }: WorldsStageProps): JSX.Element {
-  const { endUs } = timesOf(position.schedule, position.index);
-  const { plan, recordingsOf } = otherWorldOf(position, worlds);
+  const { endUs } = stepTimes(position.schedule, position.index);
+  const { plan, recordingsOf } = planOtherWorld(position, worlds);
   const { recording } = run;
-  const beside = otherWorld(run, plan, endUs);
+  const otherRecording = otherWorld(run, plan, endUs);
   const atUs = run.scene.value?.atUs;
   const recordings =
-    recording === null || beside === null || atUs === undefined ? null : recordingsOf(recording, beside);
+    recording === null || otherRecording === null || atUs === undefined ? null : recordingsOf(recording, otherRecording);
   const lengths = [recordings?.withRule.endUs, recordings?.withoutRule.endUs];
-  const difference = useMemo(() => recordings && firstDifference(recordings, endUs), [recording, beside, ...lengths]);
+  const difference = useMemo(() => recordings && firstDifference(recordings, endUs), [recording, otherRecording, ...lengths]);
   // A second world would hint at the answer to a question that comes before the difference.
-  if (position.step?.shows.includes(differ) === true && progressOf(run.viewState.value).guess === null) {
+  if (position.step?.shows.includes(differ) === true && getProgress(run.viewState.value).guess === null) {
     return <RingStage run={run} position={position} />;
   }
   const notes = { withRule: worlds.withRule.note, withoutRule: worlds.withoutRule.note };
   return (
     <TwoWorlds
-      scenes={recordings && drawnWorlds(position, recordings, atUs ?? 0)}
+      scenes={recordings && decorateWorlds(position, recordings, atUs ?? 0)}
       difference={difference}
       notes={notes}
     />

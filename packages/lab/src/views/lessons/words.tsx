@@ -11,22 +11,22 @@ import { MembersTable } from '../cluster/members-table.tsx';
 import { LESSONS } from './catalog.ts';
 import { Welcome } from './contents.tsx';
 import { remember } from './finished.ts';
-import { titleOf, unbroken } from './lesson.ts';
+import { lessonTitle, preventLineBreaks } from './lesson.ts';
 import { enterPicture, picturePlayer } from './pictures/show.ts';
-import { enter, isOtherRun, ringPlayer, stopInTime } from './play.ts';
+import { enterStep, isOtherRun, ringPlayer, pauseAtStepTarget } from './play.ts';
 import {
   type LessonPosition,
   linkTo,
   type PicturePosition,
   parsePosition,
   type RingPosition,
-  timesOf,
+  stepTimes,
 } from './position.ts';
-import { guess, type Player, progressOf } from './progress.ts';
+import { guess, type Player, getProgress } from './progress.ts';
 
 export function Words({ run }: ViewProps): JSX.Element {
   const position = parsePosition(run.viewState.value);
-  useSignalEffect(() => stopInTime(run));
+  useSignalEffect(() => pauseAtStepTarget(run));
   useSignalEffect(() => {
     if (isOtherRun(run)) location.hash = '#cluster';
   });
@@ -38,7 +38,7 @@ export function Words({ run }: ViewProps): JSX.Element {
   );
 }
 
-const NOTHING: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
+const EMPTY_SCENE: Scene = { atUs: 0, majority: 0, members: [], flights: [], cuts: [] };
 
 interface PositionProps<Position extends LessonPosition> {
   readonly run: RunStore;
@@ -49,23 +49,23 @@ function PictureWords({ run, position }: PositionProps<PicturePosition>): JSX.El
   const viewState = run.viewState.value;
   useEffect(() => enterPicture(viewState, position), [linkTo(position.lesson, position.index)]);
   return (
-    <Texts viewState={viewState} position={position} player={picturePlayer(position)} asked={NOTHING} scene={NOTHING} />
+    <Texts viewState={viewState} position={position} player={picturePlayer(position)} asked={EMPTY_SCENE} scene={EMPTY_SCENE} />
   );
 }
 
 function RingWords({ run, position }: PositionProps<RingPosition>): JSX.Element {
   const { recording } = run;
   const scene = run.scene.value;
-  const { startUs } = timesOf(position.schedule, position.index);
-  const where = linkTo(position.lesson, position.index);
-  useEffect(() => enter(run, position), [where]);
-  // The text is about this moment, also when the picture shows a later one.
-  const isKnown = recording !== null && recording.endUs >= startUs;
-  const asked = useMemo(() => (isKnown ? sceneAt(recording, startUs, 0) : scene), [where, isKnown]);
+  const { startUs } = stepTimes(position.schedule, position.index);
+  const stepLink = linkTo(position.lesson, position.index);
+  useEffect(() => enterStep(run, position), [stepLink]);
+  // The text describes the moment of the question, even when the picture shows a later one.
+  const isRecorded = recording !== null && recording.endUs >= startUs;
+  const asked = useMemo(() => (isRecorded ? sceneAt(recording, startUs, 0) : scene), [stepLink, isRecorded]);
   const texts = { viewState: run.viewState.value, position, player: ringPlayer(run, position) };
   return (
     <>
-      <Texts {...texts} asked={asked ?? NOTHING} scene={scene ?? NOTHING} />
+      <Texts {...texts} asked={asked ?? EMPTY_SCENE} scene={scene ?? EMPTY_SCENE} />
       {scene !== null && <MembersTable scene={scene} />}
     </>
   );
@@ -75,44 +75,44 @@ interface TextsProps {
   readonly viewState: string;
   readonly position: LessonPosition;
   readonly player: Player;
-  /** The moment of the question, and the present one. */
+  /** The scene at the question. `scene` is the current one. */
   readonly asked: Scene;
   readonly scene: Scene;
 }
 
 function Texts(props: TextsProps): JSX.Element {
   const { lesson, index, number, step } = props.position;
-  // On a phone, the link to this step was below the picture in which the step begins.
+  // On a phone, the user has scrolled past the picture to reach the link to this step.
   useEffect(() => scrollTo({ top: 0 }), [lesson, index]);
   return (
     <div class="lesson" key={linkTo(lesson, index)}>
       <p class="where">
-        <a href="#lessons">Lesson {number}</a> · {titleOf(lesson)}
+        <a href="#lessons">Lesson {number}</a> · {lessonTitle(lesson)}
       </p>
-      {step === null ? <End position={props.position} /> : <Asking {...props} step={step} />}
+      {step === null ? <End position={props.position} /> : <Quiz {...props} step={step} />}
     </div>
   );
 }
 
-type AskingProps = TextsProps & { readonly step: NonNullable<LessonPosition['step']> };
+type QuizProps = TextsProps & { readonly step: NonNullable<LessonPosition['step']> };
 
-function Asking(props: AskingProps): JSX.Element {
+function Quiz(props: QuizProps): JSX.Element {
   const { viewState, position, player, asked, step } = props;
   const { question, says } = step;
   const box = useRef<HTMLDivElement>(null);
-  const { guess: guessed, isSeen } = progressOf(viewState);
+  const { guess: guessed, isSeen } = getProgress(viewState);
   const right = isSeen ? player.answer() : null;
   useEffect(() => {
     if (isSeen) remember(position.lesson, position.index);
-    // People who answered by keyboard continue by keyboard.
+    // Moves the focus on, so that users who answered by keyboard can continue by keyboard.
     if (!isSeen || box.current?.contains(document.activeElement) !== true) return;
     const usesKeyboard = document.activeElement?.matches(':focus-visible') === true;
     box.current.querySelector<HTMLElement>('.main')?.focus();
-    // The focus scrolls to the explanation, which is about the picture. Only a keyboard user needs to see the button.
+    // Focusing scrolls the picture out of view. Only keyboard users need to see the button, so others scroll back.
     if (!usesKeyboard) showPicture();
   }, [isSeen]);
   useEffect(() => {
-    // In a small window, people have scrolled the picture away to reach the answers.
+    // In a small window, the user has scrolled past the picture to reach the answers.
     if (guessed !== null) showPicture();
   }, [guessed]);
   return (
@@ -120,7 +120,7 @@ function Asking(props: AskingProps): JSX.Element {
       <h1 class="lead-text" aria-live="polite">
         <Sentence words={says} scene={asked} />
       </h1>
-      <h2 id="question">{unbroken(question.asks)}</h2>
+      <h2 id="question">{preventLineBreaks(question.asks)}</h2>
       <div class="options" role="group" aria-labelledby="question">
         {question.options.map(([text], i) => (
           <button
@@ -148,10 +148,10 @@ function showPicture(): void {
   document.querySelector('.stage')?.scrollIntoView({ block: 'nearest' });
 }
 
-function Answer({ viewState, position, player, step, scene }: AskingProps): JSX.Element {
+function Answer({ viewState, position, player, step, scene }: QuizProps): JSX.Element {
   const { lesson, index } = position;
   const next = lesson.steps[index + 1];
-  const { guess: guessed, isSeen } = progressOf(viewState);
+  const { guess: guessed, isSeen } = getProgress(viewState);
   const whyNot = step.question.options[guessed ?? -1]?.[2];
   return (
     <>
@@ -160,7 +160,7 @@ function Answer({ viewState, position, player, step, scene }: AskingProps): JSX.
           <>
             {whyNot !== undefined && (
               <span class="why-not">
-                <b>Why not your guess?</b> {unbroken(whyNot)}{' '}
+                <b>Why not your guess?</b> {preventLineBreaks(whyNot)}{' '}
               </span>
             )}
             <Sentence words={step.because} scene={scene} />

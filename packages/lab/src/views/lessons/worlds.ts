@@ -6,28 +6,28 @@ import type { Scene } from '../../run/scene.ts';
 import { shownScene } from '../../run/store.ts';
 import type { Worlds } from '../../worlds/difference.ts';
 import type { Step } from './lesson.ts';
-import { drawnScene, type RingPosition, runOf, timesOf } from './position.ts';
+import { decorateScene, type RingPosition, findRun, stepTimes } from './position.ts';
 
 /** Returns the plan of the other world, and a function that labels the recordings of both. */
-export function otherWorldOf({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
-  const { plan } = runOf(lesson, schedule, index);
+export function planOtherWorld({ lesson, schedule, index }: RingPosition, worlds: NonNullable<Step['worlds']>) {
+  const { plan } = findRun(lesson, schedule, index);
   const keepsRule = JSON.stringify(plan.setup) === JSON.stringify(worlds.withRule.setup);
   // Later steps may name a replica that the other world does not have.
-  const changes = plan.changes.filter(({ atUs }) => atUs <= timesOf(schedule, index).endUs);
+  const changes = plan.changes.filter(({ atUs }) => atUs <= stepTimes(schedule, index).endUs);
   const other: Plan = { ...plan, changes, setup: (keepsRule ? worlds.withoutRule : worlds.withRule).setup };
-  const recordingsOf = (own: Recording, beside: Recording): Worlds<Recording> =>
-    keepsRule ? { withRule: own, withoutRule: beside } : { withRule: beside, withoutRule: own };
+  const recordingsOf = (own: Recording, otherRun: Recording): Worlds<Recording> =>
+    keepsRule ? { withRule: own, withoutRule: otherRun } : { withRule: otherRun, withoutRule: own };
   return { plan: other, recordingsOf };
 }
 
 /** Returns a moment of both worlds. Only the one without the rule loses a write. */
-export function drawnWorlds(
+export function decorateWorlds(
   position: RingPosition,
   { withRule, withoutRule }: Worlds<Recording>,
   atUs: number,
 ): Worlds<Scene> {
   return {
-    withRule: drawnScene({ ...position, step: null }, withRule, shownScene(withRule, atUs)),
-    withoutRule: drawnScene(position, withoutRule, shownScene(withoutRule, atUs)),
+    withRule: decorateScene({ ...position, step: null }, withRule, shownScene(withRule, atUs)),
+    withoutRule: decorateScene(position, withoutRule, shownScene(withoutRule, atUs)),
   };
 }

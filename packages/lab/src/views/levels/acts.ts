@@ -1,7 +1,7 @@
 /** The user's actions in the Consistency view. They are encoded in the address, so a link reproduces them. */
 import { LEVELS, type Level } from '@polder/core/registers';
 
-export type Act = { readonly afterUs: number } & (
+export type Action = { readonly afterUs: number } & (
   | { readonly type: 'write'; readonly member: number; readonly level: Level }
   /** Separates the first `left` replicas from the others. 0 heals the network. */
   | { readonly type: 'cut'; readonly left: number }
@@ -9,20 +9,20 @@ export type Act = { readonly afterUs: number } & (
 
 export interface Plan {
   readonly members: number;
-  /** How many replicas a read and a write wait for, in the comparison of quorums. */
+  /** The read and write quorum sizes (R and W) in the comparison of quorums. */
   readonly reads: number;
   readonly writes: number;
-  /** Each happens `afterUs` after the one before it. */
-  readonly acts: readonly Act[];
+  /** The actions. Each happens `afterUs` after the previous one. */
+  readonly acts: readonly Action[];
 }
 
-/** An odd number, so that one side of each cut has a majority. */
+/** The cluster size is odd, so that one side of each partition has a majority. */
 export const MEMBERS = { min: 3, max: 7, step: 2 } as const;
-const ACTS_MAX = 200;
+const ACTIONS_MAX = 200;
 const AFTER_MAX_US = 10_000_000;
 
 /** The default plan: a majority writes a value that the other replicas cannot know. */
-export const FIRST: Plan = {
+export const DEFAULT_PLAN: Plan = {
   members: 5,
   reads: 1,
   writes: 3,
@@ -32,7 +32,7 @@ export const FIRST: Plan = {
   ],
 };
 
-/** Writes a plan such as `5.1.3~0c2~50000w4strong`. */
+/** Formats a plan, such as `5.1.3~0c2~50000w4strong`. */
 export function formatPlan({ members, reads, writes, acts }: Plan): string {
   const texts = acts.map((act) => {
     const what = act.type === 'cut' ? `c${act.left}` : `w${act.member}${act.level}`;
@@ -45,14 +45,14 @@ export function formatPlan({ members, reads, writes, acts }: Plan): string {
 export function parsePlan(text: string): Plan {
   const [counts = '', ...texts] = text.split('~');
   const [members = 0, reads = 0, writes = 0] = /^\d\.\d\.\d$/.test(counts) ? counts.split('.').map(Number) : [];
-  const acts = texts.map((each) => parseAct(each, members));
+  const acts = texts.map((each) => parseAction(each, members));
   const areQuorums = [reads, writes].every((size) => size >= 1 && size <= members);
   const isOdd = members % 2 === 1;
-  const isWhole = isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorums && acts.length <= ACTS_MAX;
-  return isWhole && acts.every((act) => act !== null) ? { members, reads, writes, acts } : FIRST;
+  const isValid = isOdd && members >= MEMBERS.min && members <= MEMBERS.max && areQuorums && acts.length <= ACTIONS_MAX;
+  return isValid && acts.every((act) => act !== null) ? { members, reads, writes, acts } : DEFAULT_PLAN;
 }
 
-function parseAct(text: string, members: number): Act | null {
+function parseAction(text: string, members: number): Action | null {
   const [, after = '', what, number = '', word = ''] = /^(\d{1,8})([cw])(\d)([a-z]*)$/.exec(text) ?? [];
   const [afterUs, target] = [Number(after), Number(number)];
   if (what === undefined || afterUs > AFTER_MAX_US) return null;
@@ -62,7 +62,7 @@ function parseAct(text: string, members: number): Act | null {
   return level !== undefined && isMember ? { type: 'write', member: target, level, afterUs } : null;
 }
 
-/** Adds an act. The oldest acts of a very long plan are forgotten, which restarts the store before the others. */
-export function withAct(plan: Plan, act: Act): Plan {
-  return { ...plan, acts: [...plan.acts, act].slice(-ACTS_MAX) };
+/** Appends an action. A very long plan drops its oldest actions, and the rest replay on a fresh store. */
+export function withAction(plan: Plan, act: Action): Plan {
+  return { ...plan, acts: [...plan.acts, act].slice(-ACTIONS_MAX) };
 }

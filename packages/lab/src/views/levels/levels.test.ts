@@ -1,12 +1,12 @@
 import { LEVELS } from '@polder/core/registers';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { type Act, FIRST, formatPlan, parsePlan, withAct } from './acts.ts';
-import { quorumCells, quorumStory, waitsOf } from './quorums.ts';
-import { storyOf } from './story.ts';
+import { type Action, DEFAULT_PLAN, formatPlan, parsePlan, withAction } from './acts.ts';
+import { quorumCells, describeQuorums, measureLatencies } from './quorums.ts';
+import { describeMoment } from './story.ts';
 import { type Moment, RegisterWorld } from './world.ts';
 
-const cut: Act = { type: 'cut', left: 2, afterUs: 0 };
-const write = (member: number, level: (typeof LEVELS)[number], afterUs = 50_000): Act => ({
+const cut: Action = { type: 'cut', left: 2, afterUs: 0 };
+const write = (member: number, level: (typeof LEVELS)[number], afterUs = 50_000): Action => ({
   type: 'write',
   member,
   level,
@@ -19,8 +19,8 @@ describe('a register at five replicas', () => {
     world = new RegisterWorld(5);
   });
 
-  const play = (...acts: Act[]): Moment[] => [...world.play(acts)];
-  const last = (...acts: Act[]): Moment => play(...acts).at(-1) as Moment;
+  const play = (...acts: Action[]): Moment[] => [...world.play(acts)];
+  const last = (...acts: Action[]): Moment => play(...acts).at(-1) as Moment;
   /** For each replica `n` (newest), `o` (old) or `r` (refused). */
   const answers = (moment: Moment): string[] =>
     LEVELS.map((level) => moment.answers[level].map(({ type }) => type.charAt(0)).join(''));
@@ -28,13 +28,13 @@ describe('a register at five replicas', () => {
   test('answers the same at every level while nothing happens', () => {
     const moment = last();
     expect(answers(moment)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
-    expect(storyOf(moment, undefined).main).toBe('All replicas have x = 1, so all levels answer the same.');
+    expect(describeMoment(moment, undefined).main).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
   test('behind a cut, weak reads are old and strong reads rejected', () => {
     const moment = last(cut, write(4, 'strong'));
     expect(answers(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
-    expect(storyOf(moment, write(4, 'strong'))).toEqual({
+    expect(describeMoment(moment, write(4, 'strong'))).toEqual({
       main: 'A and\u00a0B lack x = 2.',
       more: 'Weak and\u00a0eventual reads answer something old there. Causal and\u00a0strong reads are refused.',
     });
@@ -46,7 +46,7 @@ describe('a register at five replicas', () => {
     );
     if (moment === undefined) expect.fail('the write never has two copies');
     expect(answers(moment).at(-1)).toBe('rrnnn');
-    expect(storyOf(moment, write(4, 'strong')).more).toMatch(
+    expect(describeMoment(moment, write(4, 'strong')).more).toMatch(
       /trong reads find it after a wait at [CE], but are refused at A and\sB\.$/,
     );
   });
@@ -54,13 +54,13 @@ describe('a register at five replicas', () => {
   test('a strong read of the majority misses an eventual write of the minority', () => {
     const moment = last(cut, write(1, 'eventual'));
     expect(answers(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
-    expect(storyOf(moment, write(1, 'eventual')).more).toContain('Strong reads promise only to find strong writes.');
+    expect(describeMoment(moment, write(1, 'eventual')).more).toContain('Strong reads promise only to find strong writes.');
   });
 
   test('a minority rejects a strong write', () => {
     const moment = last(cut, write(2, 'strong'));
     expect(moment.held.map(({ value }) => value)).toEqual(['1', '1', '1', '1', '1']);
-    expect(storyOf(moment, write(2, 'strong'))).toEqual({
+    expect(describeMoment(moment, write(2, 'strong'))).toEqual({
       main: 'B refuses the strong write.',
       more: 'It reaches 2 of 5 replicas and needs 3. Nothing was written.',
     });
@@ -92,12 +92,12 @@ describe('quorums', () => {
   });
 
   test('say how many reads miss a write', () => {
-    expect(quorumStory(5, 1, 3).main).toBe('40 of 100 reads can miss the newest write.');
-    expect(quorumStory(5, 3, 3).main).toBe('Every read finds the newest write.');
+    expect(describeQuorums(5, 1, 3).main).toBe('40 of 100 reads can miss the newest write.');
+    expect(describeQuorums(5, 3, 3).main).toBe('Every read finds the newest write.');
   });
 
   test('wait longer for more replicas', () => {
-    const { readUs, writeUs } = waitsOf(5);
+    const { readUs, writeUs } = measureLatencies(5);
     expect(readUs[0]).toBe(0);
     for (const times of [readUs, writeUs]) expect(times).toEqual(times.toSorted((a, b) => a - b));
   });
@@ -105,19 +105,19 @@ describe('quorums', () => {
 
 describe('a plan in an address', () => {
   test('is read as it was written', () => {
-    expect(parsePlan(formatPlan(FIRST))).toEqual(FIRST);
+    expect(parsePlan(formatPlan(DEFAULT_PLAN))).toEqual(DEFAULT_PLAN);
   });
 
   test.each(['', '5', '4.1.1', '5.6.1', '5.1.1~0c5', '5.1.1~0w6weak', '5.1.1~0w1best', '5.1.1~99999999c1', '5.1.1~'])(
     'is the first story if it is damaged: "%s"',
     (text) => {
-      expect(parsePlan(text)).toBe(FIRST);
+      expect(parsePlan(text)).toBe(DEFAULT_PLAN);
     },
   );
 
   test('never grows too long to be read again', () => {
-    let plan = FIRST;
-    for (let i = 0; i < 250; i++) plan = withAct(plan, cut);
+    let plan = DEFAULT_PLAN;
+    for (let i = 0; i < 250; i++) plan = withAction(plan, cut);
     expect(parsePlan(formatPlan(plan))).toEqual(plan);
   });
 });

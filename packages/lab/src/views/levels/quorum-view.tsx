@@ -3,12 +3,12 @@ import type { JSX } from 'preact';
 import type { ViewProps } from '../../page/views.ts';
 import { Slider } from '../controls/controls.tsx';
 import { MEMBERS, type Plan } from './acts.ts';
-import { client, planOf, setPlan } from './client.ts';
-import { type QuorumCell, quorumCells, quorumStory } from './quorums.ts';
+import { client, getPlan, setPlan } from './client.ts';
+import { type QuorumCell, quorumCells, describeQuorums } from './quorums.ts';
 import { waits } from './show.ts';
 
 export function QuorumView({ run }: ViewProps): JSX.Element {
-  const plan = planOf(run);
+  const plan = getPlan(run);
   const { members, reads, writes } = plan;
   const change = (part: Partial<Plan>): void => setPlan(run, { ...plan, ...part });
   const resize = (count: number): void => {
@@ -16,7 +16,7 @@ export function QuorumView({ run }: ViewProps): JSX.Element {
     // A different number of replicas needs a new store.
     change({ members: count, reads: Math.min(reads, count), writes: Math.min(writes, count), acts: [] });
   };
-  const { main, more } = quorumStory(members, reads, writes);
+  const { main, more } = describeQuorums(members, reads, writes);
   return (
     <section class="quorums" aria-label="How many replicas answer">
       <div class="sliders">

@@ -2,8 +2,8 @@
 import { missProbability, WarsTrials } from '@polder/core/simulation';
 import { LATENCY } from './world.ts';
 
-/** Median time in microseconds until this many replicas have answered; the first is for one replica. */
-export interface Waits {
+/** The median latency in microseconds for each quorum size, starting with one replica. */
+export interface Latencies {
   readonly readUs: readonly number[];
   readonly writeUs: readonly number[];
 }
@@ -11,7 +11,7 @@ export interface Waits {
 const TRIALS = 4_000;
 
 /** Measures request latencies on this view's network. The replica that a client contacts responds immediately. */
-export function waitsOf(members: number): Waits {
+export function measureLatencies(members: number): Latencies {
   const own = { w: [], a: [], r: [], s: [] };
   const other = { w: [LATENCY], a: [LATENCY], r: [LATENCY], s: [LATENCY] };
   const replicas = Array.from({ length: members }, (_, i) => (i === 0 ? own : other));
@@ -28,11 +28,11 @@ export interface QuorumCell {
   readonly writes: number;
   /** Whether every read quorum overlaps the write quorum. */
   readonly isSure: boolean;
-  /** How many of a hundred reads miss a write that has reached only its quorum. */
+  /** The percentage of reads that miss a write that has reached only its quorum. */
   readonly missed: number;
 }
 
-/** Returns all sizes: a row for each R, with its W from left to right. */
+/** Returns all combinations of quorum sizes: one row per R, with W from left to right. */
 export function quorumCells(members: number): QuorumCell[][] {
   const sizes = Array.from({ length: members }, (_, i) => i + 1);
   return sizes.map((reads) =>
@@ -43,7 +43,7 @@ export function quorumCells(members: number): QuorumCell[][] {
   );
 }
 
-export function quorumStory(members: number, reads: number, writes: number): { main: string; more: string } {
+export function describeQuorums(members: number, reads: number, writes: number): { main: string; more: string } {
   const cell = quorumCells(members)[reads - 1]?.[writes - 1];
   // Formulas stay on one line.
   const sum = `R + W = ${reads + writes}`.replaceAll(' ', '\u00a0');

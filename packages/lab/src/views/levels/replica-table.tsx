@@ -1,11 +1,11 @@
-/** The versions of all replicas, and below each what the levels would answer there. */
+/** Each replica's version, and below it what a read at each consistency level would return there. */
 import { LEVELS, type Level } from '@polder/core/registers';
 import type { JSX } from 'preact';
 import { nameOf } from '../../run/scene.ts';
 import { client } from './client.ts';
-import type { Answer, Held, Moment } from './world.ts';
+import type { Answer, StoredVersion, Moment } from './world.ts';
 
-const PROMISES: { readonly [level in Level]: string } = {
+const GUARANTEES: { readonly [level in Level]: string } = {
   weak: 'may be lost',
   eventual: 'arrives some time',
   causal: 'you see what you wrote',
@@ -17,7 +17,7 @@ export interface TableProps {
   readonly isNarrow: boolean;
   /** The levels whose answers are shown. Default: all. */
   readonly levels?: readonly Level[];
-  /** The answer that a client gets, which is marked. */
+  /** The read result to highlight. */
   readonly read?: { readonly member: number; readonly level: Level } | null;
   /** Whether the table is read-only, so that the user cannot choose where to write. */
   readonly isStill?: boolean;
@@ -26,7 +26,7 @@ export interface TableProps {
 export function ReplicaTable(props: TableProps): JSX.Element {
   const { moment, isNarrow, levels = LEVELS, read, isStill = false } = props;
   const { held, answers } = moment;
-  const max = held.length / 2;
+  const half = held.length / 2;
   return (
     <table>
       <caption class="unseen">Versions of x, and what a read of each level would get at each replica</caption>
@@ -38,7 +38,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
               {isStill ? <span class="replica-disc">{nameOf(i + 1)}</span> : <Replica member={i + 1} />}
               <Version
                 held={version}
-                isSaved={held.filter(({ value }) => value === version.value).length > max}
+                isSaved={held.filter(({ value }) => value === version.value).length > half}
                 hasTag={!isStill}
               />
             </th>
@@ -76,7 +76,7 @@ export function ReplicaTable(props: TableProps): JSX.Element {
 function Label({ level, span }: { readonly level: Level; readonly span: number }): JSX.Element {
   return (
     <th class="level" scope={span === 1 ? 'row' : 'rowgroup'} colspan={span}>
-      {level} <small>{PROMISES[level]}</small>
+      {level} <small>{GUARANTEES[level]}</small>
     </th>
   );
 }
@@ -98,7 +98,7 @@ function Replica({ member }: { readonly member: number }): JSX.Element {
 }
 
 interface VersionProps {
-  readonly held: Held;
+  readonly held: StoredVersion;
   readonly isSaved: boolean;
   readonly hasTag: boolean;
 }

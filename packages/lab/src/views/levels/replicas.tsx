@@ -4,7 +4,7 @@ import { useSize } from '../../page/size.ts';
 import { ReplicaTable, type TableProps } from './replica-table.tsx';
 import { Water, type WaterProps } from './water.tsx';
 
-/** Narrower pictures have the names of the levels above their answers. */
+/** Below this width, the names of the levels go above their results. */
 const NARROW = 600;
 const LABELS = 168;
 /** Columns below this width have no space between the replicas. */

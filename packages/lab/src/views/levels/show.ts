@@ -1,61 +1,61 @@
 /** Playback of the registers: the moments since the last action. */
 import { signal } from '@preact/signals';
 import { formatPlan, type Plan } from './acts.ts';
-import type { Waits } from './quorums.ts';
+import type { Latencies } from './quorums.ts';
 import type { ToPage } from './worker.ts';
 import type { Moment } from './world.ts';
 
-/** The moments since the last act of the plan. The worker adds more while they are shown. */
+/** The moments since the plan's last action. The worker adds more during playback. */
 export const moments = signal<readonly Moment[]>([]);
-/** Which of them is shown. */
-export const at = signal(0);
+/** The index of the moment that is shown. */
+export const momentIndex = signal(0);
 export const isPlaying = signal(true);
-export const waits = signal<(Waits & { readonly members: number }) | null>(null);
+export const waits = signal<(Latencies & { readonly members: number }) | null>(null);
 
 let worker: Worker | null = null;
-let [id, asked] = [0, ''];
+let [id, requestedPlan] = [0, ''];
 
 /** Plays a plan, unless it is the one that is shown. */
 export function play(plan: Plan): void {
   // The quorum sizes do not affect the registers.
   const text = formatPlan({ ...plan, reads: 1, writes: 1 });
-  if (text === asked) return;
+  if (text === requestedPlan) return;
   worker ??= startWorker();
-  asked = text;
+  requestedPlan = text;
   worker.postMessage({ id: ++id, plan });
 }
 
 function startWorker(): Worker {
-  const started = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  started.addEventListener('message', ({ data }: MessageEvent<ToPage>) => {
+  const created = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  created.addEventListener('message', ({ data }: MessageEvent<ToPage>) => {
     if (data.type === 'waits') waits.value = { ...data.waits, members: data.members };
     else if (data.id === id) add(data.moment);
   });
-  return started;
+  return created;
 }
 
 let shownId = 0;
 
 function add(moment: Moment): void {
-  // The last picture stays until the first moment of the new plan is there.
+  // The old picture stays until the first moment of the new plan arrives.
   const isNew = shownId !== id;
   shownId = id;
   moments.value = isNew ? [moment] : [...moments.value, moment];
-  if (isNew) at.value = 0;
+  if (isNew) momentIndex.value = 0;
 }
 
-/** Shows another moment, and stops there. */
+/** Steps to the next or previous moment, and pauses. */
 export function step(by: 1 | -1): void {
   isPlaying.value = false;
-  at.value = Math.max(0, Math.min(moments.value.length - 1, at.value + by));
+  momentIndex.value = Math.max(0, Math.min(moments.value.length - 1, momentIndex.value + by));
 }
 
-/** Returns the time since the last action at which a new one would happen. */
+/** Returns the time between the last action and one that the user would add now. */
 export function nowUs(): number {
-  const moment = moments.value[at.value];
-  const isLast = at.value >= moments.value.length - 1;
+  const moment = moments.value[momentIndex.value];
+  const isLast = momentIndex.value >= moments.value.length - 1;
   return Math.round((moment?.sinceUs ?? 0) + (isLast ? SETTLED_US : 0));
 }
 
-/** After the last moment, what is still in flight arrives first. */
+/** An action after the last moment waits this long, so that messages in flight arrive first. */
 const SETTLED_US = 50_000;

@@ -1,7 +1,7 @@
 /** Says in one or two sentences which levels answer what at this moment. */
 import { LEVELS, type Level } from '@polder/core/registers';
 import { nameOf } from '../../run/scene.ts';
-import type { Act } from './acts.ts';
+import type { Action } from './acts.ts';
 import type { Answer, Moment } from './world.ts';
 
 export interface Story {
@@ -9,22 +9,22 @@ export interface Story {
   readonly more: string;
 }
 
-export function storyOf(moment: Moment, act: Act | undefined): Story {
+export function describeMoment(moment: Moment, act: Action | undefined): Story {
   const { held, answers, left, write } = moment;
   const newest = held.find(({ isNewest }) => isNewest)?.value ?? '';
   const behind = held.flatMap(({ isNewest }, i) => (isNewest ? [] : [i]));
-  if (act?.type === 'write' && write === 'refused') return refusal(act, moment);
+  if (act?.type === 'write' && write === 'refused') return describeRejection(act, moment);
   if (write === 'unknown') {
     return { main: 'Nobody can tell yet whether the write counts.', more: 'It may take effect now, later or never.' };
   }
   if (behind.length > 0) {
     const names = behind.map((i) => nameOf(i + 1));
     const lack = names.length === 1 ? 'lacks' : 'lack';
-    return { main: `${listed(names)} ${lack} x = ${newest}.`, more: thereText(answers, behind, left) };
+    return { main: `${formatList(names)} ${lack} x = ${newest}.`, more: describeLaggingReads(answers, behind, left) };
   }
   if (left > 0) {
-    const few = minority(held.length, left).map(nameOf);
-    const who = `${listed(few)} ${few.length === 1 ? 'is' : 'are'} a minority.`;
+    const minorityNames = minority(held.length, left).map(nameOf);
+    const who = `${formatList(minorityNames)} ${minorityNames.length === 1 ? 'is' : 'are'} a minority.`;
     return {
       main: `The network is cut. All replicas still have x = ${newest}.`,
       more: `${who} Strong reads are refused there, because the others may write something new.`,
@@ -37,7 +37,7 @@ export function storyOf(moment: Moment, act: Act | undefined): Story {
   };
 }
 
-function refusal(act: Extract<Act, { type: 'write' }>, { held, left }: Moment): Story {
+function describeRejection(act: Extract<Action, { type: 'write' }>, { held, left }: Moment): Story {
   const reached = act.member <= left ? left : held.length - left;
   const needed = Math.floor(held.length / 2) + 1;
   return {
@@ -46,35 +46,35 @@ function refusal(act: Extract<Act, { type: 'write' }>, { held, left }: Moment): 
   };
 }
 
-type Way = 'old' | 'refused' | 'waits' | 'newest';
+type ReadOutcome = 'old' | 'refused' | 'waits' | 'newest';
 
-const WAYS: { readonly [way in Way]: string } = {
+const OUTCOME_TEXTS: { readonly [outcome in ReadOutcome]: string } = {
   old: 'answer something old',
   refused: 'are refused',
   waits: 'find it after a wait',
   newest: 'find it',
 };
 
-/** Says what reads get at the replicas that lack the newest version. */
-function thereText(answers: Moment['answers'], behind: readonly number[], left: number): string {
-  const waysOf = (level: Level): Way[] => behind.map((i) => wayOf(answers[level][i]));
-  // Levels that do the same at each replica share a sentence.
-  const alike = new Map<string, Level[]>();
-  for (const level of LEVELS) alike.set(waysOf(level).join(), [...(alike.get(waysOf(level).join()) ?? []), level]);
-  const texts = [...alike.values()].map((levels) => {
-    const ways = waysOf(levels[0] as Level);
-    const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((way) => ways.includes(way));
-    const where = (way: Way): string => listed(behind.filter((_, i) => ways[i] === way).map((i) => nameOf(i + 1)));
-    const parts = kinds.map((way) =>
-      kinds.length > 1 ? `${WAYS[way]} at ${where(way)}` : `${WAYS[way]}${way === 'old' ? ' there' : ''}`,
+/** Describes what reads return at the replicas that lack the newest version. */
+function describeLaggingReads(answers: Moment['answers'], behind: readonly number[], left: number): string {
+  const outcomesAt = (level: Level): ReadOutcome[] => behind.map((i) => classifyRead(answers[level][i]));
+  // Levels with the same results at every replica share a sentence.
+  const groups = new Map<string, Level[]>();
+  for (const level of LEVELS) groups.set(outcomesAt(level).join(), [...(groups.get(outcomesAt(level).join()) ?? []), level]);
+  const texts = [...groups.values()].map((levels) => {
+    const outcomes = outcomesAt(levels[0] as Level);
+    const kinds = (['newest', 'waits', 'old', 'refused'] as const).filter((outcome) => outcomes.includes(outcome));
+    const where = (outcome: ReadOutcome): string => formatList(behind.filter((_, i) => outcomes[i] === outcome).map((i) => nameOf(i + 1)));
+    const parts = kinds.map((outcome) =>
+      kinds.length > 1 ? `${OUTCOME_TEXTS[outcome]} at ${where(outcome)}` : `${OUTCOME_TEXTS[outcome]}${outcome === 'old' ? ' there' : ''}`,
     );
-    return `${capital(listed(levels))} reads ${parts.join(', but ')}.`;
+    return `${capitalize(formatList(levels))} reads ${parts.join(', but ')}.`;
   });
-  const missed = waysOf('strong').includes('old') && left > 0;
+  const missed = outcomesAt('strong').includes('old') && left > 0;
   return [...texts, ...(missed ? ['Strong reads promise only to find strong writes.'] : [])].join(' ');
 }
 
-function wayOf(answer: Answer | undefined): Way {
+function classifyRead(answer: Answer | undefined): ReadOutcome {
   if (answer === undefined || answer.type === 'refused') return 'refused';
   if (answer.type === 'old') return 'old';
   return answer.afterUs > 0 ? 'waits' : 'newest';
@@ -86,12 +86,12 @@ function minority(members: number, left: number): number[] {
   return left <= members / 2 ? ids.slice(0, left) : ids.slice(left);
 }
 
-function listed(words: readonly string[]): string {
+function formatList(words: readonly string[]): string {
   if (words.length < 2) return words.join('');
   // The last two words stay on one line.
   return `${words.slice(0, -1).join(', ')} and\u00a0${words.at(-1)}`;
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

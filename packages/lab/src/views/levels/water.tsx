@@ -1,4 +1,6 @@
-/** The cut between two replicas: a canal through the table. Between the others are buttons that cut there. */
+/**
+ * Draws the partition as a canal through the table. The other gaps between replicas are buttons that partition there.
+ */
 import type { JSX } from 'preact';
 import { Icon } from '../../page/icons.tsx';
 import { nameOf } from '../../run/scene.ts';

@@ -5,31 +5,31 @@ import { Act } from '../../page/act.tsx';
 import { Icon, PauseIcon } from '../../page/icons.tsx';
 import type { ViewProps } from '../../page/views.ts';
 import { nameOf } from '../../run/scene.ts';
-import { act, client, planOf } from './client.ts';
-import { at, isPlaying, moments, play, step } from './show.ts';
-import { storyOf } from './story.ts';
+import { addAction, client, getPlan } from './client.ts';
+import { momentIndex, isPlaying, moments, play, step } from './show.ts';
+import { describeMoment } from './story.ts';
 
 /** How long each moment is shown. */
 const MOMENT_MS = 1_300;
 
 export function Words({ run }: ViewProps): JSX.Element {
-  const plan = planOf(run);
+  const plan = getPlan(run);
   const { member, level } = client.value;
   useEffect(() => play(plan), [run.viewState.value]);
-  const moment = moments.value[at.value];
+  const moment = moments.value[momentIndex.value];
   const left = moment?.left ?? 0;
   const next = plan.acts.filter(({ type }) => type === 'write').length + 2;
   return (
     <>
       <div class="caption" aria-live="polite">
-        {moment !== undefined && <Caption {...storyOf(moment, plan.acts.at(-1))} />}
+        {moment !== undefined && <Caption {...describeMoment(moment, plan.acts.at(-1))} />}
       </div>
       <div class="acts">
         <Act
           icon="write"
           label={`Write x = ${next} at ${nameOf(member)}`}
           shortcut="W"
-          onClick={() => act(run, { type: 'write', member, level })}
+          onClick={() => addAction(run, { type: 'write', member, level })}
         />
         <LevelChoice />
         {left === 0 ? (
@@ -37,10 +37,10 @@ export function Words({ run }: ViewProps): JSX.Element {
             icon="cut"
             label="Cut the network"
             shortcut="P"
-            onClick={() => act(run, { type: 'cut', left: Math.floor(plan.members / 2) })}
+            onClick={() => addAction(run, { type: 'cut', left: Math.floor(plan.members / 2) })}
           />
         ) : (
-          <Act icon="heal" label="Heal the network" shortcut="H" onClick={() => act(run, { type: 'cut', left: 0 })} />
+          <Act icon="heal" label="Heal the network" shortcut="H" onClick={() => addAction(run, { type: 'cut', left: 0 })} />
         )}
       </div>
       <Steps />
@@ -76,15 +76,15 @@ function LevelChoice(): JSX.Element {
   );
 }
 
-/** The moments since the last act, one after the other. */
+/** The playback controls for the moments since the last action. */
 function Steps(): JSX.Element {
   const count = moments.value.length;
-  const index = at.value;
+  const index = momentIndex.value;
   const plays = isPlaying.value;
   useEffect(() => {
     if (!plays || index >= count - 1) return;
-    const soon = setTimeout(() => at.value++, MOMENT_MS);
-    return () => clearTimeout(soon);
+    const timer = setTimeout(() => momentIndex.value++, MOMENT_MS);
+    return () => clearTimeout(timer);
   }, [index, count, plays]);
   const sinceMs = Math.round((moments.value[index]?.sinceUs ?? 0) / 1_000);
   const isMoving = plays && index < count - 1;
@@ -96,7 +96,7 @@ function Steps(): JSX.Element {
         aria-keyshortcuts="Space"
         aria-label={isMoving ? 'Pause' : 'Play'}
         onClick={() => {
-          if (index >= count - 1) at.value = 0;
+          if (index >= count - 1) momentIndex.value = 0;
           isPlaying.value = !isMoving;
         }}
       >

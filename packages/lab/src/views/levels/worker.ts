@@ -1,6 +1,6 @@
 /** A worker that simulates the registers, and posts one moment after another. */
 import type { Plan } from './acts.ts';
-import { type Waits, waitsOf } from './quorums.ts';
+import { type Latencies, measureLatencies } from './quorums.ts';
 import { type Moment, RegisterWorld } from './world.ts';
 
 export interface ToWorker {
@@ -11,7 +11,7 @@ export interface ToWorker {
 
 export type ToPage =
   | { readonly type: 'moment'; readonly id: number; readonly moment: Moment }
-  | { readonly type: 'waits'; readonly members: number; readonly waits: Waits };
+  | { readonly type: 'waits'; readonly members: number; readonly waits: Latencies };
 
 let world: { readonly members: number; readonly registers: RegisterWorld } | null = null;
 let playing: { readonly id: number; readonly moments: Iterator<Moment> } | null = null;
@@ -23,7 +23,7 @@ addEventListener('message', ({ data: { id, plan } }: MessageEvent<ToWorker>) => 
   const isIdle = playing === null;
   if (world?.members !== members) {
     world = { members, registers: new RegisterWorld(members) };
-    post({ type: 'waits', members, waits: waitsOf(members) });
+    post({ type: 'waits', members, waits: measureLatencies(members) });
   }
   playing = { id, moments: world.registers.play(acts) };
   if (isIdle) port2.postMessage(null);

@@ -5,9 +5,9 @@
  */
 import { compareTags, type Level, type RegisterOutcome, type RegistersHost, type Tag } from '@polder/core/registers';
 import { type Protocol, type RegistersTypes, registers, Simulation } from '@polder/core/simulation';
-import type { Act } from './acts.ts';
+import type { Action } from './acts.ts';
 
-/** What a request at a replica gets. */
+/** The result of a read at a replica. */
 export interface Answer {
   readonly type: 'newest' | 'old' | 'refused';
   /** null if the request is rejected. */
@@ -15,9 +15,9 @@ export interface Answer {
   readonly afterUs: number;
 }
 
-export interface Held {
+export interface StoredVersion {
   readonly value: string;
-  /** The tag: when the version was written, since the store started, and by whom. */
+  /** The version's tag: its write time since the store started, and its `writer`. */
   readonly writtenMs: number;
   readonly writer: number;
   /** Whether this is the newest version of all replicas. */
@@ -25,10 +25,10 @@ export interface Held {
 }
 
 export interface Moment {
-  /** Time since the last act. */
+  /** Time since the last action. */
   readonly sinceUs: number;
   /** The version of each replica. */
-  readonly held: readonly Held[];
+  readonly held: readonly StoredVersion[];
   readonly answers: Readonly<Record<Level, readonly Answer[]>>;
   /** How many replicas are left of the partition, or 0 if there is none. */
   readonly left: number;
@@ -60,16 +60,16 @@ export class RegisterWorld {
   readonly #copy: World;
   readonly #hosts = new Map<number, RegistersHost>();
   readonly #outcomes = new Map<number, RegisterOutcome>();
-  readonly #answers = new Map<number, RegisterOutcome>();
+  readonly #probeOutcomes = new Map<number, RegisterOutcome>();
   readonly #startedMs: number;
   #state: State;
-  /** The state right after each act. */
+  /** A checkpoint right after each action. */
   readonly #states: { readonly act: string; readonly state: State }[] = [];
-  readonly #first: State;
+  readonly #initialState: State;
 
   constructor(members: number) {
-    this.#world = worldOf(members, this.#outcomes, this.#hosts);
-    this.#copy = worldOf(members, this.#answers, new Map());
+    this.#world = createSimulation(members, this.#outcomes, this.#hosts);
+    this.#copy = createSimulation(members, this.#probeOutcomes, new Map());
     this.#world.runUntil(() => this.#world.status().every((status) => status?.ready === true), START_LIMIT_US);
     const nothing = { bytes: new Uint8Array(0), token: new Uint8Array(0), left: 0, written: 0, asked: 0 };
     this.#state = { ...nothing, write: 'none' };
@@ -79,43 +79,43 @@ export class RegisterWorld {
     const first = this.#outcomes.get(1);
     this.#startedMs = first?.type === 'written' ? first.tag.time.physicalMs - Math.round(this.#world.nowUs / 1_000) : 0;
     this.#state = { ...this.#state, write: 'none' };
-    this.#first = this.#save();
+    this.#initialState = this.#save();
   }
 
-  /** Yields what follows the last act. Acts that were played before are not run again. */
-  *play(acts: readonly Act[]): Generator<Moment> {
-    this.#reach(acts);
+  /** Yields the moments after the last action. Actions that were played before are not run again. */
+  *play(acts: readonly Action[]): Generator<Moment> {
+    this.#replayActions(acts);
     const world = this.#world;
     const sinceUs = world.nowUs;
-    let newsUs = world.nowUs;
+    let lastChangeUs = world.nowUs;
     let [known, write] = ['', this.#state.write];
     // A write changes nothing before it has arrived.
     if (acts.at(-1)?.type === 'write') known = this.#tags();
-    while (this.#state.write === 'waits' || world.nowUs < newsUs + QUIET_US) {
+    while (this.#state.write === 'waits' || world.nowUs < lastChangeUs + QUIET_US) {
       this.#recordWriteOutcome();
       const tags = this.#tags();
       if (tags !== known || write !== this.#state.write) {
-        [known, write, newsUs] = [tags, this.#state.write, world.nowUs];
+        [known, write, lastChangeUs] = [tags, this.#state.write, world.nowUs];
         yield this.#probeLevels(world.nowUs - sinceUs);
       }
       world.step();
     }
   }
 
-  #reach(acts: readonly Act[]): void {
+  #replayActions(acts: readonly Action[]): void {
     const texts = acts.map((act) => JSON.stringify(act));
-    const same = this.#states.findIndex(({ act }, i) => act !== texts[i]);
-    if (same !== -1) this.#states.length = same;
-    this.#load(this.#states.at(-1)?.state ?? this.#first);
+    const firstChanged = this.#states.findIndex(({ act }, i) => act !== texts[i]);
+    if (firstChanged !== -1) this.#states.length = firstChanged;
+    this.#load(this.#states.at(-1)?.state ?? this.#initialState);
     for (const act of acts.slice(this.#states.length)) {
       this.#world.run(act.afterUs);
       this.#recordWriteOutcome();
-      this.#do(act);
+      this.#applyAction(act);
       this.#states.push({ act: JSON.stringify(act), state: this.#save() });
     }
   }
 
-  #do(act: Act): void {
+  #applyAction(act: Action): void {
     if (act.type === 'write') return this.#write(act.member, act.level);
     const { ids } = this.#world;
     this.#world.heal();
@@ -127,7 +127,7 @@ export class RegisterWorld {
   #write(member: number, level: Level): void {
     const { written } = this.#state;
     const value = new TextEncoder().encode(String(written + 1));
-    // An empty token starts a session. So the causal reads are those of the client that wrote last.
+    // An empty token starts a new session, so causal reads use the session of the last writer.
     const terms = { level, degradeTo: null, timeoutUs: TIMEOUT_US, token: new Uint8Array(0) };
     const request = { type: 'write', key: KEY, value, tag: null, ...terms } as const;
     const asked = this.#world.ask(member, { repeats: false, request });
@@ -151,14 +151,14 @@ export class RegisterWorld {
   #probeLevels(sinceUs: number): Moment {
     const bytes = this.#world.save();
     const members = this.#world.ids;
-    // These levels only look at the replica's own state, so one copy is enough for all.
-    const [weak = [], eventual = [], causal = []] = this.#ask(
+    // These levels read only the replica's local state, so they can share one copy of the simulation.
+    const [weak = [], eventual = [], causal = []] = this.#probeReads(
       bytes,
       (['weak', 'eventual', 'causal'] as const).map((level) => members.map((member) => ({ member, level }))),
     );
-    const strong = members.flatMap((member) => this.#ask(bytes, [[{ member, level: 'strong' }]]).flat());
+    const strong = members.flatMap((member) => this.#probeReads(bytes, [[{ member, level: 'strong' }]]).flat());
     const newest = weak.reduce<Tag | null>((max, { tag }) => (compareTags(tag, max) > 0 ? tag : max), null);
-    const answerOf = ({ tag, value, afterUs }: Reply): Answer => {
+    const toAnswer = ({ tag, value, afterUs }: Reply): Answer => {
       const type = value === null ? 'refused' : compareTags(tag, newest) < 0 ? 'old' : 'newest';
       return { type, value, afterUs };
     };
@@ -173,17 +173,17 @@ export class RegisterWorld {
         isNewest: compareTags(tag, newest) === 0,
       })),
       answers: {
-        weak: weak.map(answerOf),
-        eventual: eventual.map(answerOf),
-        causal: causal.map(answerOf),
-        strong: strong.map(answerOf),
+        weak: weak.map(toAnswer),
+        eventual: eventual.map(toAnswer),
+        causal: causal.map(toAnswer),
+        strong: strong.map(toAnswer),
       },
     };
   }
 
-  #ask(bytes: Uint8Array, groups: readonly (readonly Question[])[]): Reply[][] {
+  #probeReads(bytes: Uint8Array, groups: readonly (readonly ReadRequest[])[]): Reply[][] {
     const copy = this.#copy;
-    this.#answers.clear();
+    this.#probeOutcomes.clear();
     copy.load(bytes);
     const beganUs = copy.nowUs;
     const { token } = this.#state;
@@ -196,11 +196,11 @@ export class RegisterWorld {
     const endsUs = new Map<number, number>();
     const all = asked.flat();
     copy.runUntil(() => {
-      for (const id of all) if (this.#answers.has(id) && !endsUs.has(id)) endsUs.set(id, copy.nowUs);
+      for (const id of all) if (this.#probeOutcomes.has(id) && !endsUs.has(id)) endsUs.set(id, copy.nowUs);
       return endsUs.size === all.length;
     }, 2 * TIMEOUT_US);
     return asked.map((ids) =>
-      ids.map((id) => replyOf(this.#answers.get(id), (endsUs.get(id) ?? copy.nowUs) - beganUs)),
+      ids.map((id) => toReply(this.#probeOutcomes.get(id), (endsUs.get(id) ?? copy.nowUs) - beganUs)),
     );
   }
 
@@ -215,7 +215,7 @@ export class RegisterWorld {
   }
 }
 
-interface Question {
+interface ReadRequest {
   readonly member: number;
   readonly level: Level;
 }
@@ -227,12 +227,12 @@ interface Reply {
   readonly afterUs: number;
 }
 
-function replyOf(outcome: RegisterOutcome | undefined, afterUs: number): Reply {
+function toReply(outcome: RegisterOutcome | undefined, afterUs: number): Reply {
   if (outcome?.type !== 'read' || outcome.value === null) return { tag: null, value: null, afterUs };
   return { tag: outcome.tag, value: new TextDecoder().decode(outcome.value), afterUs };
 }
 
-function worldOf(members: number, outcomes: Map<number, RegisterOutcome>, hosts: Map<number, RegistersHost>): World {
+function createSimulation(members: number, outcomes: Map<number, RegisterOutcome>, hosts: Map<number, RegistersHost>): World {
   const simulation = new Simulation({ protocol: captureHosts(registers(members), hosts), seed: 1, latency: LATENCY });
   simulation.attach({
     onTimer: () => {},

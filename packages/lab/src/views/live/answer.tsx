@@ -3,32 +3,32 @@ import { type Signal, useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 
-export type Answer<Value> =
+export type RequestState<Value> =
   | { readonly type: 'waiting' }
   | { readonly type: 'failed'; readonly sentence: string }
   | { readonly type: 'found'; readonly value: Value };
 
-/** Repeats the request whenever `about` changes. Responses to earlier requests are ignored. */
-export function useAnswer<Value>(ask: () => Promise<Value>, about: string): Signal<Answer<Value>> {
-  const answer = useSignal<Answer<Value>>({ type: 'waiting' });
+/** Sends the request again whenever `key` changes. Responses to earlier requests are ignored. */
+export function useRequest<Value>(request: () => Promise<Value>, key: string): Signal<RequestState<Value>> {
+  const answer = useSignal<RequestState<Value>>({ type: 'waiting' });
   useEffect(() => {
     let isOutdated = false;
-    const set = (given: Answer<Value>): void => {
-      if (!isOutdated) answer.value = given;
+    const set = (state: RequestState<Value>): void => {
+      if (!isOutdated) answer.value = state;
     };
-    ask().then(
+    request().then(
       (value) => set({ type: 'found', value }),
       (error: Error) => set({ type: 'failed', sentence: error.message }),
     );
     return () => {
       isOutdated = true;
     };
-  }, [about]);
+  }, [key]);
   return answer;
 }
 
-/** Says why there is nothing to show. */
-export function Unanswered({ answer }: { readonly answer: Answer<unknown> }): JSX.Element | null {
+/** The loading or error message that is shown in place of a response. */
+export function RequestStatus({ answer }: { readonly answer: RequestState<unknown> }): JSX.Element | null {
   if (answer.type === 'found') return null;
   return (
     <p class="quiet-text" role="status">

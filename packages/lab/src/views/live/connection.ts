@@ -20,7 +20,7 @@ export class Connection {
   readonly user = signal('');
   /** Kept only in memory, so users must log in again after a reload. */
   #authorization: string | null = null;
-  #following: AbortController | null = null;
+  #streamAbort: AbortController | null = null;
 
   constructor(request: typeof fetch, secret: string) {
     this.#fetch = request;
@@ -29,17 +29,17 @@ export class Connection {
 
   /** Follows the cluster until `close` is called. */
   open(): void {
-    this.#following?.abort();
-    this.#following = new AbortController();
-    void this.#follow(this.#following.signal);
+    this.#streamAbort?.abort();
+    this.#streamAbort = new AbortController();
+    void this.#follow(this.#streamAbort.signal);
   }
 
   close(): void {
-    this.#following?.abort();
+    this.#streamAbort?.abort();
   }
 
   logIn(user: string, password: string): void {
-    this.#authorization = `Polder ${encode(JSON.stringify([user, password]))}`;
+    this.#authorization = `Polder ${encodeBase64Url(JSON.stringify([user, password]))}`;
     this.user.value = user;
     this.refusal.value = '';
     this.open();
@@ -91,7 +91,7 @@ export class Connection {
         await this.#read(response.body).catch(() => undefined);
         continue;
       }
-      // A server of static files has no such address.
+      // A static file server has no such endpoint.
       const isAbsent = response !== null && response.status !== 503;
       batch(() => {
         this.state.value = null;
@@ -119,9 +119,9 @@ export class Connection {
     }
   }
 
-  /** Discards everything that was seen with the login. */
+  /** Returns to the login form, and discards the state that was loaded with the login. */
   #lock(refusal: string): void {
-    this.#following?.abort();
+    this.#streamAbort?.abort();
     batch(() => {
       this.refusal.value = refusal;
       this.state.value = null;
@@ -131,7 +131,7 @@ export class Connection {
 }
 
 /** Encodes text, as UTF-8, in base64url. */
-export function encode(text: string): string {
+export function encodeBase64Url(text: string): string {
   const bytes = String.fromCharCode(...new TextEncoder().encode(text));
   return btoa(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }

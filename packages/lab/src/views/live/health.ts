@@ -3,77 +3,77 @@ import type { LiveState } from '../../../live-api.d.ts';
 import type { Words } from '../../ring/names.tsx';
 import { findLeader, type Scene, type SceneMember } from '../../run/scene.ts';
 import { type Caption, NUMBERS } from '../cluster/caption.ts';
-import { behindOf, grouped } from './live-scene.ts';
+import { computeLag, formatCount } from './live-scene.ts';
 
 /** Members may appear to lag this far, because they are not polled at the same instant. */
-const UNIMPORTANT_LAG = 100;
+const LAG_TOLERANCE = 100;
 
-export function healthOf(state: LiveState, scene: Scene): Caption {
+export function describeHealth(state: LiveState, scene: Scene): Caption {
   const { members, cuts, majority } = scene;
   const up = members.filter((member) => member.up);
-  const silent = members.filter((member) => !member.up);
+  const unreachable = members.filter((member) => !member.up);
   const leader = findLeader(scene);
   if (up.length === 0) return { main: ['No member answers.'], more: ['Is the cluster running?'] };
   if (leader === null) {
     if (up.length < majority)
-      return { main: ['Nobody leads, so nothing can be written.'], more: [needs(up, majority)] };
+      return { main: ['Nobody leads, so nothing can be written.'], more: [describeNoQuorum(up, majority)] };
     const more =
       cuts.length > 0 ? 'No side of the cut has a majority.' : 'The others notice within seconds, and elect one.';
     return { main: ['Nobody leads at the moment.'], more: [more] };
   }
   const full = state.members.findIndex(({ whyNoSpace }) => whyNoSpace !== null);
   if (full >= 0)
-    return { main: [full + 1, ' has no space left, so nothing can be written.'], more: [reasonOf(state, full)] };
-  const apart = up.filter(({ id }) => !leader.reaches.includes(id));
-  if (apart.length > 0) {
-    const main = [leader.id, ' leads, but cannot reach ', ...listed(apart), '.'];
-    return { main, more: [spare(up.length - apart.length, majority)] };
+    return { main: [full + 1, ' has no space left, so nothing can be written.'], more: [noSpaceReason(state, full)] };
+  const cutOff = up.filter(({ id }) => !leader.reaches.includes(id));
+  if (cutOff.length > 0) {
+    const main = [leader.id, ' leads, but cannot reach ', ...listNames(cutOff), '.'];
+    return { main, more: [describeTolerance(up.length - cutOff.length, majority)] };
   }
-  if (silent.length > 0) {
+  if (unreachable.length > 0) {
     const main = [
-      ...listed(silent),
-      silent.length === 1 ? ' does not answer. ' : ' do not answer. ',
+      ...listNames(unreachable),
+      unreachable.length === 1 ? ' does not answer. ' : ' do not answer. ',
       leader.id,
       ' leads.',
     ];
-    return { main, more: [spare(up.length, majority)] };
+    return { main, more: [describeTolerance(up.length, majority)] };
   }
   const all =
     members.length === 1
       ? 'The only member is up.'
       : `All ${NUMBERS[members.length] ?? members.length} members are up.`;
-  return { main: [`${all} `, leader.id, ' leads, and every write reaches a majority.'], more: progress(state, leader) };
+  return { main: [`${all} `, leader.id, ' leads, and every write reaches a majority.'], more: describeProgress(state, leader) };
 }
 
-function needs(up: readonly SceneMember[], majority: number): string {
+function describeNoQuorum(up: readonly SceneMember[], majority: number): string {
   return `${up.length} ${up.length === 1 ? 'member answers' : 'members answer'}, and a decision needs ${majority}.`;
 }
 
-function reasonOf({ members }: LiveState, at: number): string {
+function noSpaceReason({ members }: LiveState, at: number): string {
   return members[at]?.whyNoSpace ?? '';
 }
 
-function spare(reached: number, majority: number): string {
+function describeTolerance(reached: number, majority: number): string {
   const left = reached - majority;
   if (left === 0) return 'Writes still reach a majority. If one more fails, they stop.';
   return `Writes still reach a majority, even if ${left === 1 ? 'one more fails' : `${left} more fail`}.`;
 }
 
 /** Names the members that lag, or else says how long the leader has led. */
-function progress(state: LiveState, leader: SceneMember): Words {
-  const late = state.members.map((member, i) => ({ id: i + 1, behind: behindOf(state, member) ?? 0 }));
-  const [last] = late.sort((a, b) => b.behind - a.behind);
-  if (last !== undefined && last.behind > UNIMPORTANT_LAG)
-    return [last.id, ` is ${grouped(last.behind)} entries behind.`];
+function describeProgress(state: LiveState, leader: SceneMember): Words {
+  const lags = state.members.map((member, i) => ({ id: i + 1, behind: computeLag(state, member) ?? 0 }));
+  const [last] = lags.sort((a, b) => b.behind - a.behind);
+  if (last !== undefined && last.behind > LAG_TOLERANCE)
+    return [last.id, ` is ${formatCount(last.behind)} entries behind.`];
   const { reigns } = state.past;
-  const reign = reigns.at(-1);
-  const minutes = reign === undefined ? 0 : Math.floor((reign.toMs - reign.fromMs) / 60_000);
+  const period = reigns.at(-1);
+  const minutes = period === undefined ? 0 : Math.floor((period.toMs - period.fromMs) / 60_000);
   // The first observed leader may have led for longer.
   const since = reigns.length === 1 ? 'at least ' : '';
   if (minutes === 0) return reigns.length === 1 ? [] : [leader.id, ' was elected a moment ago.'];
   return [leader.id, ` has led for ${since}${minutes === 1 ? 'a minute' : `${minutes} minutes`}.`];
 }
 
-function listed(members: readonly SceneMember[]): (string | number)[] {
+function listNames(members: readonly SceneMember[]): (string | number)[] {
   return members.flatMap(({ id }, i) => (i === 0 ? [id] : [i === members.length - 1 ? ' and ' : ', ', id]));
 }

@@ -19,38 +19,38 @@ export interface HourShapes {
   readonly label: string;
 }
 
-/** The strip is as long as the shortest of these that contains everything. */
+/** The strip covers the shortest of these spans, in minutes, that contains all data. */
 const SPANS_MIN = [1, 2, 5, 15, 30, 60];
 const MINUTE_MS = 60_000;
 const LINE_HEIGHT = 20;
 const NOTE_WIDTH = 150;
 const GAP = 1.5;
 
-/** `timeOf` formats a time, with or without seconds. */
+/** `formatTime` formats a time, with or without seconds. */
 export function hourShapes(
   { atMs, members, past: { reigns, slowness } }: LiveState,
   width: number,
-  timeOf: (atMs: number, hasSeconds: boolean) => string,
+  formatTime: (atMs: number, hasSeconds: boolean) => string,
 ): HourShapes {
   const firstMs = Math.min(atMs, ...reigns.map(({ fromMs }) => fromMs));
   const minutes = SPANS_MIN.find((span) => atMs - firstMs <= span * MINUTE_MS) ?? 60;
   const fromMs = atMs - minutes * MINUTE_MS;
   const x = (ms: number): number => Math.max(0, ((ms - fromMs) / (atMs - fromMs)) * width);
   const nameOfMember = (name: string): string => {
-    const place = members.findIndex((member) => member.name === name) + 1;
-    return place === 0 ? name : nameOf(place);
+    const position = members.findIndex((member) => member.name === name) + 1;
+    return position === 0 ? name : nameOf(position);
   };
   const bands = reigns
     .filter(({ toMs }) => toMs > fromMs)
-    .map((reign) => {
-      const wide = Math.max(2, x(reign.toMs) - x(reign.fromMs) - GAP);
-      const name = nameOfMember(reign.leader);
-      const long = reign.leader === '' ? 'no leader' : `${name} leads`;
+    .map((period) => {
+      const wide = Math.max(2, x(period.toMs) - x(period.fromMs) - GAP);
+      const name = nameOfMember(period.leader);
+      const long = period.leader === '' ? 'no leader' : `${name} leads`;
       const text = wide > long.length * 6.4 + 12 ? long : wide > name.length * 9 + 9 ? name : '';
       return {
-        x: x(reign.fromMs),
+        x: x(period.fromMs),
         width: wide,
-        type: reign.leader === '' ? ('none' as const) : ('leads' as const),
+        type: period.leader === '' ? ('none' as const) : ('leads' as const),
         text,
       };
     });
@@ -59,38 +59,38 @@ export function hourShapes(
     .filter((each) => each.atMs >= fromMs)
     .map((each) => `${x(each.atMs).toFixed(1)} ${(LINE_HEIGHT * (1 - each.slowestMs / Math.max(1, max))).toFixed(1)}`);
   return {
-    ticks: ticksOf(fromMs, atMs, width, (ms) => timeOf(ms, minutes <= 2)),
+    ticks: computeTicks(fromMs, atMs, width, (ms) => formatTime(ms, minutes <= 2)),
     bands,
-    notes: notesOf(reigns, fromMs, x, width),
+    notes: placeNotes(reigns, fromMs, x, width),
     line: points.length < 2 || max === 0 ? '' : `M${points.join('L')}`,
-    lineText: max === 0 ? '' : `slowest 1 %, up to ${duration(max)}`,
+    lineText: max === 0 ? '' : `slowest 1 %, up to ${formatDuration(max)}`,
     label: reigns
       .filter(({ toMs }) => toMs > fromMs)
       .map(
         ({ leader, fromMs: beganMs }) =>
-          `${timeOf(beganMs, true)} ${leader === '' ? 'nobody' : nameOfMember(leader)} leads`,
+          `${formatTime(beganMs, true)} ${leader === '' ? 'nobody' : nameOfMember(leader)} leads`,
       )
       .join(', '),
   };
 }
 
-function ticksOf(fromMs: number, toMs: number, width: number, timeOf: (atMs: number) => string): HourShapes['ticks'] {
-  const pieces = width < 500 ? 1 : 4;
-  return Array.from({ length: pieces + 1 }, (_, i) => ({
-    x: (width * i) / pieces,
-    text: timeOf(fromMs + ((toMs - fromMs) * i) / pieces),
-    anchor: i === 0 ? 'start' : i === pieces ? 'end' : 'middle',
+function computeTicks(fromMs: number, toMs: number, width: number, formatTime: (atMs: number) => string): HourShapes['ticks'] {
+  const intervals = width < 500 ? 1 : 4;
+  return Array.from({ length: intervals + 1 }, (_, i) => ({
+    x: (width * i) / intervals,
+    text: formatTime(fromMs + ((toMs - fromMs) * i) / intervals),
+    anchor: i === 0 ? 'start' : i === intervals ? 'end' : 'middle',
   }));
 }
 
-function notesOf(
+function placeNotes(
   reigns: LiveState['past']['reigns'],
   windowMs: number,
   x: (ms: number) => number,
   width: number,
 ): HourShapes['notes'] {
   const notes: HourShapes['notes'][number][] = [];
-  // The newest are the most important, and older ones must leave space for them.
+  // Places the newest labels first, because they matter most. Older ones must end left of this x coordinate.
   let free = width;
   for (const { leader, fromMs, toMs } of reigns.toReversed()) {
     const at = x(toMs);
@@ -107,7 +107,7 @@ function notesOf(
   return notes;
 }
 
-export function duration(ms: number): string {
+export function formatDuration(ms: number): string {
   if (ms < 10) return `${ms.toFixed(1)} ms`;
   if (ms < 1_000) return `${Math.round(ms)} ms`;
   return ms < 10_000 ? `${(ms / 1_000).toFixed(1)} s` : `${Math.round(ms / 1_000)} s`;

@@ -3,9 +3,9 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import type { LiveHistory, LiveKey, LiveKeys, LiveValue } from '../../../live-api.d.ts';
 import { Icon } from '../../page/icons.tsx';
-import { Unanswered, useAnswer } from './answer.tsx';
-import { type Connection, encode } from './connection.ts';
-import { grouped } from './live-scene.ts';
+import { RequestStatus, useRequest } from './answer.tsx';
+import { type Connection, encodeBase64Url } from './connection.ts';
+import { formatCount } from './live-scene.ts';
 
 interface KeysProps {
   readonly connection: Connection;
@@ -51,7 +51,7 @@ export function Keys({ connection }: KeysProps): JSX.Element {
   );
 }
 
-/** `a/b/` for `a/b/c` and for `a/b/c/`. */
+/** Returns `a/b/` for `a/b/c` and for `a/b/c/`. */
 export function parentPrefix(prefix: string): string {
   return prefix.slice(0, prefix.replace(/\/$/, '').lastIndexOf('/') + 1);
 }
@@ -65,9 +65,9 @@ interface PageProps extends KeysProps {
 /** One page of keys, and the next one on demand. */
 function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
   const hasMore = useSignal(false);
-  const fields = { prefix: encode(prefix), ...(from === null ? {} : { from }) };
-  const answer = useAnswer(() => connection.ask<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
-  if (answer.type !== 'found') return <Unanswered answer={answer} />;
+  const fields = { prefix: encodeBase64Url(prefix), ...(from === null ? {} : { from }) };
+  const answer = useRequest(() => connection.ask<LiveKeys>('keys', fields), `${prefix} ${from}`).value;
+  if (answer.type !== 'found') return <RequestStatus answer={answer} />;
   const { rows, next } = answer.value;
   return (
     <>
@@ -80,7 +80,7 @@ function Page({ connection, prefix, from, onOpen }: PageProps): JSX.Element {
             <button type="button" onClick={() => onOpen(row)}>
               <span class="key">{row.text.slice(prefix.length) || row.text}</span>
               <small>
-                {row.isPrefix ? 'prefix' : row.version === 1 ? 'written once' : `written ${grouped(row.version)} times`}
+                {row.isPrefix ? 'prefix' : row.version === 1 ? 'written once' : `written ${formatCount(row.version)} times`}
               </small>
             </button>
           </li>
@@ -102,7 +102,7 @@ interface HistoryProps extends KeysProps {
 }
 
 function History({ connection, of: { id, text }, onClose }: HistoryProps): JSX.Element {
-  const readings = useSignal(0);
+  const refreshCount = useSignal(0);
   return (
     <>
       <div class="opened">
@@ -110,11 +110,11 @@ function History({ connection, of: { id, text }, onClose }: HistoryProps): JSX.E
           <Icon name="back" />
         </button>
         <h2>{text}</h2>
-        <button type="button" class="round quiet" aria-label="Read again" onClick={() => readings.value++}>
+        <button type="button" class="round quiet" aria-label="Read again" onClick={() => refreshCount.value++}>
           <Icon name="repeat" />
         </button>
       </div>
-      <Values key={readings.value} connection={connection} id={id} before={null} />
+      <Values key={refreshCount.value} connection={connection} id={id} before={null} />
     </>
   );
 }
@@ -127,8 +127,8 @@ function Values({
 }: KeysProps & { readonly id: string; readonly before: number | null }): JSX.Element {
   const hasMore = useSignal(false);
   const fields = { key: id, ...(before === null ? {} : { before: String(before) }) };
-  const answer = useAnswer(() => connection.ask<LiveHistory>('key', fields), `${id} ${before}`).value;
-  if (answer.type !== 'found') return <Unanswered answer={answer} />;
+  const answer = useRequest(() => connection.ask<LiveHistory>('key', fields), `${id} ${before}`).value;
+  if (answer.type !== 'found') return <RequestStatus answer={answer} />;
   const { values, before: older, isCompacted } = answer.value;
   return (
     <>
@@ -154,9 +154,9 @@ function Value({ value, isPresent }: { readonly value: LiveValue; readonly isPre
   const shownBytes = isText ? new TextEncoder().encode(text).length : text.length / 2;
   const facts = [
     isPresent ? 'now' : '',
-    `revision ${grouped(revision)}`,
+    `revision ${formatCount(revision)}`,
     isText ? '' : 'no text, in hexadecimal',
-    shownBytes < sizeBytes ? `the first ${grouped(shownBytes)} of ${grouped(sizeBytes)} bytes` : '',
+    shownBytes < sizeBytes ? `the first ${formatCount(shownBytes)} of ${formatCount(sizeBytes)} bytes` : '',
     lease === null ? '' : `lease ${lease}`,
   ];
   return (

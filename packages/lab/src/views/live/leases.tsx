@@ -2,20 +2,20 @@ import { useSignal } from '@preact/signals';
 import type { JSX } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { LiveLeases } from '../../../live-api.d.ts';
-import { Unanswered, useAnswer } from './answer.tsx';
+import { RequestStatus, useRequest } from './answer.tsx';
 import type { Connection } from './connection.ts';
-import { grouped } from './live-scene.ts';
+import { formatCount } from './live-scene.ts';
 
-const EVERY_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 
 export function Leases({ connection }: { readonly connection: Connection }): JSX.Element {
-  const readings = useSignal(0);
+  const refreshCount = useSignal(0);
   useEffect(() => {
-    const timer = setInterval(() => readings.value++, EVERY_MS);
+    const timer = setInterval(() => refreshCount.value++, POLL_INTERVAL_MS);
     return () => clearInterval(timer);
   }, []);
-  const answer = useAnswer(() => connection.ask<LiveLeases>('leases'), String(readings.value)).value;
-  if (answer.type !== 'found') return <Unanswered answer={answer} />;
+  const answer = useRequest(() => connection.ask<LiveLeases>('leases'), String(refreshCount.value)).value;
+  if (answer.type !== 'found') return <RequestStatus answer={answer} />;
   const { leases, more } = answer.value;
   if (leases.length === 0) return <p class="quiet-text">No keys expire: there are no leases.</p>;
   return (
@@ -25,16 +25,16 @@ export function Leases({ connection }: { readonly connection: Connection }): JSX
           <li key={id}>
             <span class="key">
               {keys.join(', ') || 'no keys'}
-              {moreKeys > 0 && ` and ${grouped(moreKeys)} more`}
+              {moreKeys > 0 && ` and ${formatCount(moreKeys)} more`}
             </span>
             <small>
-              {grouped(remainingSeconds)} of {grouped(grantedSeconds)} s left
+              {formatCount(remainingSeconds)} of {formatCount(grantedSeconds)} s left
             </small>
             <progress value={remainingSeconds} max={grantedSeconds} aria-label={`Time left of lease ${id}`} />
           </li>
         ))}
       </ul>
-      {more > 0 && <p class="quiet-text">And {grouped(more)} more.</p>}
+      {more > 0 && <p class="quiet-text">And {formatCount(more)} more.</p>}
     </>
   );
 }

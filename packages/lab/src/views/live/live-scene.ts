@@ -3,8 +3,8 @@ import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import type { Role } from '../../run/recording.ts';
 import { nameOf, type Scene, type SceneMember } from '../../run/scene.ts';
 
-export function sceneOf({ atMs, members, cuts, majority }: LiveState): Scene {
-  const saved = Math.max(0, ...members.map(({ commit }) => commit));
+export function toScene({ atMs, members, cuts, majority }: LiveState): Scene {
+  const maxCommit = Math.max(0, ...members.map(({ commit }) => commit));
   const newestTerm = Math.max(0, ...members.filter(({ role }) => role === 'leader').map(({ term }) => term));
   return {
     atUs: atMs * 1_000,
@@ -21,15 +21,15 @@ export function sceneOf({ atMs, members, cuts, majority }: LiveState): Scene {
         name: nameOf(i + 1),
         up: role !== null,
         paused: false,
-        role: drawnRole(member),
-        title: titleOf(member),
+        role: toRingRole(member),
+        title: memberTitle(member),
         term,
         leader,
         votes: [],
         log:
           lastIndex === 0
             ? []
-            : [{ index: lastIndex, term, text: `#${grouped(lastIndex)}`, isSaved: lastIndex <= saved }],
+            : [{ index: lastIndex, term, text: `#${formatCount(lastIndex)}`, isSaved: lastIndex <= maxCommit }],
         commitIndex: commit,
         reaches,
         hasQuorum: role === 'leader' && voters >= majority && term === newestTerm,
@@ -39,12 +39,12 @@ export function sceneOf({ atMs, members, cuts, majority }: LiveState): Scene {
   };
 }
 
-function drawnRole({ role }: LiveMember): Role {
+function toRingRole({ role }: LiveMember): Role {
   return role === null || role === 'learner' || role === 'joining' ? 'follower' : role;
 }
 
 /** Labels what the ring cannot infer: non-voters, and unreachable members whose process may still run. */
-function titleOf({ role, isRunning }: LiveMember): string {
+function memberTitle({ role, isRunning }: LiveMember): string {
   if (role === 'learner' || role === 'joining') return role;
   return role === null && isRunning !== false ? 'no answer' : '';
 }
@@ -53,11 +53,11 @@ function titleOf({ role, isRunning }: LiveMember): string {
  * Returns the number of committed entries that this member has not applied, or null if it is unreachable or there is no
  * leader.
  */
-export function behindOf(state: LiveState, member: LiveMember): number | null {
+export function computeLag(state: LiveState, member: LiveMember): number | null {
   const leader = state.members.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term)[0];
   return leader === undefined || member.role === null ? null : Math.max(0, leader.commit - member.applied);
 }
 
-export function grouped(count: number): string {
+export function formatCount(count: number): string {
   return count.toLocaleString('en');
 }

@@ -2,11 +2,11 @@ import { describe, expect, test } from 'vitest';
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import { computeLayout } from '../../ring/layout.ts';
 import { ringShapes } from '../../ring/shapes.ts';
-import { Connection, encode } from './connection.ts';
-import { healthOf } from './health.ts';
+import { Connection, encodeBase64Url } from './connection.ts';
+import { describeHealth } from './health.ts';
 import { hourShapes } from './hour.ts';
 import { parentPrefix } from './keys.tsx';
-import { sceneOf } from './live-scene.ts';
+import { toScene } from './live-scene.ts';
 
 const NOW_MS = 100 * 60_000;
 
@@ -42,7 +42,7 @@ const SILENT = { role: null, reaches: [] } as const;
 
 describe('the sentence on health', () => {
   const health = (state: LiveState): string[] => {
-    const { main, more } = healthOf(state, sceneOf(state));
+    const { main, more } = describeHealth(state, toScene(state));
     return [main.join(''), more.join('')];
   };
 
@@ -89,7 +89,7 @@ describe('the sentence on health', () => {
 });
 
 describe('the scene', () => {
-  const shapesOf = (state: LiveState) => ringShapes(sceneOf(state), computeLayout(5, { width: 904, height: 700 }));
+  const shapesOf = (state: LiveState) => ringShapes(toScene(state), computeLayout(5, { width: 904, height: 700 }));
 
   test('shows roles and positions in the log with the shapes of the simulated cluster', () => {
     const changes = {
@@ -177,7 +177,7 @@ describe('the connection', () => {
     await expect.poll(() => connection.phase.value).toBe('locked');
     connection.logIn('zoë', 'a:b');
     await expect.poll(() => connection.state.value?.members).toHaveLength(5);
-    expect(asked[1]?.headers).toMatchObject({ authorization: `Polder ${encode('["zoë","a:b"]')}` });
+    expect(asked[1]?.headers).toMatchObject({ authorization: `Polder ${encodeBase64Url('["zoë","a:b"]')}` });
     await expect(connection.ask('keys')).rejects.toThrow('The user or the password is wrong.');
     expect(connection.state.value).toBeNull();
     connection.close();

@@ -2,8 +2,8 @@ import type { JSX } from 'preact';
 import type { LiveMember, LiveState } from '../../../live-api.d.ts';
 import { Sentence } from '../../ring/names.tsx';
 import type { Scene } from '../../run/scene.ts';
-import { duration } from './hour.ts';
-import { behindOf, grouped } from './live-scene.ts';
+import { formatDuration } from './hour.ts';
+import { computeLag, formatCount } from './live-scene.ts';
 
 export function Members({ state, scene }: { readonly state: LiveState; readonly scene: Scene }): JSX.Element {
   const { load, past } = state;
@@ -35,10 +35,10 @@ export function Members({ state, scene }: { readonly state: LiveState; readonly 
         </tbody>
       </table>
       <dl class="load">
-        <Figure name="Writes" value={load === null ? '–' : rate(load.writesPerSecond)} unit="/s" />
-        <Figure name="Reads" value={load === null ? '–' : rate(load.readsPerSecond)} unit="/s" />
-        <Figure name="Slowest 1 %" value={load?.slowestMs == null ? '–' : duration(load.slowestMs)} unit="" />
-        <Figure name="Over ¼ s" value={grouped(slow)} unit="" />
+        <Figure name="Writes" value={load === null ? '–' : formatRate(load.writesPerSecond)} unit="/s" />
+        <Figure name="Reads" value={load === null ? '–' : formatRate(load.readsPerSecond)} unit="/s" />
+        <Figure name="Slowest 1 %" value={load?.slowestMs == null ? '–' : formatDuration(load.slowestMs)} unit="" />
+        <Figure name="Over ¼ s" value={formatCount(slow)} unit="" />
       </dl>
     </>
   );
@@ -67,17 +67,17 @@ function Progress({ state, member, isReached }: ProgressProps): JSX.Element {
       </td>
     );
   }
-  const behind = behindOf(state, member);
+  const lag = computeLag(state, member);
   return (
     <>
-      <td>{behind === null ? '–' : grouped(behind)}</td>
-      <td>{roundTripMs === null || !isReached ? '–' : duration(roundTripMs)}</td>
+      <td>{lag === null ? '–' : formatCount(lag)}</td>
+      <td>{roundTripMs === null || !isReached ? '–' : formatDuration(roundTripMs)}</td>
     </>
   );
 }
 
-function rate(perSecond: number): string {
-  return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : grouped(Math.round(perSecond));
+function formatRate(perSecond: number): string {
+  return perSecond > 0 && perSecond < 10 ? perSecond.toFixed(1) : formatCount(Math.round(perSecond));
 }
 
 function Figure({ name, value, unit }: { readonly name: string; readonly value: string; readonly unit: string }) {

@@ -4,7 +4,7 @@ import { useSize } from '../../page/size.ts';
 import type { Connection } from './connection.ts';
 import { type HourShapes, hourShapes } from './hour.ts';
 
-const timeOf = (atMs: number, hasSeconds: boolean): string =>
+const formatTime = (atMs: number, hasSeconds: boolean): string =>
   new Date(atMs).toLocaleTimeString('en-GB', hasSeconds ? {} : { hour: '2-digit', minute: '2-digit' });
 
 export function Time({ connection }: { readonly connection: Connection }): JSX.Element {
@@ -17,7 +17,7 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
         {state !== null && (
           <>
             <span class="badge-live">Live</span>
-            <span class="clock">{timeOf(state.atMs, true)}</span>
+            <span class="clock">{formatTime(state.atMs, true)}</span>
             <span class="quiet-text">
               {state.may.cut ? 'Observed, so it cannot be replayed.' : 'Watching only. It cannot be replayed.'}
             </span>
@@ -25,7 +25,7 @@ export function Time({ connection }: { readonly connection: Connection }): JSX.E
         )}
       </div>
       <div class="strip" ref={box}>
-        {state !== null && width > 0 && <Drawing shapes={hourShapes(state, width, timeOf)} width={width} />}
+        {state !== null && width > 0 && <Drawing shapes={hourShapes(state, width, formatTime)} width={width} />}
       </div>
     </>
   );

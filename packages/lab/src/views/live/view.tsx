@@ -9,7 +9,7 @@ import type { Link } from '../../run/recording.ts';
 import { isCut } from '../../run/scene.ts';
 import type { RunStore } from '../../run/store.ts';
 import { Connection } from './connection.ts';
-import { sceneOf } from './live-scene.ts';
+import { toScene } from './live-scene.ts';
 import { Time } from './time.tsx';
 import { Words } from './words.tsx';
 
@@ -28,7 +28,7 @@ function Stage({ run }: ViewProps): JSX.Element {
   }, []);
   const state = connection.state.value;
   if (state === null) return <Ring scene={null} />;
-  const scene = sceneOf(state);
+  const scene = toScene(state);
   const cut = (links: readonly Link[]): void => void apply(run, { type: 'cut', links });
   const toggle = (link: Link): void =>
     cut(isCut(scene.cuts, ...link) ? scene.cuts.filter((each) => each.join() !== link.join()) : [...scene.cuts, link]);

@@ -6,10 +6,10 @@ import { Sentence } from '../../ring/names.tsx';
 import type { Change } from '../../run/changes.ts';
 import { listActions } from '../cluster/actions.ts';
 import type { Connection, Phase } from './connection.ts';
-import { healthOf } from './health.ts';
+import { describeHealth } from './health.ts';
 import { Keys } from './keys.tsx';
 import { Leases } from './leases.tsx';
-import { sceneOf } from './live-scene.ts';
+import { toScene } from './live-scene.ts';
 import { Login } from './login.tsx';
 import { Members } from './members.tsx';
 
@@ -26,8 +26,8 @@ export function Words({ connection, onChange }: WordsProps): JSX.Element {
   const state = connection.state.value;
   if (connection.phase.value === 'locked') return <Login connection={connection} />;
   if (state === null) return <Missing phase={connection.phase.value} />;
-  const scene = sceneOf(state);
-  const { main, more } = healthOf(state, scene);
+  const scene = toScene(state);
+  const { main, more } = describeHealth(state, scene);
   const { may } = state;
   const actions = listActions(scene, 0).filter(({ change: { type } }) => {
     return type === 'cut' ? may.cut && scene.members.length > 1 : type !== 'write' && may.stop;

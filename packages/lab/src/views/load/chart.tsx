@@ -14,9 +14,9 @@ import {
 } from './shapes.ts';
 
 export interface ChartProps extends ChartInput {
-  /** The moment whose values are written over the curves. */
+  /** The time whose values are shown above the curves. */
   readonly atMs: number;
-  /** What the curve `before` shows. */
+  /** The legend text of the `before` curve. */
   readonly beforeName: string;
   /**
    * Called when the user picks another moment. If absent, the curves end at `atMs`, because the rest is not known yet.
@@ -85,7 +85,7 @@ export function Chart(props: ChartProps): JSX.Element {
   );
 }
 
-/** Lines that do not depend on what happens. */
+/** Reference lines, which are drawn in full rather than clipped at the current time. */
 const FIXED: ReadonlySet<Tone> = new Set(['before', 'capacity', 'limit']);
 
 interface PanelProps extends Pick<ChartShapes, 'width' | 'outage'> {
@@ -120,7 +120,7 @@ interface ValuesProps extends ChartProps, Pick<ChartShapes, 'panels'> {
   readonly sample: FleetSample;
 }
 
-/** Names the curves, with their values at the chosen moment. */
+/** The legend, with each curve's value at the selected time. */
 function Values({ sample, panels, settings, atMs, beforeName, ...props }: ValuesProps): JSX.Element {
   const before = sampleAt(props.before ?? [], atMs)?.goodput;
   const { retries, offered, refused, goodput, served, latencyMs } = sample;
@@ -146,7 +146,7 @@ function Values({ sample, panels, settings, atMs, beforeName, ...props }: Values
 }
 
 interface RowProps {
-  /** Where the panel begins below it. */
+  /** The top of the panel below this row. */
   readonly top: number | undefined;
   readonly title: string;
   readonly children: ComponentChildren;

@@ -1,4 +1,4 @@
-/** The experiments beside the outage: the models of the lessons on jitter and bulkheads, with the visitor's settings. */
+/** The jitter and bulkhead experiments: the models of those lessons, with the user's settings. */
 import { type Setting, timelineOf } from '../lessons/pictures/calls/recording.ts';
 import { countAt, type Timeline, type World } from '../lessons/pictures/timeline/timeline.ts';
 import type { Story } from './story.ts';
@@ -22,20 +22,20 @@ export type Experiment = Herd | Shop;
 
 export const WORKERS = 8;
 export const LIMIT = { min: 1, max: WORKERS } as const;
-const FIRST_LIMIT = 3;
+const DEFAULT_LIMIT = 3;
 
-/** Writes an experiment for the address of the page, such as `herd.jitter` or `shop.bulkhead.3`. */
+/** Formats an experiment for the page's address, such as `herd.jitter` or `shop.bulkhead.3`. */
 export function formatExperiment({ type, ...settings }: Experiment): string {
   const parts = Object.entries(settings).flatMap(([name, value]) => (value === true ? name : value || []));
   return [type, ...parts].join('.');
 }
 
-/** Reads an experiment from an address. Returns null if the address is about the outage. */
+/** Parses an experiment from an address. Returns null for the default experiment, the outage. */
 export function parseExperiment(text: string): Experiment | null {
   const [type, ...parts] = text.split('.');
   if (type === 'herd') return { type, backoff: parts.includes('backoff'), jitter: parts.includes('jitter') };
   if (type !== 'shop') return null;
-  const limit = Number(parts.find((part) => /^\d+$/.test(part)) ?? FIRST_LIMIT);
+  const limit = Number(parts.find((part) => /^\d+$/.test(part)) ?? DEFAULT_LIMIT);
   return {
     type,
     bulkhead: parts.includes('bulkhead'),
@@ -44,15 +44,15 @@ export function parseExperiment(text: string): Experiment | null {
   };
 }
 
-/** Runs the experiment to its end, and says what happened. */
+/** Runs the experiment to its end, and describes the result. */
 export function runExperiment(experiment: Experiment): { readonly timeline: Timeline; readonly story: Story } {
-  const timeline = timelineOf([settingOf(experiment)]);
+  const timeline = timelineOf([toSetting(experiment)]);
   const world = timeline.worlds[0] as World;
-  const story = experiment.type === 'herd' ? tellHerd(world, experiment) : tellShop(world, experiment);
+  const story = experiment.type === 'herd' ? describeHerd(world, experiment) : describeShop(world, experiment);
   return { timeline, story };
 }
 
-function settingOf(experiment: Experiment): Setting {
+function toSetting(experiment: Experiment): Setting {
   if (experiment.type === 'herd') {
     const { backoff, jitter } = experiment;
     const title = `${backoff ? 'Exponential back-off' : 'Constant wait'}, ${jitter ? 'with' : 'without'} jitter`;
@@ -66,7 +66,7 @@ function settingOf(experiment: Experiment): Setting {
     : { ...shop, title: `${WORKERS} workers for everything` };
 }
 
-function tellHerd(world: World, { jitter }: Herd): Story {
+function describeHerd(world: World, { jitter }: Herd): Story {
   const answered = countAt(world, Infinity, 'call', 'answered');
   if (answered > 0) {
     const main = `The service comes back, and answers ${answered} clients.`;
@@ -78,7 +78,7 @@ function tellHerd(world: World, { jitter }: Herd): Story {
   return { main: 'The service breaks down again and again.', more, isBroken: true };
 }
 
-function tellShop(world: World, { bulkhead, rush }: Shop): Story {
+function describeShop(world: World, { bulkhead, rush }: Shop): Story {
   const cause = rush ? 'Reviews are in demand' : 'Reviews hang';
   if (countAt(world, Infinity, 'payment', 'refused') > 0) {
     const why = bulkhead ? 'With a limit this high' : 'Without a bulkhead';

@@ -2,44 +2,44 @@
 
 import type { FleetSample } from '@polder/resilience/fleet';
 import { signal } from '@preact/signals';
-import { fleetOf, formatSettings, type Settings } from './settings.ts';
+import { toFleetOptions, formatSettings, type Settings } from './settings.ts';
 
-export interface Shown {
+export interface FleetResult {
   readonly settings: Settings;
   readonly samples: readonly FleetSample[];
   /** The samples before the last change, or null. */
   readonly before: readonly FleetSample[] | null;
 }
 
-export const shown = signal<Shown | null>(null);
+export const shown = signal<FleetResult | null>(null);
 
 let worker: Worker | null = null;
 /** The settings that the worker is computing, and those requested since. */
-let [busy, wanted]: [Settings | null, Settings | null] = [null, null];
+let [computing, pending]: [Settings | null, Settings | null] = [null, null];
 
-/** Shows the fleet with these settings soon. While a slider moves, only the latest ones are computed. */
+/** Requests a recomputation with these settings. While a slider moves, only the latest settings are computed. */
 export function show(settings: Settings): void {
-  if (shown.peek() !== null && busy === null && isSame(shown.peek()?.settings, settings)) return;
-  wanted = settings;
-  if (busy === null) compute();
+  if (shown.peek() !== null && computing === null && isSame(shown.peek()?.settings, settings)) return;
+  pending = settings;
+  if (computing === null) compute();
 }
 
 function compute(): void {
-  if (wanted === null) return;
+  if (pending === null) return;
   worker ??= startWorker();
-  [busy, wanted] = [wanted, null];
-  worker.postMessage(fleetOf(busy));
+  [computing, pending] = [pending, null];
+  worker.postMessage(toFleetOptions(computing));
 }
 
 function startWorker(): Worker {
-  const started = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
-  started.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
+  const created = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
+  created.addEventListener('message', ({ data }: MessageEvent<readonly FleetSample[]>) => {
     const last = shown.peek();
-    if (busy !== null) shown.value = { settings: busy, samples: data, before: last?.samples ?? null };
-    busy = null;
+    if (computing !== null) shown.value = { settings: computing, samples: data, before: last?.samples ?? null };
+    computing = null;
     compute();
   });
-  return started;
+  return created;
 }
 
 function isSame(a: Settings | undefined, b: Settings): boolean {

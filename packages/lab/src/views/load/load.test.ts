@@ -1,11 +1,11 @@
 import { simulateFleet } from '@polder/resilience/fleet';
 import { describe, expect, test } from 'vitest';
 import { formatExperiment, parseExperiment, runExperiment } from './experiments.ts';
-import { FIRST, fleetOf, formatSettings, parseSettings, type Settings } from './settings.ts';
+import { DEFAULT_SETTINGS, toFleetOptions, formatSettings, parseSettings, type Settings } from './settings.ts';
 import { chartShapes, countText, secondsText } from './shapes.ts';
-import { storyOf } from './story.ts';
+import { describeOutage } from './story.ts';
 
-const run = (settings: Settings) => simulateFleet(fleetOf(settings));
+const run = (settings: Settings) => simulateFleet(toFleetOptions(settings));
 
 describe('the story of an outage', () => {
   test.each([
@@ -16,8 +16,8 @@ describe('the story of an outage', () => {
     [{ load: 300, outageS: 1 }, 'is back as soon as it ends', false],
     [{ retries: false, load: 1_000 }, 'never comes back', true],
   ])('with %o the service %s', (part, words, isBroken) => {
-    const settings = { ...FIRST, ...part };
-    const story = storyOf(run(settings), settings);
+    const settings = { ...DEFAULT_SETTINGS, ...part };
+    const story = describeOutage(run(settings), settings);
     expect(story.main).toContain(words);
     expect(story.isBroken).toBe(isBroken);
   });
@@ -56,14 +56,14 @@ describe('settings in an address', () => {
   });
 
   test('stay within the sliders, and a damaged text is the first story', () => {
-    expect(parseSettings('retries.9999.9999')).toEqual({ ...FIRST, load: 1_000, outageS: 20 });
-    for (const text of ['', 'retries', '<b>', '800', '-1.5e9']) expect(parseSettings(text)).toEqual(FIRST);
+    expect(parseSettings('retries.9999.9999')).toEqual({ ...DEFAULT_SETTINGS, load: 1_000, outageS: 20 });
+    for (const text of ['', 'retries', '<b>', '800', '-1.5e9']) expect(parseSettings(text)).toEqual(DEFAULT_SETTINGS);
   });
 });
 
 describe('the curves', () => {
-  const samples = run({ ...FIRST, breaker: true });
-  const shapesOf = (width: number) => chartShapes({ samples, before: null, settings: FIRST, width, height: 800 });
+  const samples = run({ ...DEFAULT_SETTINGS, breaker: true });
+  const shapesOf = (width: number) => chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
 
   test.each([358, 904])('stay within %i pixels and their panels', (width) => {
     const { panels } = shapesOf(width);

@@ -11,12 +11,12 @@ export interface Settings {
 }
 
 /** The default settings: a short outage that retries make permanent. */
-export const FIRST: Settings = { retries: true, budget: false, breaker: false, load: 800, outageS: 5 };
+export const DEFAULT_SETTINGS: Settings = { retries: true, budget: false, breaker: false, load: 800, outageS: 5 };
 
 export const LOAD = { min: 300, max: 1_000, step: 50 } as const;
 export const OUTAGE = { min: 1, max: 20, step: 1 } as const;
 export const CAPACITY = (BROWNOUT.backend.workers * 1_000) / BROWNOUT.backend.serviceMs;
-/** Retries of one call. */
+/** Maximum retries per call. */
 export const RETRIES = 3;
 export const BUDGET = 0.1;
 
@@ -24,7 +24,7 @@ const { fromMs, workers } = BROWNOUT.brownout;
 export const OUTAGE_FROM_MS = fromMs;
 export const OUTAGE_CAPACITY = (workers * 1_000) / BROWNOUT.backend.serviceMs;
 
-export function fleetOf({ retries, budget, breaker, load, outageS }: Settings): FleetOptions {
+export function toFleetOptions({ retries, budget, breaker, load, outageS }: Settings): FleetOptions {
   return {
     ...BROWNOUT,
     callsPerSecond: load,
@@ -42,7 +42,7 @@ export function fleetOf({ retries, budget, breaker, load, outageS }: Settings): 
 
 const SWITCHES = ['retries', 'budget', 'breaker'] as const;
 
-/** Writes settings for the address of the page, such as `retries.budget.800.10`. */
+/** Formats settings for the page's address, such as `retries.budget.800.10`. */
 export function formatSettings(settings: Settings): string {
   return [...SWITCHES.filter((name) => settings[name]), settings.load, settings.outageS].join('.');
 }
@@ -52,16 +52,16 @@ export function parseSettings(text: string): Settings {
   const parts = text.split('.');
   const numbers = parts.filter((part) => /^\d{1,4}$/.test(part)).map(Number);
   const [load, outageS] = numbers;
-  if (load === undefined || outageS === undefined) return FIRST;
+  if (load === undefined || outageS === undefined) return DEFAULT_SETTINGS;
   return {
     retries: parts.includes('retries'),
     budget: parts.includes('budget'),
     breaker: parts.includes('breaker'),
-    load: within(LOAD, load),
-    outageS: within(OUTAGE, outageS),
+    load: clamp(LOAD, load),
+    outageS: clamp(OUTAGE, outageS),
   };
 }
 
-function within({ min, max }: { readonly min: number; readonly max: number }, value: number): number {
+function clamp({ min, max }: { readonly min: number; readonly max: number }, value: number): number {
   return Math.max(min, Math.min(max, value));
 }

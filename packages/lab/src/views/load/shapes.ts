@@ -34,9 +34,9 @@ export interface PanelShape {
   readonly top: number;
   readonly areas: readonly { readonly tone: Tone; readonly path: string }[];
   readonly lines: readonly { readonly tone: Tone; readonly path: string }[];
-  /** Values of the scale. */
+  /** The labels of the y axis. */
   readonly marks: readonly { readonly y: number; readonly text: string }[];
-  /** The height of the backend's capacity, if the panel shows it. */
+  /** The y coordinate of the backend's capacity, if the panel shows it. */
   readonly full?: number;
 }
 
@@ -74,18 +74,18 @@ export function chartShapes(input: ChartInput): ChartShapes {
   const title = isNarrow ? NARROW_TITLE : TITLE;
   const free = Math.max(MIN_HEIGHT, Math.min(MAX_HEIGHT, height - 3 * title - AXIS));
   const heights = isNarrow ? NARROW_HEIGHTS : SHARES.map((share) => Math.floor(share * free));
-  const placeOf = (panel: number): PanelBounds => {
+  const panelBounds = (panel: number): PanelBounds => {
     const bottom = heights.slice(0, panel + 1).reduce((sum, tall) => sum + tall + title, 0);
     return { top: bottom - (heights[panel] ?? 0), bottom, width };
   };
-  const outageX = xOf(OUTAGE_FROM_MS, width);
+  const outageX = timeToX(OUTAGE_FROM_MS, width);
   return {
     width,
-    height: placeOf(2).bottom + AXIS,
-    outage: { x: outageX, width: xOf(OUTAGE_FROM_MS + settings.outageS * 1_000, width) - outageX },
-    panels: [sentPanel(placeOf(0), input), donePanel(placeOf(1), input), latencyPanel(placeOf(2), samples)],
+    height: panelBounds(2).bottom + AXIS,
+    outage: { x: outageX, width: timeToX(OUTAGE_FROM_MS + settings.outageS * 1_000, width) - outageX },
+    panels: [sentPanel(panelBounds(0), input), donePanel(panelBounds(1), input), latencyPanel(panelBounds(2), samples)],
     ticks: [0, 10, 20, 30, 40, 50, 60].map((second) => ({
-      x: xOf(second * 1_000, width),
+      x: timeToX(second * 1_000, width),
       text: second === 60 ? '60 s' : String(second),
       anchor: second === 0 ? 'start' : second === 60 ? 'end' : 'middle',
     })),
@@ -93,7 +93,7 @@ export function chartShapes(input: ChartInput): ChartShapes {
 }
 
 function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): PanelShape {
-  const max = maxSent ?? roundAbove(Math.max(1_200, ...samples.map(({ load }) => load)));
+  const max = maxSent ?? roundUp(Math.max(1_200, ...samples.map(({ load }) => load)));
   const { y, line, area } = new Plot(bounds, max);
   const first: Curve = ({ load, retries }) => load - retries;
   const all: Curve = ({ load }) => load;
@@ -115,7 +115,7 @@ function sentPanel(bounds: PanelBounds, { samples, maxSent }: ChartInput): Panel
 function donePanel(bounds: PanelBounds, { samples, before, settings, width }: ChartInput): PanelShape {
   const { y, line, area } = new Plot(bounds, CAPACITY * 1.15);
   const useful: Curve = ({ goodput }) => goodput;
-  const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageS * 1_000].map((atMs) => xOf(atMs, width));
+  const [fromX, toX] = [OUTAGE_FROM_MS, OUTAGE_FROM_MS + settings.outageS * 1_000].map((atMs) => timeToX(atMs, width));
   const full = y(CAPACITY);
   return {
     id: 'done',
@@ -134,7 +134,7 @@ function donePanel(bounds: PanelBounds, { samples, before, settings, width }: Ch
 }
 
 function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): PanelShape {
-  const max = roundAbove(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
+  const max = roundUp(Math.max(2_000, ...samples.map(({ latencyMs }) => latencyMs)));
   const { y, line } = new Plot(bounds, max);
   return {
     id: 'latency',
@@ -151,16 +151,16 @@ function latencyPanel(bounds: PanelBounds, samples: readonly FleetSample[]): Pan
 /** Turns samples into paths within one panel, whose scale ends at `max`. */
 class Plot {
   readonly #bounds: PanelBounds;
-  readonly #most: number;
+  readonly #max: number;
 
   constructor(bounds: PanelBounds, max: number) {
     this.#bounds = bounds;
-    this.#most = max;
+    this.#max = max;
   }
 
   readonly y = (value: number): number => {
     const { top, bottom } = this.#bounds;
-    return round(bottom - (Math.min(value, this.#most) / this.#most) * (bottom - top));
+    return round(bottom - (Math.min(value, this.#max) / this.#max) * (bottom - top));
   };
 
   readonly line = (samples: readonly FleetSample[], of: Curve): string => `M${this.#points(samples, of).join('L')}`;
@@ -168,16 +168,16 @@ class Plot {
   readonly area = (samples: readonly FleetSample[], of: Curve, above: Curve = () => 0): string =>
     `${this.line(samples, of)}L${this.#points(samples, above).toReversed().join('L')}Z`;
 
-  /** The first and the last sample reach to the ends of the axis. */
+  /** The first and the last sample are extended to the ends of the axis. */
   #points(samples: readonly FleetSample[], of: Curve): string[] {
     return samples.map((sample, i) => {
       const atMs = i === 0 ? 0 : i === samples.length - 1 ? untilMs : sample.atMs + sampleMs / 2;
-      return `${xOf(atMs, this.#bounds.width)} ${this.y(of(sample))}`;
+      return `${timeToX(atMs, this.#bounds.width)} ${this.y(of(sample))}`;
     });
   }
 }
 
-function xOf(atMs: number, width: number): number {
+function timeToX(atMs: number, width: number): number {
   return round((atMs / untilMs) * width);
 }
 
@@ -187,11 +187,11 @@ export function sampleAt(samples: readonly FleetSample[], atMs: number): FleetSa
 }
 
 /** Scale maximums whose halves are round numbers, too. */
-const ROUND = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
+const ROUND_MAXIMUMS = [1, 1.2, 1.6, 2, 3, 4, 5, 6, 8, 10];
 
-function roundAbove(value: number): number {
+function roundUp(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
-  return (ROUND.find((digit) => digit * power >= value) ?? 10) * power;
+  return (ROUND_MAXIMUMS.find((digit) => digit * power >= value) ?? 10) * power;
 }
 
 function round(value: number): number {

@@ -10,10 +10,10 @@ export interface Story {
 
 /** The service has recovered when this fraction of new calls is answered in time. */
 const HEALTHY = 0.85;
-/** Samples that are averaged, as single ones vary. */
+/** The number of samples in the moving average, which smooths out noise. */
 const WINDOW = 4;
 
-/** Returns how long after the outage the service recovered for good, or null if it never did. */
+/** Returns the time from the end of the outage to a lasting recovery, or null if the service never recovers. */
 export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: Settings): number | null {
   const endMs = OUTAGE_FROM_MS + outageS * 1_000;
   for (let i = samples.length - 1; i >= 0; i--) {
@@ -26,24 +26,24 @@ export function recoveryMs(samples: readonly FleetSample[], { load, outageS }: S
   return 0;
 }
 
-export function storyOf(samples: readonly FleetSample[], settings: Settings): Story {
+export function describeOutage(samples: readonly FleetSample[], settings: Settings): Story {
   const recovered = recoveryMs(samples, settings);
   const outage = `The outage lasts ${secondsText(settings.outageS)}.`;
   if (recovered === null) {
-    return { main: `${outage} The service never comes back.`, more: whyNever(settings), isBroken: true };
+    return { main: `${outage} The service never comes back.`, more: explainCollapse(settings), isBroken: true };
   }
   const seconds = Math.round(recovered / 1_000);
   const when = seconds < 1 ? 'as soon as it ends' : `${secondsText(seconds)} later`;
-  return { main: `${outage} The service is back ${when}.`, more: whyBack(settings), isBroken: false };
+  return { main: `${outage} The service is back ${when}.`, more: explainRecovery(settings), isBroken: false };
 }
 
-function whyNever({ retries, budget, load }: Settings): string {
+function explainCollapse({ retries, budget, load }: Settings): string {
   if (!retries) return `${load} calls a second leave the service no time to work off its queue.`;
   if (budget) return `At ${load} calls a second, even one retry for ten calls is more than the service can do.`;
   return 'Callers give up after a second and try again. The service stays busy with answers that nobody waits for.';
 }
 
-function whyBack({ retries, budget, breaker, load }: Settings): string {
+function explainRecovery({ retries, budget, breaker, load }: Settings): string {
   if (breaker) return 'While most calls fail, breakers refuse new ones at once. The service gets time to catch up.';
   if (!retries) return 'Nobody tries again, so the service works off its queue. But each failed call stays failed.';
   if (budget) return 'The budget allows one retry for ten calls, so the service can work off its queue.';

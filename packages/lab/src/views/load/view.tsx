@@ -1,4 +1,4 @@
-/** Calls under load: what retries make of a short outage, and what jitter and bulkheads do. */
+/** The Load view: how retries amplify a short outage, and what jitter and bulkheads do. */
 import type { View } from '../../page/views.ts';
 import { OwnTime } from '../controls/own-time.tsx';
 import { Stage } from './stage.tsx';

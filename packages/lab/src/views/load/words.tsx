@@ -7,9 +7,9 @@ import { type Experiment, formatExperiment, parseExperiment, runExperiment } fro
 import { show, shown } from './fleet.ts';
 import { formatSettings, LOAD, OUTAGE, parseSettings, type Settings } from './settings.ts';
 import { countText } from './shapes.ts';
-import { type Story, storyOf } from './story.ts';
+import { type Story, describeOutage } from './story.ts';
 
-/** The view's experiments, with the start of their addresses. */
+/** The view's experiments, each with the prefix of its view state. */
 const TABS = [
   ['', 'Retry storm'],
   ['herd', 'Jitter'],
@@ -68,7 +68,7 @@ function OutageWords({ run }: ViewProps): JSX.Element {
   const { retries, budget, breaker, load, outageS } = settings;
   return (
     <>
-      <Caption story={shown.value && storyOf(shown.value.samples, shown.value.settings)} />
+      <Caption story={shown.value && describeOutage(shown.value.samples, shown.value.settings)} />
       <div class="acts settings">
         <div>
           <Switch

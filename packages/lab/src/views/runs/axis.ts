@@ -3,7 +3,7 @@
 import type { ChartClock } from '@polder/core/clocks';
 
 /** Longer silences take more space, but never more than this many steps. */
-const LONGEST_STEPS = 4;
+const MAX_GAP_STEPS = 4;
 /** The margin on both sides of a highlighted moment. */
 const MARGIN_STEPS = 3.6;
 
@@ -16,12 +16,12 @@ export class Axis {
     const wide = new Set(wideUs);
     const times = [...new Set(timesUs)].sort((a, b) => a - b);
     const gaps = times.slice(1).map((each, i) => each - (times[i] as number));
-    const usual = Math.max(1, gaps.toSorted((a, b) => a - b)[gaps.length >> 1] ?? 1);
+    const medianGap = Math.max(1, gaps.toSorted((a, b) => a - b)[gaps.length >> 1] ?? 1);
     let x = 0.5;
     const xs = times.map((each, i) => {
       const margins = Number(wide.has(each)) + Number(i > 0 && wide.has(times[i - 1] as number));
       x += margins * MARGIN_STEPS;
-      if (i > 0) x += Math.min(LONGEST_STEPS, 1 + Math.log2(1 + (gaps[i - 1] as number) / usual) / 2);
+      if (i > 0) x += Math.min(MAX_GAP_STEPS, 1 + Math.log2(1 + (gaps[i - 1] as number) / medianGap) / 2);
       return x;
     });
     this.clock = { xs, timesUs: times };
@@ -30,17 +30,17 @@ export class Axis {
 
   /** Returns the x coordinate of a time, interpolating between moments. */
   at(atUs: number): number {
-    return between(this.clock.timesUs, this.clock.xs, atUs);
+    return interpolate(this.clock.timesUs, this.clock.xs, atUs);
   }
 }
 
 /** Returns the time at an x coordinate. */
 export function timeAt({ xs, timesUs }: ChartClock, x: number): number {
-  return between(xs, timesUs, x);
+  return interpolate(xs, timesUs, x);
 }
 
 /** Maps `value` from one ascending list to the other, by linear interpolation. */
-function between(from: readonly number[], to: readonly number[], value: number): number {
+function interpolate(from: readonly number[], to: readonly number[], value: number): number {
   let [low, high] = [0, from.length];
   while (low < high) {
     const middle = (low + high) >> 1;

@@ -1,4 +1,4 @@
-/** Arranges histories of clients, and logs with vector clocks, as charts. */
+/** Lays out client histories, and logs with vector clocks, as charts. */
 import { clientOf, type HistoryEvent } from '@polder/core/checkers';
 import {
   type Chart,
@@ -10,20 +10,20 @@ import {
   type EventLog,
   printableText,
 } from '@polder/core/clocks';
-import { deedText, shortened } from './words.ts';
+import { formatOperation, truncate } from './words.ts';
 
 // ── Histories. Their axis has even steps, because the order is what matters ──────────────────────────────────────────
 
 const TONES: Readonly<Record<ChartBar['outcome'], ChartTone>> = { ok: 'plain', fail: 'fault', info: 'unknown' };
 const ENDINGS = { ok: '', fail: ' It failed.', info: ' Nobody knows whether it happened.' } as const;
 
-interface Open {
+interface PendingOperation {
   readonly mark: number;
   readonly x: number;
   readonly invoke: HistoryEvent;
 }
 
-/** Marks have the positions of their events as IDs. `key`: only this object, or null for all. */
+/** Each mark's ID is its event's index in `events`. `key` restricts the chart to one key; null shows all. */
 export function historyChart(events: readonly HistoryEvent[], key: string | null): Chart {
   const builder = new ChartBuilder();
   const shown = events.filter((event) => key === null || event.key === key);
@@ -34,15 +34,15 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     names,
   );
   builder.lanes.push(...lanes);
-  const open = new Map<number, Open>();
+  const open = new Map<number, PendingOperation>();
   const close = (process: number, to: number, endX: number, end: HistoryEvent | null): void => {
-    const begun = open.get(process);
-    if (begun === undefined) return;
+    const pending = open.get(process);
+    if (pending === undefined) return;
     open.delete(process);
     const outcome = end === null || end.type === 'invoke' ? 'info' : end.type;
     const value =
-      outcome === 'ok' ? (end?.value ?? (begun.invoke.f === 'read' ? null : begun.invoke.value)) : begun.invoke.value;
-    builder.bar(begun.mark, to, endX, deedText({ ...begun.invoke, value, outcome }), outcome);
+      outcome === 'ok' ? (end?.value ?? (pending.invoke.f === 'read' ? null : pending.invoke.value)) : pending.invoke.value;
+    builder.bar(pending.mark, to, endX, formatOperation({ ...pending.invoke, value, outcome }), outcome);
   };
   let x = 0;
   for (const [position, event] of events.entries()) {
@@ -50,9 +50,9 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
     const lane = laneOf.get(event.process) as number;
     const { type, process, value } = event;
     const outcome = type === 'invoke' ? 'info' : type;
-    const deed = deedText({ ...event, value, outcome });
+    const summary = formatOperation({ ...event, value, outcome });
     const who = `Process ${names.get(process)}`;
-    const text = type === 'invoke' ? `${who} begins: ${deed}.` : `${who}: ${deed}.${ENDINGS[type]}`;
+    const text = type === 'invoke' ? `${who} begins: ${summary}.` : `${who}: ${summary}.${ENDINGS[type]}`;
     const tone = type === 'invoke' ? 'plain' : TONES[type];
     const mark = builder.mark({ id: position, lane, x, text, label: '', tone });
     if (type === 'invoke') {
@@ -67,15 +67,15 @@ export function historyChart(events: readonly HistoryEvent[], key: string | null
 
 // ── Logs. Their axis is logical time: each event is right of all its causes ──────────────────────────────────────────
 
-const LONGEST_LABEL = 28;
+const MAX_LABEL_LENGTH = 28;
 
-/** Marks have the numbers of their events as IDs. */
+/** Each mark's ID is its event's number in the log. */
 export function logChart(log: EventLog): Chart {
   const builder = new ChartBuilder();
   for (const process of log.processes) builder.lanes.push({ name: printableText(process), type: 'process' });
   const causes = Array.from({ length: log.size }, (_, event) => directCauses(log, event));
-  const places = placesOf(log, causes);
-  for (const [event, x] of places.entries()) {
+  const depths = causalDepths(log, causes);
+  for (const [event, x] of depths.entries()) {
     const { process, sequence, text, line } = log.event(event);
     const plain = printableText(text).trim();
     const where = line === 0 ? '' : ` (line ${line})`;
@@ -85,19 +85,19 @@ export function logChart(log: EventLog): Chart {
       lane: log.processSlotOf(event),
       x,
       text: sentence,
-      label: shortened(plain, LONGEST_LABEL),
+      label: truncate(plain, MAX_LABEL_LENGTH),
       tone: 'plain',
     });
   }
   for (const [event, from] of causes.entries()) for (const cause of from) builder.arrow(cause, event, '');
-  return builder.finish(Math.max(...laneEnds(log, places), 0) + 1, null);
+  return builder.finish(Math.max(...laneEnds(log, depths), 0) + 1, null);
 }
 
 /** Returns the length of the longest chain of causes that leads to each event. */
-function placesOf(log: EventLog, causes: readonly (readonly number[])[]): Float64Array {
-  const places = new Float64Array(log.size);
+function causalDepths(log: EventLog, causes: readonly (readonly number[])[]): Float64Array {
+  const depths = new Float64Array(log.size);
   const next = new Int32Array(log.slots);
-  // Goes along each process as far as its causes are placed, and comes back for the rest.
+  // Walks each process until an event has a cause without a depth yet, and resumes there in the next pass.
   for (let placed = 0; placed < log.size; ) {
     const before = placed;
     for (let slot = 0; slot < log.slots; slot++) {
@@ -105,28 +105,31 @@ function placesOf(log: EventLog, causes: readonly (readonly number[])[]): Float6
       for (let i = next[slot] as number; i < events.length; i++) {
         const event = events[i] as number;
         const from = causes[event] as readonly number[];
-        if (from.some((cause) => places[cause] === 0)) break;
-        const previous = i === 0 ? 0 : (places[events[i - 1] as number] as number);
-        places[event] = 1 + Math.max(previous, ...from.map((cause) => places[cause] as number));
+        if (from.some((cause) => depths[cause] === 0)) break;
+        const previous = i === 0 ? 0 : (depths[events[i - 1] as number] as number);
+        depths[event] = 1 + Math.max(previous, ...from.map((cause) => depths[cause] as number));
         next[slot] = i + 1;
         placed++;
       }
     }
-    // Checked clocks have no cycle, so each round places something.
+    // Validated clocks have no cycles, so every pass makes progress.
     if (placed === before) break;
   }
-  return places;
+  return depths;
 }
 
-function laneEnds(log: EventLog, places: Float64Array): number[] {
-  return Array.from({ length: log.slots }, (_, slot) => places[log.eventsOf(slot).at(-1) ?? -1] ?? 0);
+function laneEnds(log: EventLog, depths: Float64Array): number[] {
+  return Array.from({ length: log.slots }, (_, slot) => depths[log.eventsOf(slot).at(-1) ?? -1] ?? 0);
 }
 
 // ── Lanes of clients ─────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** Up to this many, each has its own lane. More share lanes: a client with an unknown outcome continues under a new number. */
-const OWN_LANES = 8;
-const NAMED = 2;
+/**
+ * Up to this many clients get a lane each. Beyond that they share lanes, because every unknown outcome gives a client a
+ * new process number.
+ */
+const MAX_DEDICATED_LANES = 8;
+const MAX_NAMES_PER_LANE = 2;
 
 export interface ClientLanes {
   readonly lanes: readonly ChartLane[];
@@ -134,7 +137,9 @@ export interface ClientLanes {
   readonly laneOf: ReadonlyMap<number, number>;
 }
 
-/** `moments`: which client did something, in order. `noun`: what the clients are called. `names`: used instead of numbers. */
+/**
+ * `moments` has the client of each event, in order. `noun` prefixes the lane names, and `names` replaces the numbers.
+ */
 export function clientLanes(
   moments: readonly number[],
   noun: string,
@@ -147,21 +152,21 @@ export function clientLanes(
     last.set(client, i);
   }
   const clients = [...first.keys()];
-  if (clients.length <= OWN_LANES) clients.sort((a, b) => a - b);
+  if (clients.length <= MAX_DEDICATED_LANES) clients.sort((a, b) => a - b);
   const members: number[][] = [];
   const laneOf = new Map<number, number>();
   for (const client of clients) {
     const begin = first.get(client) as number;
     const isFree = (lane: readonly number[]): boolean => (last.get(lane.at(-1) as number) as number) < begin;
-    const free = clients.length <= OWN_LANES ? -1 : members.findIndex(isFree);
+    const free = clients.length <= MAX_DEDICATED_LANES ? -1 : members.findIndex(isFree);
     const lane = free < 0 ? members.push([]) - 1 : free;
     members[lane]?.push(client);
     laneOf.set(client, lane);
   }
   const nameOf = (numbers: readonly number[]): string =>
     `${noun} ${numbers
-      .slice(0, NAMED)
+      .slice(0, MAX_NAMES_PER_LANE)
       .map((client) => names?.get(client) ?? client)
-      .join(', ')}${numbers.length > NAMED ? '…' : ''}`;
+      .join(', ')}${numbers.length > MAX_NAMES_PER_LANE ? '…' : ''}`;
   return { lanes: members.map((numbers) => ({ name: nameOf(numbers), type: 'client' })), laneOf };
 }

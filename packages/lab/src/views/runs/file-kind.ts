@@ -1,8 +1,8 @@
-/** Rejects files that cannot be a run, by their size and their first bytes, so that nobody has to read them whole. */
+/** Rejects files that cannot be a run by their size and first bytes, without reading them in full. */
 
-/** How many of a file's first bytes `rejectForeignFile` looks at. */
+/** The number of leading bytes that `rejectForeignFile` examines. */
 export const HEAD_BYTES = 4_096;
-/** Files are read into one string, and V8's longest has 2^29 - 24 characters. */
+/** Files are read into one string, and V8 limits strings to 2^29 - 24 characters. */
 const MAX_BYTES = 500_000_000;
 
 export const ADVICE = 'Open a saved run, a trace, a history or a log with vector clocks.';
@@ -17,7 +17,7 @@ const SIGNATURES: readonly (readonly [pattern: RegExp, kind: string, advice?: st
   [/^JEPSEN/, 'Jepsen’s binary file of a test', 'Open the history.edn beside it.'],
 ];
 
-/** Throws an error with a sentence for people if the file is binary or too large. `head` is its first bytes. */
+/** Throws an error with a message for the user if the file is binary or too large. `head` is its first bytes. */
 export function rejectForeignFile(name: string, size: number, head: Uint8Array): void {
   const start = String.fromCharCode(...head.subarray(0, HEAD_BYTES));
   const [, kind, advice = ADVICE] = SIGNATURES.find(([pattern]) => pattern.test(start)) ?? [];

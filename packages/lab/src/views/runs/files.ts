@@ -7,7 +7,7 @@ import type { Chart, ChartMark } from '@polder/core/clocks';
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { ownScenario } from '../../run/own-scenario.ts';
 import { HEAD_BYTES, rejectForeignFile } from './file-kind.ts';
-import { type Cone, firstFrom, type Window } from './layout.ts';
+import { type Cone, firstMarkFrom, type Window } from './layout.ts';
 import type { Finding, MarkId, NamedChart, OpenedFile, Progress, ToView, ToWorker } from './opened.ts';
 
 export interface ReaderWorker {
@@ -50,7 +50,7 @@ export class Files {
   readonly mark: ReadonlySignal<ChartMark | null> = computed(() => this.chart.value?.marks[this.chosen.value] ?? null);
   readonly cone: ReadonlySignal<Cone | null> = computed(() => {
     const chart = this.chart.value;
-    return chart === null || this.mark.value === null ? null : coneOf(chart, this.chosen.value);
+    return chart === null || this.mark.value === null ? null : causalCone(chart, this.chosen.value);
   });
   /** The mark with the violation, or -1. */
   readonly broken: ReadonlySignal<number> = computed(() => {
@@ -59,9 +59,9 @@ export class Files {
   });
   /** The marks that match the search, or null if there is no search. */
   readonly found: ReadonlySignal<readonly number[] | null> = computed(() => {
-    const wanted = this.search.value.trim().toLowerCase();
-    if (wanted === '') return null;
-    return (this.chart.value?.marks ?? []).flatMap(({ text }, i) => (text.toLowerCase().includes(wanted) ? i : []));
+    const query = this.search.value.trim().toLowerCase();
+    if (query === '') return null;
+    return (this.chart.value?.marks ?? []).flatMap(({ text }, i) => (text.toLowerCase().includes(query) ? i : []));
   });
   readonly foundSet: ReadonlySignal<ReadonlySet<number> | null> = computed(() => {
     return this.found.value === null ? null : new Set(this.found.value);
@@ -117,7 +117,7 @@ export class Files {
     this.opened.value = { ...opened, finding };
   }
 
-  // ── Where people look ───────────────────────────────────────────────────────────────────────────────────────────
+  // ── Selection and zoom ──────────────────────────────────────────────────────────────────────────────────────────
 
   showView(number: number): void {
     const id = this.mark.peek()?.id ?? -1;
@@ -158,13 +158,13 @@ export class Files {
     });
   }
 
-  /** Selects the next mark in this direction: the next match during a search, otherwise the next of all. */
+  /** Selects the next mark in this direction. During a search, only matches count. */
   step(direction: 1 | -1): void {
     const marks = this.chart.peek()?.marks ?? [];
     const found = this.found.peek();
-    const present = this.chosen.peek();
+    const current = this.chosen.peek();
     const { from, to } = this.window.peek();
-    const start = present >= 0 ? present : firstFrom(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
+    const start = current >= 0 ? current : firstMarkFrom(marks, direction > 0 ? from : to) - (direction > 0 ? 1 : 0);
     if (found !== null) {
       const next = direction > 0 ? found.find((each) => each > start) : found.findLast((each) => each < start);
       if (next !== undefined) this.choose(next);
@@ -174,16 +174,16 @@ export class Files {
     if (next >= 0 && next < marks.length) this.choose(next);
   }
 
-  /** Chooses the nearest mark on the lane above or below. */
+  /** Selects the nearest mark on the lane above or below. */
   stepLane(direction: 1 | -1): void {
     const chart = this.chart.peek();
-    const present = this.mark.peek();
-    if (chart === null || present === null) return this.step(1);
-    for (let lane = present.lane + direction; lane >= 0 && lane < chart.lanes.length; lane += direction) {
+    const current = this.mark.peek();
+    if (chart === null || current === null) return this.step(1);
+    for (let lane = current.lane + direction; lane >= 0 && lane < chart.lanes.length; lane += direction) {
       let nearest = -1;
       let min = Number.POSITIVE_INFINITY;
       for (const [i, mark] of chart.marks.entries()) {
-        const distance = Math.abs(mark.x - present.x);
+        const distance = Math.abs(mark.x - current.x);
         if (mark.lane === lane && distance < min) [nearest, min] = [i, distance];
       }
       if (nearest >= 0) return this.choose(nearest);
@@ -195,14 +195,14 @@ export class Files {
     this.#show(from + by, to + by);
   }
 
-  /** Shows less of the axis if `factor` is below 1. `centre` stays where it is. */
+  /** Zooms in if `factor` is below 1, keeping `centre` fixed. */
   zoom(factor: number, centre?: number): void {
     const { from, to } = this.window.peek();
     const at = centre ?? this.mark.peek()?.x ?? (from + to) / 2;
     const length = this.chart.peek()?.length ?? 1;
     const span = Math.min(length, Math.max(MIN_STEPS, (to - from) * factor));
-    const share = (at - from) / (to - from);
-    const start = at - span * Math.max(0, Math.min(1, share));
+    const fraction = (at - from) / (to - from);
+    const start = at - span * Math.max(0, Math.min(1, fraction));
     this.#show(start, start + span);
   }
 
@@ -215,8 +215,8 @@ export class Files {
 
   #showStart(): void {
     const { length = 1, arrows = [] } = this.chart.peek() ?? {};
-    const usual = arrows.length === 0 ? OPERATION_PX : STEP_PX;
-    const step = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : usual;
+    const defaultPx = arrows.length === 0 ? OPERATION_PX : STEP_PX;
+    const step = length * MIN_STEP_PX <= this.widthPx && arrows.length > 0 ? MIN_STEP_PX : defaultPx;
     this.#show(0, Math.min(length, Math.max(8, this.widthPx / step)));
   }
 
@@ -292,7 +292,7 @@ export class Files {
  * Returns the causal past and future of a mark (Lamport 1978): what the same process did before, the messages that it
  * had received, and what led to those. Without messages, only the clock tells the order: what ended before it began.
  */
-export function coneOf({ lanes, marks, arrows, bars }: Chart, mark: number): Cone {
+export function causalCone({ lanes, marks, arrows, bars }: Chart, mark: number): Cone {
   if (arrows.length === 0) {
     const bar = bars.find(({ from, to }) => from === mark || to === mark);
     const { x } = marks[mark] as ChartMark;
@@ -307,7 +307,7 @@ export function coneOf({ lanes, marks, arrows, bars }: Chart, mark: number): Con
   }
   const byLane: number[][] = lanes.map(() => []);
   for (const [i, { lane }] of marks.entries()) byLane[lane]?.push(i);
-  const xOf = (each: number | undefined, otherwise: number): number => marks[each ?? -1]?.x ?? otherwise;
+  const xOf = (each: number | undefined, fallback: number): number => marks[each ?? -1]?.x ?? fallback;
   const past = findReachable(byLane, marks, mark, into);
   const future = findReachable(
     byLane.map((each) => each.toReversed()),
@@ -328,16 +328,16 @@ function findReachable(
   start: number,
   steps: ReadonlyMap<number, readonly number[]>,
 ): (number | undefined)[] {
-  const placeOf = new Int32Array(marks.length);
-  for (const lane of byLane) for (const [place, mark] of lane.entries()) placeOf[mark] = place;
+  const positions = new Int32Array(marks.length);
+  for (const lane of byLane) for (const [position, mark] of lane.entries()) positions[mark] = position;
   const covered = byLane.map(() => 0);
   const open = [start];
   for (let mark = open.pop(); mark !== undefined; mark = open.pop()) {
     const { lane } = marks[mark] as ChartMark;
-    const until = (placeOf[mark] as number) + 1;
+    const until = (positions[mark] as number) + 1;
     const ofLane = byLane[lane] as readonly number[];
-    for (let place = covered[lane] as number; place < until; place++) {
-      open.push(...(steps.get(ofLane[place] as number) ?? []));
+    for (let position = covered[lane] as number; position < until; position++) {
+      open.push(...(steps.get(ofLane[position] as number) ?? []));
     }
     covered[lane] = Math.max(covered[lane] as number, until);
   }

@@ -1,4 +1,4 @@
-/** Says in words what a checker found in a history. */
+/** Describes what a checker found in a history. */
 import {
   checkKv,
   checkLinearizable,
@@ -16,53 +16,53 @@ import {
 } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
 import type { Finding, Step } from './opened.ts';
-import { deedText, plural, valueText } from './words.ts';
+import { formatOperation, plural, valueText } from './words.ts';
 
-/** How much of a legal order is shown. Its end is what the violation is about. */
-const SHOWN = 5;
+/** The number of operations shown from the end of a valid order, where the violation is. */
+const SHOWN_STEPS = 5;
 
-type Judged = Pick<RecordedHistory, 'where' | 'doubt' | 'leftOut'> & { readonly events: readonly HistoryEvent[] };
+type CheckInput = Pick<RecordedHistory, 'where' | 'doubt' | 'leftOut'> & { readonly events: readonly HistoryEvent[] };
 
-/** Judges like `polder check`: the operations decide which rules they must keep. */
-export function findingOf({ events, where, doubt, leftOut }: Judged): Finding {
+/** Checks a history as `polder check` does: the kinds of operations determine the consistency model. */
+export function checkHistory({ events, where, doubt, leftOut }: CheckInput): Finding {
   const notes = leftOut.map(
     ({ what, count, firstLine }) => `Left out: ${what} (${count}, the first in line ${firstLine}).`,
   );
-  if (events.length === 0) return unknown('This file has no operations.', '', notes);
-  const finding = judge(events, where);
-  // What could not be read might explain a violation, or contain one.
+  if (events.length === 0) return unknownFinding('This file has no operations.', '', notes);
+  const finding = runChecker(events, where);
+  // Unreadable lines might explain a violation, or contain one.
   return doubt === null
     ? { ...finding, notes: [...finding.notes, ...notes] }
-    : unknown('Nobody can say whether this history is right.', `${capital(doubt)}.`, notes);
+    : unknownFinding('Nobody can say whether this history is right.', `${capitalize(doubt)}.`, notes);
 }
 
-function judge(events: readonly HistoryEvent[], where: Judged['where']): Finding {
+function runChecker(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
   if (isKvHistory(events)) {
     const { result, reason, violation } = checkKv(events, { where });
-    if (violation === undefined) return calm(result, reason, events);
+    if (violation === undefined) return findingWithoutViolation(result, reason, events);
     const { operation, sentence } = violation;
     const title = `No order explains what process ${printableText(String(clientOf(operation)))} was told.`;
-    return { result: 'broken', title, more: sentence, focus: endOf(operation), order: null, notes: [] };
+    return { result: 'broken', title, more: sentence, focus: endMarkId(operation), order: null, notes: [] };
   }
-  if (events.some(({ f }) => f === 'txn')) return judgeTransactions(events, where);
+  if (events.some(({ f }) => f === 'txn')) return checkTransactionHistory(events, where);
   const verdict = checkLinearizable(events, { where });
   const { result, reason, violation, assumed } = verdict;
-  if (violation === undefined) return calm(result, reason, events);
-  const other = otherModel(events, verdict);
+  if (violation === undefined) return findingWithoutViolation(result, reason, events);
+  const other = findPassingModel(events, verdict);
   if (other === null) {
     const notes =
       assumed === undefined ? [] : [`This assumes that ${assumed}. For another value, use polder check --first-value.`];
-    return { ...brokenBy(violation, pairOperations(events, where), 'Process'), notes };
+    return { ...describeViolation(violation, pairOperations(events, where), 'Process'), notes };
   }
-  return unknown(
+  return unknownFinding(
     'These operations have two meanings.',
     `They are wrong for a ${verdict.model}, but not for a ${other}. Use polder check --model to say what they are.`,
     [],
   );
 }
 
-/** Returns a model that fits the operations as well and finds nothing wrong, or null. */
-function otherModel(events: readonly HistoryEvent[], { model: own }: Verdict): string | null {
+/** Returns the name of another model that matches the operations and finds no violation, or null. */
+function findPassingModel(events: readonly HistoryEvent[], { model: own }: Verdict): string | null {
   const fits = otherModels(events, own).find((model) => {
     try {
       return checkLinearizable(events, { model }).result !== 'invalid';
@@ -73,11 +73,11 @@ function otherModel(events: readonly HistoryEvent[], { model: own }: Verdict): s
   return fits?.name ?? null;
 }
 
-function judgeTransactions(events: readonly HistoryEvent[], where: Judged['where']): Finding {
+function checkTransactionHistory(events: readonly HistoryEvent[], where: CheckInput['where']): Finding {
   const other = events.findIndex(({ f }) => f !== 'txn');
   if (other >= 0) {
-    const more = `${capital(where(other))} is not a transaction, and it may have written what a transaction read.`;
-    return unknown('Transactions and other operations are checked separately.', more, []);
+    const more = `${capitalize(where(other))} is not a transaction, and it may have written what a transaction read.`;
+    return unknownFinding('Transactions and other operations are checked separately.', more, []);
   }
   const operations = pairOperations(events, where);
   const { result, reason, violations, caveat } = checkTransactions(operations, { model: 'serializable' });
@@ -91,47 +91,47 @@ function judgeTransactions(events: readonly HistoryEvent[], where: Judged['where
     const more = 'The transactions were checked for serializability, which allows an order that contradicts real time.';
     return { result: 'kept', title: 'No anomaly was found.', more, focus: null, order: null, notes };
   }
-  if (violation === undefined) return calm(result, reason, events);
+  if (violation === undefined) return findingWithoutViolation(result, reason, events);
   const { anomaly, sentence, transactions } = violation;
   const title =
     transactions.length > 1
       ? `No order explains these ${transactions.length} transactions.`
       : 'No order explains this transaction.';
   const last = transactions.at(-1);
-  const focus = last === undefined ? null : endOf(last as Operation);
+  const focus = last === undefined ? null : endMarkId(last as Operation);
   const more = `${sentence} This is called ${anomaly}.`;
-  return { result: 'broken', title, more, focus, order: cycleOf(violation), notes: [] };
+  return { result: 'broken', title, more, focus, order: describeCycle(violation), notes: [] };
 }
 
 /** Each transaction of a cycle must come before the next one, and the last one before the first. */
-function cycleOf({ transactions, cycle }: TransactionViolation): Finding['order'] {
+function describeCycle({ transactions, cycle }: TransactionViolation): Finding['order'] {
   if (cycle.length === 0) return null;
   const steps = cycle.map(({ from }, i): Step => {
     const transaction = transactions[from] as Operation;
     return {
-      id: endOf(transaction),
-      text: deedText(transaction),
+      id: endMarkId(transaction),
+      text: formatOperation(transaction),
       after: i === cycle.length - 1 ? 'before the first' : 'before the next',
     };
   });
   return { title: 'Each must come before the next', steps, leftOut: 0 };
 }
 
-function calm(result: Verdict['result'], reason: string | null, events: readonly HistoryEvent[]): Finding {
+function findingWithoutViolation(result: Verdict['result'], reason: string | null, events: readonly HistoryEvent[]): Finding {
   if (result === 'unknown')
-    return unknown('The checker cannot decide this history.', `${capital(reason ?? 'it gave up')}.`, []);
+    return unknownFinding('The checker cannot decide this history.', `${capitalize(reason ?? 'it gave up')}.`, []);
   const invoked = events.reduce((count, { type }) => count + (type === 'invoke' ? 1 : 0), 0);
   const title = 'One order explains every answer.';
   const more = `All ${plural(invoked, 'operation')} could have happened one after the other, so the clients saw nothing wrong.`;
   return { result: 'kept', title, more, focus: null, order: null, notes: [] };
 }
 
-function unknown(title: string, more: string, notes: readonly string[]): Finding {
+function unknownFinding(title: string, more: string, notes: readonly string[]): Finding {
   return { result: 'unknown', title, more, focus: null, order: null, notes };
 }
 
-/** `who`: what the operations' processes are called. */
-export function brokenBy(violation: Violation, operations: readonly Operation[], who: 'Process' | 'Client'): Finding {
+/** Describes a linearizability violation. `who` is the noun for the operations' processes. */
+export function describeViolation(violation: Violation, operations: readonly Operation[], who: 'Process' | 'Client'): Finding {
   const { operation, order, sentence } = violation;
   const isRegister = ['read', 'write', 'cas'].includes(operation.f);
   const plain = sentence
@@ -142,8 +142,8 @@ export function brokenBy(violation: Violation, operations: readonly Operation[],
     result: 'broken',
     title: isRegister ? registerTitle(operation, operations, who) : plain,
     more: isRegister ? plain : 'Every order was tried that keeps to the clock.',
-    focus: endOf(operation),
-    order: order.length === 0 ? null : orderOf(operation, order, isRegister),
+    focus: endMarkId(operation),
+    order: order.length === 0 ? null : describeOrder(operation, order, isRegister),
     notes: [],
   };
 }
@@ -151,7 +151,7 @@ export function brokenBy(violation: Violation, operations: readonly Operation[],
 function registerTitle(operation: Operation, operations: readonly Operation[], who: string): string {
   const { f, key, value, invokedAt, completedAt } = operation;
   const seen = f === 'cas' ? (value as unknown[])[0] : value;
-  // Values stay beside their names when the title is broken into lines.
+  // Non-breaking spaces keep a key and its value on one line.
   const name = key === '' ? '' : `${printableText(key)}\u00a0=\u00a0`;
   const start = `${who} ${printableText(String(clientOf(operation)))} ${f === 'cas' ? 'found' : 'read'} ${name}${valueText(seen)}`;
   const writes = operations.filter((each) => each.key === key && each.f !== 'read' && each.outcome !== 'fail');
@@ -164,24 +164,24 @@ function registerTitle(operation: Operation, operations: readonly Operation[], w
   return `${start}, but ${name}${valueText(writtenBy(latest))} was already written.`;
 }
 
-function orderOf(operation: Operation, order: readonly Operation[], isRegister: boolean): Finding['order'] {
+function describeOrder(operation: Operation, order: readonly Operation[], isRegister: boolean): Finding['order'] {
   const { key } = operation;
   let value: unknown = null;
   const steps = order.map((each): Step => {
     if (each.f !== 'read') value = writtenBy(each);
     return {
-      id: endOf(each),
-      text: deedText(each),
+      id: endMarkId(each),
+      text: formatOperation(each),
       after: isRegister ? `${key === '' ? 'it' : key} is ${valueText(value)}` : '',
     };
   });
   const last = {
-    id: endOf(operation),
-    text: deedText(operation),
+    id: endMarkId(operation),
+    text: formatOperation(operation),
     after: operation.f === 'read' && isRegister ? `must give ${valueText(value)}` : 'does not fit',
   };
-  // A sentence about a single one would take as much space.
-  const leftOut = steps.length <= SHOWN + 1 ? 0 : steps.length - SHOWN;
+  // Never omits just one step, because the note about it would take as much space.
+  const leftOut = steps.length <= SHOWN_STEPS + 1 ? 0 : steps.length - SHOWN_STEPS;
   return { title: 'The longest order that explains the answers', steps: [...steps.slice(leftOut), last], leftOut };
 }
 
@@ -189,11 +189,11 @@ function writtenBy({ f, value }: Operation): unknown {
   return f === 'cas' ? (value as unknown[])[1] : value;
 }
 
-/** The mark of an operation's end, or of its beginning if it has none. */
-function endOf({ invokedAt, completedAt }: Pick<Operation, 'invokedAt' | 'completedAt'>): number {
+/** Returns the mark ID of an operation's completion, or of its invocation if it never completed. */
+function endMarkId({ invokedAt, completedAt }: Pick<Operation, 'invokedAt' | 'completedAt'>): number {
   return Number.isFinite(completedAt) ? completedAt : invokedAt;
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -1,4 +1,4 @@
-/** Decides where everything of a chart goes. Only what is visible gets a shape. */
+/** Computes the layout of a chart. Only visible elements get a shape. */
 
 import type { Chart, ChartArrow, ChartBar, ChartLane, ChartMark, ChartSpan } from '@polder/core/clocks';
 import { timeAt } from './axis.ts';
@@ -9,7 +9,7 @@ export interface Window {
   readonly to: number;
 }
 
-/** Until where each lane may have influenced a mark, and from where the mark may have influenced it. */
+/** The causal cone of a mark: for each lane, the x at which its causal past ends and its causal future begins. */
 export interface Cone {
   readonly before: readonly number[];
   readonly after: readonly number[];
@@ -36,9 +36,9 @@ export interface BarShape extends Pick<ChartBar, 'from' | 'to' | 'text' | 'outco
   readonly y: number;
   readonly width: number;
   readonly height: number;
-  /** As much of the text as the bar has space for, or nothing. */
+  /** The text, truncated to fit the bar. Empty if none fits. */
   readonly inside: string;
-  /** Whether there is space for how it ended. */
+  /** Whether there is space for the outcome's icon. */
   readonly hasIcon: boolean;
 }
 
@@ -62,7 +62,7 @@ export interface SpanShape extends Pick<ChartSpan, 'type'> {
   readonly height: number;
 }
 
-/** The past and the future of the chosen mark on one lane. */
+/** The causal past and future of the selected mark on one lane. */
 export interface ConeShape {
   readonly y: number;
   readonly height: number;
@@ -90,32 +90,32 @@ const TICKS_HEIGHT = 26;
 const TITLE_HEIGHT = 34;
 const CLIENT = { min: 26, max: 54 } as const;
 const PROCESS = { min: 34, max: 96 } as const;
-const TICK_APART = 120;
+const TICK_SPACING = 120;
 /** Dots that are closer than this hide each other. */
-const LEAST_APART = 1.5;
-/** In less space than this, a text is not cut but stands beside its bar. */
-const MIN_CUT = 80;
+const MIN_DOT_SPACING = 1.5;
+/** In a bar narrower than this, the text is drawn beside it instead of being truncated. */
+const MIN_TRUNCATE_WIDTH = 80;
 
-export function leftOf({ lanes }: Pick<Chart, 'lanes'>, width: number): number {
-  const longest = Math.max(...lanes.slice(0, 200).map(({ name }) => widthOf(name)), 0);
+export function laneNamesWidth({ lanes }: Pick<Chart, 'lanes'>, width: number): number {
+  const longest = Math.max(...lanes.slice(0, 200).map(({ name }) => textWidth(name)), 0);
   // Names are bold.
   return Math.min(width < 500 ? 92 : 160, longest * 1.25 + 18);
 }
 
 export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
-  const left = leftOf(chart, frame.width);
+  const left = laneNamesWidth(chart, frame.width);
   const { window, width, height } = frame;
   const scale = (width - left) / (window.to - window.from);
   const xOf = (x: number): number => left + (x - window.from) * scale;
-  const { lanes: all, titles, contentHeight } = lanesOf(chart, frame);
+  const { lanes: all, titles, contentHeight } = layOutLanes(chart, frame);
   const isVisible = (lane: number): boolean => {
     const { y, height: own } = all[lane] as LaneShape;
     return y + own > 0 && y - own < height - TICKS_HEIGHT;
   };
   const yOf = (lane: number): number => (all[lane] as LaneShape).y;
-  const bars = barsOf(chart, window, xOf, all);
-  const dots = dotsOf(chart, window, xOf, all, isVisible);
-  const arrows = arrowsOf(chart, window, xOf, yOf, isVisible);
+  const bars = layOutBars(chart, window, xOf, all);
+  const dots = layOutDots(chart, window, xOf, all, isVisible);
+  const arrows = layOutArrows(chart, window, xOf, yOf, isVisible);
   const labels = placeLabels({ chart, dots, arrows, bars, left, right: width });
   return {
     left,
@@ -124,16 +124,16 @@ export function layOut(chart: Chart, frame: Frame, cone: Cone | null): Shapes {
     bars,
     arrows,
     dots,
-    spans: spansOf(chart, window, xOf, all, isVisible),
+    spans: layOutSpans(chart, window, xOf, all, isVisible),
     cone: cone === null ? [] : coneShapes(cone, all, xOf, left, width),
     labels,
-    ticks: ticksOf(chart, window, xOf, scale),
+    ticks: layOutTicks(chart, window, xOf, scale),
     contentHeight,
   };
 }
 
 /** Clients need less space than replicas, between which messages travel. */
-function lanesOf(
+function layOutLanes(
   { lanes }: Chart,
   { height, top }: Frame,
 ): Pick<Shapes, 'titles' | 'contentHeight'> & { readonly lanes: readonly LaneShape[] } {
@@ -167,7 +167,7 @@ function lanesOf(
   return { lanes: shapes, titles, contentHeight: y + top + TICKS_HEIGHT };
 }
 
-function barsOf({ bars }: Chart, window: Window, xOf: (x: number) => number, lanes: readonly LaneShape[]): BarShape[] {
+function layOutBars({ bars }: Chart, window: Window, xOf: (x: number) => number, lanes: readonly LaneShape[]): BarShape[] {
   const shapes: BarShape[] = [];
   const drawn = new Map<number, number>();
   for (const { lane, x, endX, from, to, text, outcome } of bars) {
@@ -175,22 +175,22 @@ function barsOf({ bars }: Chart, window: Window, xOf: (x: number) => number, lan
     if (endX < window.from) continue;
     const { y, height } = lanes[lane] as LaneShape;
     const [start, end] = [xOf(x), xOf(endX)];
-    // From far away, one pixel stands for all that it hides.
-    if (end < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + LEAST_APART) continue;
+    // When zoomed out, skips bars that the previous one would cover.
+    if (end < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING) continue;
     drawn.set(lane, end);
     const own = Math.min(30, height - 6);
     const width = Math.max(2, end - start);
-    // The part of a long bar that is visible begins with its text.
+    // The text starts at the visible part of a long bar.
     const space = own < 17 ? 0 : end - Math.max(start, xOf(window.from)) - 14;
-    const hasIcon = space > widthOf(text) + 26;
-    const whole = fitted(text, hasIcon ? space - 18 : space);
-    const inside = whole === text || space > MIN_CUT ? whole : '';
+    const hasIcon = space > textWidth(text) + 26;
+    const whole = fitText(text, hasIcon ? space - 18 : space);
+    const inside = whole === text || space > MIN_TRUNCATE_WIDTH ? whole : '';
     shapes.push({ from, to, text, outcome, x: start, width, y: y - own / 2, height: own, inside, hasIcon });
   }
   return shapes;
 }
 
-function dotsOf(
+function layOutDots(
   { marks }: Chart,
   window: Window,
   xOf: (x: number) => number,
@@ -199,12 +199,12 @@ function dotsOf(
 ): DotShape[] {
   const shapes: DotShape[] = [];
   const drawn = new Map<number, number>();
-  for (let i = firstFrom(marks, window.from - 1); i < marks.length; i++) {
+  for (let i = firstMarkFrom(marks, window.from - 1); i < marks.length; i++) {
     const { lane, x, tone } = marks[i] as ChartMark;
     if (x > window.to + 1) break;
     const { type, y } = lanes[lane] as LaneShape;
     const at = xOf(x);
-    if (type === 'client' || !isVisible(lane) || at < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + LEAST_APART)
+    if (type === 'client' || !isVisible(lane) || at < (drawn.get(lane) ?? Number.NEGATIVE_INFINITY) + MIN_DOT_SPACING)
       continue;
     drawn.set(lane, at);
     shapes.push({ mark: i, x: at, y, tone });
@@ -212,8 +212,8 @@ function dotsOf(
   return shapes;
 }
 
-/** Returns the first mark at or after this place. */
-export function firstFrom(marks: readonly Pick<ChartMark, 'x'>[], x: number): number {
+/** Returns the index of the first mark at or after `x`, by binary search. */
+export function firstMarkFrom(marks: readonly Pick<ChartMark, 'x'>[], x: number): number {
   let [low, high] = [0, marks.length];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -224,9 +224,9 @@ export function firstFrom(marks: readonly Pick<ChartMark, 'x'>[], x: number): nu
 }
 
 /** Maximum number of messages that are drawn. More lines would only cover each other. */
-const MOST_ARROWS = 4_000;
+const MAX_ARROWS = 4_000;
 
-function arrowsOf(
+function layOutArrows(
   { arrows }: Chart,
   window: Window,
   xOf: (x: number) => number,
@@ -239,15 +239,15 @@ function arrowsOf(
     if (endX < window.from || !(isVisible(lane) || isVisible(toLane))) continue;
     const [x1, y1] = [xOf(x), yOf(lane)];
     const [x2, y2] = [xOf(endX), yOf(toLane)];
-    // A lost message stops on its way.
+    // The line of a lost message ends before its receiver.
     const share = type === 'lost' ? 0.6 : 1;
     shapes.push({ from, to, type, x1, y1, x2: x1 + (x2 - x1) * share, y2: y1 + (y2 - y1) * share });
   }
-  const every = Math.ceil(shapes.length / MOST_ARROWS);
-  return every <= 1 ? shapes : shapes.filter((_, i) => i % every === 0);
+  const stride = Math.ceil(shapes.length / MAX_ARROWS);
+  return stride <= 1 ? shapes : shapes.filter((_, i) => i % stride === 0);
 }
 
-function spansOf(
+function layOutSpans(
   { spans }: Chart,
   window: Window,
   xOf: (x: number) => number,
@@ -278,8 +278,8 @@ function coneShapes(
   }));
 }
 
-function ticksOf({ clock, length }: Chart, window: Window, xOf: (x: number) => number, scale: number): Shapes['ticks'] {
-  const step = roundStep(TICK_APART / scale);
+function layOutTicks({ clock, length }: Chart, window: Window, xOf: (x: number) => number, scale: number): Shapes['ticks'] {
+  const step = roundStep(TICK_SPACING / scale);
   const ticks: { x: number; text: string }[] = [];
   for (let x = Math.ceil(Math.max(0, window.from) / step) * step; x <= Math.min(length, window.to); x += step) {
     ticks.push({ x: xOf(x), text: clock === null ? x.toLocaleString('en') : timeText(timeAt(clock, x)) });
@@ -304,7 +304,7 @@ export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
     (each) => x >= each.x - 4 && x <= each.x + each.width + 4 && y >= each.y - 4 && y <= each.y + each.height + 4,
   );
   if (bar !== undefined) return bar.to >= 0 ? bar.to : bar.from;
-  let [found, min] = [-1, REACH ** 2];
+  let [found, min] = [-1, HIT_RADIUS ** 2];
   for (const dot of dots) {
     const distance = (dot.x - x) ** 2 + (dot.y - y) ** 2;
     if (distance < min) [found, min] = [dot.mark, distance];
@@ -312,7 +312,7 @@ export function markAt({ bars, dots }: Shapes, x: number, y: number): number {
   return found;
 }
 
-const REACH = 20;
+const HIT_RADIUS = 20;
 
 // ── Labels, placed where they cover nothing else ─────────────────────────────────────────────────────────────────────
 
@@ -320,32 +320,32 @@ interface Label {
   readonly x: number;
   readonly y: number;
   readonly text: string;
-  /** `event` names a moment, `message` what is on its way, and `deed` an operation that is too small for its text. */
+  /** `event` labels a moment, `message` an arrow, and `deed` an operation whose bar is too small for its text. */
   readonly type: 'event' | 'message' | 'deed';
 }
 
 type Labels = readonly Label[];
 
-/** Inter at 12 pixels, on average. */
-const CHARACTER = 6.5;
+/** The average character width of the font Inter at 12 pixels. */
+const CHAR_WIDTH = 6.5;
 const HEIGHT = 14;
-/** With more dots than this, texts would only be noise. */
-const MOST_DOTS = 160;
-const MOST_MESSAGES = 24;
+/** With more dots than this, labels are omitted, because they would only be noise. */
+const MAX_LABELLED_DOTS = 160;
+const MAX_LABELLED_MESSAGES = 24;
 
-export function widthOf(text: string): number {
-  return text.length * CHARACTER;
+export function textWidth(text: string): number {
+  return text.length * CHAR_WIDTH;
 }
 
-/** Returns as much of the text as has space, or nothing if that would say nothing. */
-export function fitted(text: string, space: number): string {
+/** Truncates the text to this width. Returns '' if too little would remain. */
+export function fitText(text: string, space: number): string {
   if (space < 14) return '';
   const characters = Math.floor(space / 6.9);
   if (text.length <= characters) return text;
   return characters < 4 ? '' : `${text.slice(0, characters - 1)}…`;
 }
 
-interface Placing {
+interface LabelInput {
   readonly chart: Chart;
   readonly dots: readonly DotShape[];
   readonly arrows: readonly ArrowShape[];
@@ -361,13 +361,13 @@ interface Box {
   readonly height: number;
 }
 
-function placeLabels({ chart, dots, arrows, bars, left, right }: Placing): Labels {
-  if (dots.length > MOST_DOTS || bars.length > MOST_DOTS) return [];
+function placeLabels({ chart, dots, arrows, bars, left, right }: LabelInput): Labels {
+  if (dots.length > MAX_LABELLED_DOTS || bars.length > MAX_LABELLED_DOTS) return [];
   const taken: Box[] = bars.map(({ x, y, width, height }) => ({ x, y, width, height }));
   for (const { x, y } of dots) taken.push({ x: x - 5, y: y - 5, width: 10, height: 10 });
   const labels: Label[] = [];
   const place = (x: number, y: number, text: string, type: Label['type']): boolean => {
-    const box = { x: x - 2, y: y - HEIGHT + 3, width: widthOf(text) + 4, height: HEIGHT };
+    const box = { x: x - 2, y: y - HEIGHT + 3, width: textWidth(text) + 4, height: HEIGHT };
     if (x < left || box.x + box.width > right || taken.some((other) => overlaps(box, other))) return false;
     taken.push(box);
     labels.push({ x, y, text, type });
@@ -376,7 +376,7 @@ function placeLabels({ chart, dots, arrows, bars, left, right }: Placing): Label
   for (const { x, y, width, height, text, inside } of bars) {
     if (inside !== '') continue;
     if (!place(x + width + 6, y + height / 2 + 4, text, 'deed'))
-      place(x - widthOf(text) - 6, y + height / 2 + 4, text, 'deed');
+      place(x - textWidth(text) - 6, y + height / 2 + 4, text, 'deed');
   }
   for (const { mark, x, y } of dots) {
     const text = chart.marks[mark]?.label ?? '';
@@ -384,7 +384,7 @@ function placeLabels({ chart, dots, arrows, bars, left, right }: Placing): Label
     if (!place(x + 2, y - 11, text, 'event')) place(x + 2, y + 21, text, 'event');
   }
   const messages = arrows.filter(({ type }) => type !== 'client');
-  if (messages.length > MOST_MESSAGES) return labels;
+  if (messages.length > MAX_LABELLED_MESSAGES) return labels;
   const texts = new Map(chart.arrows.map(({ from, to, text }) => [`${from} ${to}`, text]));
   for (const { from, to, x1, x2, y1, y2 } of messages) {
     const text = texts.get(`${from} ${to}`) ?? '';

@@ -20,14 +20,14 @@ export async function currentPlan(): Promise<{ readonly plan: Plan; readonly atU
   const { origin } = openFiles;
   const opened = openFiles.opened.peek();
   if (origin === null || opened?.told == null || opened.plan === null) return null;
-  const plan = opened.plan ?? (await planOf(origin));
+  const plan = opened.plan ?? (await buildPlan(origin));
   const clock = openFiles.chart.peek()?.clock ?? null;
   const { from, to } = openFiles.window.peek();
   const x = openFiles.mark.peek()?.x ?? (from + to) / 2;
   return { plan, atUs: clock === null ? 0 : timeAt(clock, x) };
 }
 
-async function planOf({ source, bug, own }: ToWorker): Promise<Plan> {
+async function buildPlan({ source, bug, own }: ToWorker): Promise<Plan> {
   const isFile = source instanceof Uint8Array;
   const setup = isFile ? await setupOfTrace(decodeText(source), own) : source.setup;
   return { setup: bug === null ? setup : { ...setup, bug }, changes: isFile ? [] : source.changes, first: null };
@@ -35,8 +35,8 @@ async function planOf({ source, bug, own }: ToWorker): Promise<Plan> {
 
 /** Returns a shareable address of the run, or '' if the file is not a run. Other files stay in this browser. */
 export async function currentLink(): Promise<string> {
-  const present = await currentPlan();
-  return present === null ? '' : formatAddress({ view: 'runs', ...present, pick: '', engine: '', viewState: '' });
+  const current = await currentPlan();
+  return current === null ? '' : formatAddress({ view: 'runs', ...current, pick: '', engine: '', viewState: '' });
 }
 
 /**
@@ -50,7 +50,7 @@ export function currentRun(run: RunStore): ToWorker {
   const name = course.startsWith('trace-')
     ? `${title}, a trace`
     : `${title}, seed ${seed}${course === 'hunt' ? ' of polder hunt' : ''}`;
-  // Several things may happen at the last moment.
+  // The extra microsecond includes all events at the current time.
   const untilUs = course === 'calm' ? run.atUs.peek() + 1 : null;
   const past = changes.filter(({ atUs }) => untilUs === null || atUs <= untilUs);
   return { name, source: { setup, code: findCodePath(setup), changes: past, untilUs }, bug: null, own: null };

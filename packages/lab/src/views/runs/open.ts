@@ -10,24 +10,24 @@ import type { Plan } from '../../run/messages.ts';
 import { setupOfTrace } from '../../run/trace-link.ts';
 import { historyChart, logChart } from './file-charts.ts';
 import { ADVICE, rejectForeignFile } from './file-kind.ts';
-import { findingOf } from './history-finding.ts';
+import { checkHistory } from './history-finding.ts';
 import type { Finding, NamedChart, OpenedFile, PostToView, ToWorker } from './opened.ts';
 import { type ReplayRequest, replay } from './replay.ts';
-import { openedOf, type ReplayedRun, renumberSteps } from './replayed-run.ts';
+import { toOpenedFile, type ReplayedRun, renumberSteps } from './replayed-run.ts';
 import { plural, valueText } from './words.ts';
 
 /** Matches a line with a process and its vector clock, or a log's header line with the pattern for the clocks. */
 const CLOCK = /^(?:\d+ )?\S+ \{\s*\\?"[^{}\n]*\\?":\s*\d+[^{}\n]*\}|^.*\(\?<clock>/m;
 const TRACE = /^\s*\{\s*"polder":\s*"trace"/;
-/** Every format of histories has this word. */
+/** Every history format contains this word. */
 const OPERATION = /\binvoke\b/;
 const MARKUP = /^\s*<(?:!doctype html|html|svg|\?xml)/i;
 /** Number of characters that are examined to detect a file's kind. */
-const START = 100_000;
+const SNIFF_LENGTH = 100_000;
 
-export async function open(asked: ToWorker, post: PostToView): Promise<void> {
-  const { name, source } = asked;
-  if (source instanceof Uint8Array) await openFile(asked, source, post);
+export async function open(request: ToWorker, post: PostToView): Promise<void> {
+  const { name, source } = request;
+  if (source instanceof Uint8Array) await openFile(request, source, post);
   else await openRun(name, source, null, post);
   post({ type: 'done' });
 }
@@ -38,15 +38,15 @@ async function openRun(
   broken: ReplayedRun['broken'],
   post: PostToView,
 ): Promise<void> {
-  post({ type: 'opened', opened: openedOf({ ...(await replay(replayed, post)), name, broken }) });
+  post({ type: 'opened', opened: toOpenedFile({ ...(await replay(replayed, post)), name, broken }) });
 }
 
 async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: PostToView): Promise<void> {
   rejectForeignFile(name, bytes.length, bytes);
   const text = decodeText(bytes);
-  const start = text.slice(0, START);
+  const start = text.slice(0, SNIFF_LENGTH);
   if (text.trim() === '') throw new Error('This file is empty.');
-  if (MARKUP.test(start)) return post({ type: 'opened', opened: await savedPage(name, text) });
+  if (MARKUP.test(start)) return post({ type: 'opened', opened: await readSavedPage(name, text) });
   if (CLOCK.test(start)) return openLog(name, text, post);
   if (!TRACE.test(start)) return openHistory(name, text, post);
   const { violation } = parseTrace(text);
@@ -61,7 +61,7 @@ async function openFile({ name, bug, own }: ToWorker, bytes: Uint8Array, post: P
 }
 
 /** Reads a page that the lab or `polder hunt` has saved. */
-async function savedPage(name: string, text: string): Promise<OpenedFile> {
+async function readSavedPage(name: string, text: string): Promise<OpenedFile> {
   const packed = extractEncodedContent(text);
   const damaged = (): never => {
     throw new Error(`The run in ${name} is damaged, perhaps because the file was cut off. Save it again.`);
@@ -70,13 +70,13 @@ async function savedPage(name: string, text: string): Promise<OpenedFile> {
   if (content === null) throw new Error(`${name} contains no run. To save one, choose "The run, as a page".`);
   const { shown, hints, link } = content;
   if ('opened' in shown) return { ...shown.opened, name };
-  const opened = openedOf({ ...shown.told, steps: renumberSteps(shown.told.steps) });
+  const opened = toOpenedFile({ ...shown.told, steps: renumberSteps(shown.told.steps) });
   const finding = { ...opened.finding, notes: [...opened.finding.notes, ...hints] };
-  return { ...opened, name, finding, plan: planOf(link) };
+  return { ...opened, name, finding, plan: parsePlanLink(link) };
 }
 
 /** Returns null if the link does not name a run that this version can replay. */
-function planOf(link: string): Plan | null {
+function parsePlanLink(link: string): Plan | null {
   const [address] = /#.*\?.*/.exec(link) ?? [];
   try {
     return address === undefined ? null : parseAddress(address).plan;
@@ -87,7 +87,7 @@ function planOf(link: string): Plan | null {
 
 function openHistory(name: string, text: string, post: PostToView): void {
   post({ type: 'progress', text: 'Reading', share: null });
-  const read = historyIn(name, text);
+  const read = parseHistory(name, text);
   const events = isKvHistory(read.events) ? read.events : inModelWords(read.events);
   const whole: NamedChart = { name: 'All keys', chart: historyChart(events, null) };
   const checking: Finding = {
@@ -100,21 +100,21 @@ function openHistory(name: string, text: string, post: PostToView): void {
   };
   post({ type: 'opened', opened: { name, views: [whole], finding: checking, told: null } });
   post({ type: 'progress', text: 'Looking for an order that explains every answer', share: null });
-  const finding = findingOf({ ...read, events });
+  const finding = checkHistory({ ...read, events });
   post({ type: 'found', finding, view: keyView(events, finding) });
 }
 
 /** History is the fallback for unrecognized files, so an error must not assume that the file was meant to be one. */
-function historyIn(name: string, text: string): ReturnType<typeof readHistory> {
+function parseHistory(name: string, text: string): ReturnType<typeof readHistory> {
   try {
     return readHistory(text);
   } catch (cause) {
-    if (!(cause instanceof Error) || OPERATION.test(text.slice(0, START))) throw cause;
+    if (!(cause instanceof Error) || OPERATION.test(text.slice(0, SNIFF_LENGTH))) throw cause;
     throw new Error(`${name} is not a run. ${ADVICE} Read as a history, ${cause.message}.`, { cause });
   }
 }
 
-/** Keys are independent, so operations on others say nothing about a violation. */
+/** Returns a chart of only the violating key, because keys are checked independently. */
 function keyView(events: readonly HistoryEvent[], { result, focus }: Finding): NamedChart | null {
   const event = events[focus ?? -1];
   if (result !== 'broken' || event === undefined || event.f === 'txn') return null;
@@ -135,7 +135,7 @@ function openLog(name: string, text: string, post: PostToView): void {
       );
     }
     if (trace.result.type === 'valid') views.push({ name: title, chart: logChart(trace.result.log) });
-    else notes.push(problemOf(trace, trace.result.problem));
+    else notes.push(describeClockProblem(trace, trace.result.problem));
   }
   if (views.length === 0) throw new Error(notes.at(-1) ?? 'This log has no events.');
   const { lanes, marks } = (views[0] as NamedChart).chart;
@@ -151,7 +151,7 @@ function openLog(name: string, text: string, post: PostToView): void {
   post({ type: 'opened', opened });
 }
 
-function problemOf({ label }: Trace, { line, process, reason, found, expected, absent }: ClockProblem): string {
+function describeClockProblem({ label }: Trace, { line, process, reason, found, expected, absent }: ClockProblem): string {
   const where = label === '' ? '' : ` of ${label}`;
   const advice =
     absent === null

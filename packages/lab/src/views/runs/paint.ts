@@ -1,4 +1,4 @@
-/** Writes the shapes of a diagram onto a canvas. It decides nothing. */
+/** Paints the shapes of a diagram on a canvas. All layout happens in layout.ts. */
 
 import type { Pen } from '../../page/drawings.ts';
 import type { Size } from '../../page/size.ts';
@@ -6,11 +6,11 @@ import {
   type ArrowShape,
   type BarShape,
   type DotShape,
-  fitted,
+  fitText,
   type LaneShape,
   type Shapes,
   type SpanShape,
-  widthOf,
+  textWidth,
 } from './layout.ts';
 
 const TOKENS = [
@@ -35,17 +35,17 @@ const TOKENS = [
 
 export type Colours = Readonly<Record<(typeof TOKENS)[number], string>>;
 
-/** What stands out. */
+/** The marks to highlight. */
 export interface Emphasis {
-  /** The mark that people have chosen, or -1. */
+  /** The selected mark, or -1. */
   readonly chosen: number;
-  /** The end of the operation that breaks the rules, or -1. */
+  /** The mark at the end of the violating operation, or -1. */
   readonly broken: number;
-  /** Marks that fit the search; null: nobody searches. */
+  /** The marks that match the search, or null if there is no search. */
   readonly found: ReadonlySet<number> | null;
 }
 
-export function coloursOf(element: Element): Colours {
+export function readColours(element: Element): Colours {
   const style = getComputedStyle(element);
   return Object.fromEntries(
     TOKENS.map((name) => [name, style.getPropertyValue(`--${name}`).trim()]),
@@ -57,10 +57,10 @@ export class Painter {
   readonly #colours: Colours;
   readonly #font: string;
 
-  /** `element` has the colours and the font. */
+  /** `element` supplies the colours and the font. */
   constructor(pen: Pen, element: Element) {
     this.#context = pen;
-    this.#colours = coloursOf(element);
+    this.#colours = readColours(element);
     this.#font = getComputedStyle(element).fontFamily;
   }
 
@@ -84,8 +84,8 @@ export class Painter {
     for (const dot of shapes.dots) this.#dot(dot, emphasis, shapes.dots.length > 400);
     for (const bar of shapes.bars) this.#bar(bar, emphasis, shapes.left);
     for (const { x, y, text, type } of shapes.labels) {
-      // A paper-coloured ground keeps texts readable on lines.
-      if (type !== 'deed') this.#fill(x - 2, y - 11, widthOf(text) + 2, 14, 'paper', 0.8);
+      // A background in the page's colour keeps labels readable over lines.
+      if (type !== 'deed') this.#fill(x - 2, y - 11, textWidth(text) + 2, 14, 'paper', 0.8);
       this.#text(text, x, y, type === 'message' ? 'ink-3' : type === 'event' ? 'ink-2' : 'ink', 12);
     }
     context.restore();
@@ -95,7 +95,7 @@ export class Painter {
     this.#line(shapes.left, bottom, width, bottom, 'line', 1);
     for (const { x, text } of shapes.ticks) {
       if (x < shapes.left - 1) continue;
-      const isLast = x + widthOf(text) > width;
+      const isLast = x + textWidth(text) > width;
       this.#text(text, isLast ? width : x, height - 8, 'ink-2', 12, 400, isLast ? 'right' : 'left');
     }
   }
@@ -193,7 +193,7 @@ export class Painter {
 
   #name({ name, y, height, type }: LaneShape, left: number): void {
     if (height < 12) return;
-    this.#text(fitted(name, left - 14), 0, y + 4.5, 'ink', type === 'client' ? 13 : 14, 600);
+    this.#text(fitText(name, left - 14), 0, y + 4.5, 'ink', type === 'client' ? 13 : 14, 600);
   }
 
   #cross(x: number, y: number, size: number, colour: keyof Colours): void {

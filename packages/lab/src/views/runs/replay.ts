@@ -26,23 +26,23 @@ export async function replay(
   post: PostToView,
 ): Promise<Omit<ReplayedRun, 'name' | 'broken'>> {
   const engine = await loadEngine(setup, code);
-  const listening: RecorderSlot = { recorder: null };
-  const { begin, adapter } = await prepareRun(setup, engine, () => listening.recorder);
-  const lane = new Lane(new Timeline(begin), listening, adapter);
+  const recorderSlot: RecorderSlot = { recorder: null };
+  const { begin, adapter } = await prepareRun(setup, engine, () => recorderSlot.recorder);
+  const lane = new Lane(new Timeline(begin), recorderSlot, adapter);
   for (const { atUs, change } of changes) {
-    reach(lane, atUs);
+    runLaneUntil(lane, atUs);
     lane.change(atUs, change);
   }
   const run = begin();
-  const account = new StoryRecorder(run);
+  const storyRecorder = new StoryRecorder(run);
   for (const applied of lane.changes) {
     advance(run, post, ({ simulation }) => simulation.events >= applied.event);
     reapply(run, applied);
   }
   advance(run, post, ({ simulation }) => untilUs !== null && simulation.nowUs >= untilUs);
-  account.observe();
+  storyRecorder.observe();
   const { violation, clients, simulation } = run;
-  const steps: readonly StoryStep[] = account.steps;
+  const steps: readonly StoryStep[] = storyRecorder.steps;
   return {
     members: simulation.size,
     steps,
@@ -53,7 +53,7 @@ export async function replay(
 }
 
 /** Runs up to a change, as the engine did, so that it is applied after the same event. */
-function reach(lane: Lane, atUs: number): void {
+function runLaneUntil(lane: Lane, atUs: number): void {
   while (!lane.isOver && lane.endUs <= atUs) lane.run(atUs + 1, EVENTS_PER_PROGRESS);
 }
 

@@ -3,9 +3,9 @@
 import { checkLinearizable, type HistoryEvent, pairOperations } from '@polder/core/checkers';
 import { causalSlice, type StoryStep, type TracedViolation } from '@polder/core/simulation';
 import { nameOf, withNames } from '../../run/scene.ts';
-import { brokenBy } from './history-finding.ts';
+import { describeViolation } from './history-finding.ts';
 import type { Finding, OpenedFile, Step } from './opened.ts';
-import { answerId, momentId, spansOf, storyText, traceChart } from './trace-chart.ts';
+import { answerId, momentId, computeSpans, storyText, traceChart } from './trace-chart.ts';
 
 const SHOWN_MOMENTS = 5;
 /** The title of a finding's steps if no order of client operations explains the violation better. */
@@ -29,25 +29,25 @@ export interface ReplayedRun {
 /** Renumbers the steps. They refer to each other by index, which changes when some are omitted. */
 export function renumberSteps(steps: readonly StoryStep[]): readonly StoryStep[] {
   if (steps.every(({ id }, i) => id === i)) return steps;
-  const places = new Map(steps.map(({ id }, i) => [id, i]));
+  const newIds = new Map(steps.map(({ id }, i) => [id, i]));
   return steps.map((step, id) => ({
     ...step,
     id,
-    causes: step.causes.flatMap((cause) => places.get(cause) ?? []),
-    asked: places.get(step.asked) ?? -1,
+    causes: step.causes.flatMap((cause) => newIds.get(cause) ?? []),
+    asked: newIds.get(step.asked) ?? -1,
   }));
 }
 
-export function openedOf(told: ReplayedRun): OpenedFile {
+export function toOpenedFile(told: ReplayedRun): OpenedFile {
   const { name, members, steps } = told;
   const slice = causalSlice(steps);
   const all = { name: 'Everything', chart: traceChart(steps, members) };
   const isShorter = slice.length < steps.length;
   const views = isShorter ? [{ name: 'What it depends on', chart: traceChart(slice, members) }, all] : [all];
-  return { name, views, finding: findingOf(told, slice), told };
+  return { name, views, finding: describeRun(told, slice), told };
 }
 
-function findingOf({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
+function describeRun({ violation, unplayed, history, steps, members, broken }: ReplayedRun, slice: Steps): Finding {
   const notes = unplayed.map((sentence) => withNames(sentence));
   if (violation === null) return passingFinding(broken, notes);
   const told = violation.rule === 'Linearizability' ? historyFinding(history, steps, members) : null;
@@ -76,7 +76,7 @@ function passingFinding(before: ReplayedRun['broken'], notes: readonly string[])
 function historyFinding(history: readonly HistoryEvent[], steps: Steps, members: number): Finding | null {
   const { violation } = checkLinearizable(history);
   if (violation === undefined) return null;
-  const finding = brokenBy(violation, pairOperations(history), 'Client');
+  const finding = describeViolation(violation, pairOperations(history), 'Client');
   const ends = new Map(
     steps.flatMap((step) => {
       const { event, atUs } = step;
@@ -93,11 +93,11 @@ function historyFinding(history: readonly HistoryEvent[], steps: Steps, members:
     return step.event.type === 'asked' ? momentId(step) : answerId(step.id);
   };
   const { order } = finding;
-  const moved =
+  const remapped =
     order === null ? null : { ...order, steps: order.steps.map((each) => ({ ...each, id: idOf(each.id) })) };
   const end = endOf(finding.focus);
-  const more = end === undefined ? finding.more : whyAnswered(steps, end, members) || finding.more;
-  return { ...finding, more, focus: idOf(finding.focus), order: moved };
+  const more = end === undefined ? finding.more : explainResponse(steps, end, members) || finding.more;
+  return { ...finding, more, focus: idOf(finding.focus), order: remapped };
 }
 
 function lastMoments(slice: Steps): Finding['order'] {
@@ -112,8 +112,8 @@ function lastMoments(slice: Steps): Finding['order'] {
   const steps = shown.map((group): Step => {
     const [first] = group as [StoryStep];
     // Network events have no mark of their own, so the next member event stands in.
-    const place = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
-    return { id: momentId(place), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
+    const anchor = slice.find(({ id, member }) => id >= first.id && member > 0) ?? first;
+    return { id: momentId(anchor), text: storyText(group), after: `${(first.atUs / 1_000).toFixed(1)} ms` };
   });
   return { title: LAST_MOMENTS, steps, leftOut: groups.length - shown.length };
 }
@@ -123,10 +123,10 @@ function capitalize(text: string): string {
 }
 
 /** Returns one to three sentences about the replica that gave this response. Empty if nothing is remarkable. */
-function whyAnswered(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
+function explainResponse(steps: readonly StoryStep[], answer: StoryStep, members: number): string {
   const { member, atUs, asked } = answer;
   const begunUs = steps[asked]?.atUs ?? atUs;
-  const spans = spansOf(steps, members).filter(({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs));
+  const spans = computeSpans(steps, members).filter(({ fromUs, toUs }) => fromUs <= atUs && (toUs === null || atUs < toUs));
   const isCut = spans.some((span) => span.member === member && span.type === 'cut');
   const leader = spans.find((span) => span.member !== member && span.type === 'leads');
   const hasHeard = steps.some((step) => {

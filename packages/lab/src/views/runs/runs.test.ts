@@ -8,7 +8,7 @@ import { newRun } from '../../engine/session.test-support.ts';
 import { type ReportContent, renderReport } from '../../report/content.ts';
 import { FIRST_SETUP } from '../../run/setup.ts';
 import { clientLanes } from './file-charts.ts';
-import { coneOf, Files, type ReaderWorker } from './files.ts';
+import { causalCone, Files, type ReaderWorker } from './files.ts';
 import { layOut, markAt } from './layout.ts';
 import { open } from './open.ts';
 import { currentRun } from './open-files.ts';
@@ -364,10 +364,10 @@ test('the past of an event is what its process knew, through other processes too
   builder.arrow(a1, b2, '');
   builder.arrow(b3, c4, '');
   const chart = builder.finish(7, null);
-  expect(coneOf(chart, c4)).toEqual({ before: [1, 3, 4], after: [Infinity, Infinity, 4] });
-  expect(coneOf(chart, a1)).toEqual({ before: [1, -Infinity, -Infinity], after: [1, 2, 4] });
-  expect(coneOf(chart, a5).after).toEqual([5, Infinity, Infinity]);
-  expect(coneOf(chart, c6).before).toEqual([1, 3, 6]);
+  expect(causalCone(chart, c4)).toEqual({ before: [1, 3, 4], after: [Infinity, Infinity, 4] });
+  expect(causalCone(chart, a1)).toEqual({ before: [1, -Infinity, -Infinity], after: [1, 2, 4] });
+  expect(causalCone(chart, a5).after).toEqual([5, Infinity, Infinity]);
+  expect(causalCone(chart, c6).before).toEqual([1, 3, 6]);
 });
 
 describe('the diagram', () => {

@@ -1,21 +1,21 @@
-/** Turns the account of a run into a chart: clients above, replicas below, and what they said to each other. */
+/** Converts the story of a run to a chart: clients above, replicas below, and the messages between them. */
 
 import { type Chart, ChartBuilder, type ChartSpan, type ChartTone } from '@polder/core/clocks';
 import { type Fault, type StoryMoment, type StoryStep, tell } from '@polder/core/simulation';
 import { nameOf, withNames } from '../../run/scene.ts';
 import { Axis } from './axis.ts';
 import { type ClientLanes, clientLanes } from './file-charts.ts';
-import { deedText, shortened, valueText } from './words.ts';
+import { formatOperation, truncate, valueText } from './words.ts';
 
-/** A client's operation begins a little before its replica hears of it, and ends a little after the answer. */
-const ASIDE = 3.4;
+/** How far a client's operation is drawn before its replica receives it, and after the response, in axis steps. */
+const CLIENT_OFFSET = 3.4;
 
-/** The ID of everything that a replica did at this moment, whether all of it is drawn or not. */
+/** Returns the mark ID that all steps of one replica at one time share, whether or not all are drawn. */
 export function momentId({ atUs, member }: Pick<StoryStep, 'atUs' | 'member'>): number {
-  return atUs * MOST_MEMBERS + member;
+  return atUs * MAX_MEMBERS + member;
 }
 
-const MOST_MEMBERS = 64;
+const MAX_MEMBERS = 64;
 
 export function traceChart(steps: readonly StoryStep[], members: number): Chart {
   return new TraceChart(steps, members).build();
@@ -31,17 +31,17 @@ class TraceChart {
   readonly #marks = new Map<number, number>();
   readonly #memberOf = new Map<number, number>();
   /** The client's mark of each operation in progress, by client. */
-  readonly #asked = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
+  readonly #pending = new Map<number, { readonly mark: number; readonly step: StoryStep }>();
 
   constructor(steps: readonly StoryStep[], members: number) {
     this.#steps = steps;
     this.#members = members;
-    const ofClients = steps.filter(({ event }) => 'client' in event);
+    const clientSteps = steps.filter(({ event }) => 'client' in event);
     this.#axis = new Axis(
       steps.map(({ atUs }) => atUs),
-      ofClients.map(({ atUs }) => atUs),
+      clientSteps.map(({ atUs }) => atUs),
     );
-    const clients = ofClients.flatMap(({ event }) => ('client' in event ? event.client : []));
+    const clients = clientSteps.flatMap(({ event }) => ('client' in event ? event.client : []));
     this.#clients = clientLanes(clients, 'client');
   }
 
@@ -51,8 +51,8 @@ class TraceChart {
     for (let member = 1; member <= this.#members; member++) lanes.push({ name: nameOf(member), type: 'process' });
     this.#addMarks();
     for (const step of this.#steps) this.#connect(step);
-    for (const client of [...this.#asked.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
-    for (const span of spansOf(this.#steps, this.#members)) {
+    for (const client of [...this.#pending.keys()]) this.#endOperation(client, -1, this.#axis.length, 'info', null);
+    for (const span of computeSpans(this.#steps, this.#members)) {
       const endX = span.toUs === null ? this.#axis.length : this.#axis.at(span.toUs);
       this.#builder.spans.push({
         lane: this.#laneOf(span.member),
@@ -68,7 +68,7 @@ class TraceChart {
     return this.#clients.lanes.length + member - 1;
   }
 
-  /** What a replica does in one go becomes one mark. */
+  /** All steps of one replica at one time become one mark. */
   #addMarks(): void {
     const groups = new Map<string, StoryStep[]>();
     for (const step of this.#steps) {
@@ -81,14 +81,14 @@ class TraceChart {
     for (const group of groups.values()) {
       const [first] = group as [StoryStep, ...StoryStep[]];
       const text = storyText(group);
-      const labels = group.map(labelOf).filter((label) => label !== '');
+      const labels = group.map(stepLabel).filter((label) => label !== '');
       const mark = this.#builder.mark({
         id: momentId(first),
         lane: this.#laneOf(first.member),
         x: this.#axis.at(first.atUs),
         text,
         label: labels[0] ?? '',
-        tone: group.map(toneOf).find((tone) => tone !== 'plain') ?? 'plain',
+        tone: group.map(stepTone).find((tone) => tone !== 'plain') ?? 'plain',
       });
       for (const { id, member } of group) {
         this.#marks.set(id, mark);
@@ -103,15 +103,15 @@ class TraceChart {
     const x = this.#axis.at(atUs);
     switch (event.type) {
       case 'asked': {
-        const text = `Client ${event.client} asks ${nameOf(member)}: ${deedText({ ...event.operation, outcome: 'info' })}.`;
+        const text = `Client ${event.client} asks ${nameOf(member)}: ${formatOperation({ ...event.operation, outcome: 'info' })}.`;
         const lane = this.#clients.laneOf.get(event.client) as number;
-        const begin = this.#builder.mark({ id: -1, lane, x: x - ASIDE, text, label: '', tone: 'plain' });
-        this.#asked.set(event.client, { mark: begin, step });
+        const begin = this.#builder.mark({ id: -1, lane, x: x - CLIENT_OFFSET, text, label: '', tone: 'plain' });
+        this.#pending.set(event.client, { mark: begin, step });
         this.#builder.arrow(begin, mark, '', 'client');
         return;
       }
       case 'answered': {
-        const end = this.#endOperation(event.client, id, x + ASIDE, event.completion, event.value);
+        const end = this.#endOperation(event.client, id, x + CLIENT_OFFSET, event.completion, event.value);
         if (end >= 0) this.#builder.arrow(mark, end, '', 'client');
         return;
       }
@@ -143,40 +143,40 @@ class TraceChart {
 
   /** Returns the client's mark, or -1 if the operation began before the chart. */
   #endOperation(client: number, id: number, x: number, outcome: 'ok' | 'fail' | 'info', value: unknown): number {
-    const begun = this.#asked.get(client);
-    this.#asked.delete(client);
-    if (begun?.step.event.type !== 'asked') return -1;
-    const { operation } = begun.step.event;
+    const pending = this.#pending.get(client);
+    this.#pending.delete(client);
+    if (pending?.step.event.type !== 'asked') return -1;
+    const { operation } = pending.step.event;
     const isRead = operation.f === 'read' && outcome === 'ok';
-    const asked = deedText({ ...operation, outcome, value: isRead ? value : operation.value });
-    // Of other operations, the answer matters if the request says nothing.
+    const asked = formatOperation({ ...operation, outcome, value: isRead ? value : operation.value });
+    // Operations other than reads show their result only if the request has no value.
     const isAnswer = !isRead && outcome === 'ok' && operation.value === null && value !== null;
-    const deed = isAnswer ? `${asked} → ${valueText(value)}` : asked;
+    const summary = isAnswer ? `${asked} → ${valueText(value)}` : asked;
     const how = { ok: '', fail: ' It failed.', info: ' It does not know whether that happened.' }[outcome];
     const lane = this.#clients.laneOf.get(client) as number;
     const tone = outcome === 'info' ? 'unknown' : 'plain';
     const end =
       id < 0
         ? -1
-        : this.#builder.mark({ id: -2 - id, lane, x, text: `Client ${client}: ${deed}.${how}`, label: '', tone });
-    this.#builder.bar(begun.mark, end, x, deed, outcome);
+        : this.#builder.mark({ id: -2 - id, lane, x, text: `Client ${client}: ${summary}.${how}`, label: '', tone });
+    this.#builder.bar(pending.mark, end, x, summary, outcome);
     return end;
   }
 }
 
-/** The client's end of an answer, which the replica gave in this step. */
+/** Returns the mark ID at which the client receives the response that a replica sent in this step. */
 export function answerId(step: number): number {
   return -2 - step;
 }
 
 export function storyText(steps: readonly StoryStep[]): string {
-  return storyOf(steps)
+  return narrateSteps(steps)
     .map(({ text }) => text)
     .join(' ');
 }
 
-/** Tells the steps with the names that members and clients have in pictures. */
-export function storyOf(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
+/** Narrates the steps, with the names that members and clients have in the pictures. */
+export function narrateSteps(steps: readonly StoryStep[], maxMoments?: number): StoryMoment[] {
   return tell(steps, maxMoments).map(({ atUs, text }) => ({
     atUs,
     text: withNames(text)
@@ -185,14 +185,14 @@ export function storyOf(steps: readonly StoryStep[], maxMoments?: number): Story
   }));
 }
 
-function labelOf({ member, event }: StoryStep): string {
+function stepLabel({ member, event }: StoryStep): string {
   switch (event.type) {
     case 'leads':
       return `${nameOf(member)} ${event.leads ? 'leads' : 'stops leading'}`;
     case 'stopped':
       return `${nameOf(member)} stops by itself`;
     case 'fault':
-      return shortened(
+      return truncate(
         withNames(storyText([{ member, event, id: 0, atUs: 0, causes: [], asked: -1 }])).replace(/\.$/, ''),
         40,
       );
@@ -201,7 +201,7 @@ function labelOf({ member, event }: StoryStep): string {
   }
 }
 
-function toneOf({ event }: StoryStep): ChartTone {
+function stepTone({ event }: StoryStep): ChartTone {
   if (event.type === 'leads') return 'lead';
   if (event.type === 'answered') return 'good';
   return event.type === 'fault' || event.type === 'stopped' || event.type === 'missed' || event.type === 'lost'
@@ -214,14 +214,14 @@ function toneOf({ event }: StoryStep): ChartTone {
 export interface TraceSpan {
   readonly member: number;
   readonly fromUs: number;
-  /** null: until the end. */
+  /** null if the span lasts until the end of the run. */
   readonly toUs: number | null;
   readonly type: ChartSpan['type'];
 }
 
 type State = 'up' | 'down' | 'paused';
 
-export function spansOf(steps: readonly StoryStep[], members: number): TraceSpan[] {
+export function computeSpans(steps: readonly StoryStep[], members: number): TraceSpan[] {
   const ids = Array.from({ length: members }, (_, i) => i + 1);
   const spans: TraceSpan[] = [];
   const open = new Map<
@@ -233,11 +233,11 @@ export function spansOf(steps: readonly StoryStep[], members: number): TraceSpan
   let cuts = new Set<string>();
   const set = (member: number, type: ChartSpan['type'], holds: boolean, atUs: number): void => {
     const name = `${type} ${member}`;
-    const begun = open.get(name);
-    if (holds && begun === undefined) open.set(name, { member, type, fromUs: atUs });
-    if (holds || begun === undefined) return;
+    const pending = open.get(name);
+    if (holds && pending === undefined) open.set(name, { member, type, fromUs: atUs });
+    if (holds || pending === undefined) return;
     open.delete(name);
-    if (begun.fromUs < atUs) spans.push({ ...begun, toUs: atUs });
+    if (pending.fromUs < atUs) spans.push({ ...pending, toUs: atUs });
   };
   for (const { atUs, member, event } of steps) {
     if (event.type === 'leads') leaders[event.leads ? 'add' : 'delete'](member);
@@ -250,8 +250,8 @@ export function spansOf(steps: readonly StoryStep[], members: number): TraceSpan
     for (const id of ids) {
       const state = states.get(id) ?? 'up';
       if (state === 'down') leaders.delete(id);
-      const heard = ids.filter((other) => !cuts.has(`${id} ${other}`) && !cuts.has(`${other} ${id}`));
-      const isCut = heard.length <= members / 2;
+      const reachable = ids.filter((other) => !cuts.has(`${id} ${other}`) && !cuts.has(`${other} ${id}`));
+      const isCut = reachable.length <= members / 2;
       set(id, 'down', state === 'down', atUs);
       set(id, 'paused', state === 'paused', atUs);
       set(id, 'cut', isCut, atUs);

@@ -1,4 +1,4 @@
-/** Opens files, says what went wrong in them, and shows where. */
+/** The Runs view: opens files, explains their violations, and shows where they occur. */
 import './runs.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -10,25 +10,25 @@ import type { RunStore } from '../../run/store.ts';
 import type { Files } from './files.ts';
 import { currentPlan, currentRun, openFiles as files } from './open-files.ts';
 import type { ToWorker } from './opened.ts';
-import { Chosen, Controls, Diagram, Overview, Told } from './viewer.tsx';
+import { SelectedEvent, Controls, Diagram, Overview, FindingView } from './viewer.tsx';
 
 export const view: View = { Words, Stage };
 
-/** The page's run that was opened last. */
-let followed = '';
+/** Identifies the last run or served file that this view handled, so that it is not opened again. */
+let lastHandled = '';
 
-/** Opens a file that somebody has dropped, in whichever view. */
+/** Opens a file that the user has dropped on any view. */
 export function openDropped(run: RunStore, file: File): void {
-  // The file comes first, not the page's run.
-  followed = JSON.stringify(run.plan);
+  // The file takes precedence over the page's run.
+  lastHandled = JSON.stringify(run.plan);
   void files.openFile(file);
 }
 
 function Words({ run }: ViewProps): JSX.Element {
   useEffect(() => {
-    // Nobody sees the page's own run move here.
+    // The page's own run is not visible in this view.
     run.pause();
-    void openPresent(run).catch((error: Error) => (files.problem.value = error.message));
+    void openInitial(run).catch((error: Error) => (files.problem.value = error.message));
   }, []);
   return <FileWords files={files} onWatch={() => void watch()} />;
 }
@@ -43,27 +43,30 @@ function Stage(): JSX.Element {
   );
 }
 
-/** Shows the page's run if something breaks in it by itself. Otherwise, an example shows what the view can do. */
-async function openPresent(run: RunStore): Promise<void> {
+/**
+ * Opens the file or example in the address, else the page's run if it is hunted, replayed or has a violation. Falls
+ * back to an example.
+ */
+async function openInitial(run: RunStore): Promise<void> {
   const [, path, name] = SERVED_FILE.exec(run.viewState.peek()) ?? [];
-  if (path !== undefined && name !== undefined && path !== followed) {
-    followed = path;
+  if (path !== undefined && name !== undefined && path !== lastHandled) {
+    lastHandled = path;
     return openServed(path, name);
   }
   const viewState = run.viewState.peek();
   if (EXAMPLES.some(({ id }) => id === viewState)) {
-    // The address names an example. Later links are about whatever is open by then.
+    // Clears the example's name, because later links refer to whatever is open by then.
     run.viewState.value = '';
-    followed = JSON.stringify(run.plan);
+    lastHandled = JSON.stringify(run.plan);
     return openExample(files, viewState);
   }
   const setup = run.setup.peek();
   const isOver = setup.course !== 'calm' || run.recording?.ending?.violation != null;
-  if (!isOver || JSON.stringify(run.plan) === followed) {
+  if (!isOver || JSON.stringify(run.plan) === lastHandled) {
     if (files.opened.peek() === null && files.progress.peek() === null) await openExample(files, 'stale-read');
     return;
   }
-  followed = JSON.stringify(run.plan);
+  lastHandled = JSON.stringify(run.plan);
   files.open(currentRun(run));
 }
 
@@ -76,15 +79,15 @@ async function openServed(path: string, name: string): Promise<void> {
   files.open({ name, source: new Uint8Array(await response.arrayBuffer()), bug: null, own: ownScenario.peek() });
 }
 
-/** Shows the chosen moment in the ring of replicas. */
+/** Shows the selected moment in the Cluster view. */
 async function watch(): Promise<void> {
-  const present = await currentPlan();
-  if (present === null) return;
-  followed = JSON.stringify(present.plan);
-  location.hash = formatAddress({ view: 'cluster', ...present, pick: '', engine: '', viewState: '' });
+  const current = await currentPlan();
+  if (current === null) return;
+  lastHandled = JSON.stringify(current.plan);
+  location.hash = formatAddress({ view: 'cluster', ...current, pick: '', engine: '', viewState: '' });
 }
 
-// ── What the file shows, in words ────────────────────────────────────────────────────────────────────────────────────
+// ── The text column ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 interface FileWordsProps {
   readonly files: Files;
@@ -103,7 +106,7 @@ function FileWords({ files, onWatch }: FileWordsProps): JSX.Element {
         {opened === null ? (
           <h1>Open a run, and see what went wrong.</h1>
         ) : (
-          <Told finding={opened.finding} files={files} />
+          <FindingView finding={opened.finding} files={files} />
         )}
         <Progress files={files} />
         <div class="acts">
@@ -138,7 +141,7 @@ function FileWords({ files, onWatch }: FileWordsProps): JSX.Element {
           .
         </p>
       </div>
-      <Chosen files={files} />
+      <SelectedEvent files={files} />
     </div>
   );
 }
@@ -168,7 +171,7 @@ function Problem({ files }: { readonly files: Files }): JSX.Element {
   );
 }
 
-// ── Examples, each loaded when somebody opens it ─────────────────────────────────────────────────────────────────────
+// ── Examples, loaded on demand ───────────────────────────────────────────────────────────────────────────────────────
 
 interface Example extends Pick<ToWorker, 'bug'> {
   readonly id: string;

@@ -11,7 +11,7 @@ import { themeChanges } from '../../page/theme.ts';
 import type { Files } from './files.ts';
 import { layOut, markAt, type Shapes } from './layout.ts';
 import type { Finding } from './opened.ts';
-import { type Colours, coloursOf, Painter } from './paint.ts';
+import { type Colours, readColours, Painter } from './paint.ts';
 
 const ICONS: Readonly<Record<Finding['result'], string>> = {
   broken: 'M7 7l6 6M13 7l-6 6',
@@ -21,7 +21,7 @@ const ICONS: Readonly<Record<Finding['result'], string>> = {
 };
 
 /** The verdict, with what led to it. */
-export function Told({ finding, files }: { readonly finding: Finding; readonly files: Files }): JSX.Element {
+export function FindingView({ finding, files }: { readonly finding: Finding; readonly files: Files }): JSX.Element {
   const { result, title, more, order, notes } = finding;
   return (
     <>
@@ -78,7 +78,7 @@ export function Controls({ files }: { readonly files: Files }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);
   const views = files.opened.value?.views ?? [];
   const found = files.found.value;
-  const place = found === null ? 0 : found.indexOf(files.chosen.value) + 1;
+  const matchNumber = found === null ? 0 : found.indexOf(files.chosen.value) + 1;
   return (
     <div class="controls">
       {views.length > 1 && (
@@ -113,7 +113,7 @@ export function Controls({ files }: { readonly files: Files }): JSX.Element {
           Go to the search
         </button>
         <span class="count" role="status">
-          {found === null ? '' : place > 0 ? `${place} of ${found.length}` : `${found.length} found`}
+          {found === null ? '' : matchNumber > 0 ? `${matchNumber} of ${found.length}` : `${found.length} found`}
         </span>
       </div>
       <div class="zoom">
@@ -144,8 +144,8 @@ export function Controls({ files }: { readonly files: Files }): JSX.Element {
   );
 }
 
-/** Below the words: the chosen event, and the way to its neighbours. */
-export function Chosen({ files }: { readonly files: Files }): JSX.Element {
+/** The selected event, with buttons to step to its neighbours. */
+export function SelectedEvent({ files }: { readonly files: Files }): JSX.Element {
   const mark = files.mark.value;
   return (
     <div class="chosen">
@@ -188,9 +188,9 @@ export function Chosen({ files }: { readonly files: Files }): JSX.Element {
   );
 }
 
-// ── The diagram, which one moves by dragging and zooms with the wheel ────────────────────────────────────────────────
+// ── The diagram: drag to pan, use the wheel to zoom ──────────────────────────────────────────────────────────────────
 
-/** A press that moves less than this chooses something. */
+/** A pointer press that moves less than this counts as a click. */
 const CLICK_PX = 5;
 
 export function Diagram({ files }: { readonly files: Files }): JSX.Element {
@@ -215,7 +215,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
     const emphasis = { chosen: files.chosen.value, broken: files.broken.value, found: files.foundSet.value };
     drawOn(element, size.value, (pen) => new Painter(pen, element).paint(drawn, size.value, emphasis));
   });
-  /** Scrolls the lanes, if they need more than there is. */
+  /** Scrolls the lanes if they overflow. */
   const scroll = (by: number): void => {
     const max = (shapes.peek()?.contentHeight ?? 0) - size.peek().height;
     top.value = Math.max(0, Math.min(max, top.peek() + by));
@@ -266,7 +266,7 @@ export function Diagram({ files }: { readonly files: Files }): JSX.Element {
 
 const HEIGHT = 40;
 
-/** One drags the visible part through the strip. */
+/** A minimap of the whole file, in which the user drags the visible window. */
 export function Overview({ files }: { readonly files: Files }): JSX.Element {
   const canvas = useRef<HTMLCanvasElement>(null);
   const { box, size } = useSize();
@@ -280,8 +280,8 @@ export function Overview({ files }: { readonly files: Files }): JSX.Element {
     canvas.current.height = HEIGHT * ratio;
     const context = canvas.current.getContext('2d') as CanvasRenderingContext2D;
     context.scale(ratio, ratio);
-    const colours = coloursOf(canvas.current);
-    for (const { x, width: wide, y, height, colour } of overviewOf(chart, width, HEIGHT)) {
+    const colours = readColours(canvas.current);
+    for (const { x, width: wide, y, height, colour } of computeOverview(chart, width, HEIGHT)) {
       context.fillStyle = colours[colour];
       context.fillRect(x, y, wide, height);
     }
@@ -330,15 +330,15 @@ interface Block {
 
 const COLUMN = 3;
 
-/** Decides what the strip shows: how much happened when, who led, and what went wrong. */
-function overviewOf({ marks, spans, length }: Chart, width: number, height: number): Block[] {
+/** Computes the minimap's blocks: event density, leadership and faults. */
+function computeOverview({ marks, spans, length }: Chart, width: number, height: number): Block[] {
   const scale = width / length;
   const columns = new Float64Array(Math.ceil(width / COLUMN) + 1);
-  const trouble = new Uint8Array(columns.length);
+  const hasFault = new Uint8Array(columns.length);
   for (const { x, tone } of marks) {
     const column = Math.max(0, Math.floor((x * scale) / COLUMN));
     columns[column] = (columns[column] ?? 0) + 1;
-    if (tone === 'fault' || tone === 'bad') trouble[column] = 1;
+    if (tone === 'fault' || tone === 'bad') hasFault[column] = 1;
   }
   const max = Math.max(...columns);
   const blocks: Block[] = [];
@@ -361,7 +361,7 @@ function overviewOf({ marks, spans, length }: Chart, width: number, height: numb
       width: COLUMN - 1,
       y: middle - high,
       height: high,
-      colour: trouble[column] === 1 ? 'bad' : 'line-2',
+      colour: hasFault[column] === 1 ? 'bad' : 'line-2',
     });
   }
   return blocks;

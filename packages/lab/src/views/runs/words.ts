@@ -1,15 +1,15 @@
-/** Short texts for operations. Text from files never contains characters that do not show. */
+/** Short labels for operations. Non-printable characters from files are never shown raw. */
 import type { Operation } from '@polder/core/checkers';
 import { printableText } from '@polder/core/clocks';
 
 export { printableText };
 
-export type Deed = Pick<Operation, 'f' | 'key' | 'value' | 'outcome'>;
+export type OperationSummary = Pick<Operation, 'f' | 'key' | 'value' | 'outcome'>;
 
-const LONGEST = 60;
+const MAX_LENGTH = 60;
 
-/** For example `write x = 1`, `read x → 1` or `x: 1 → 2`. */
-export function deedText({ f, key, value, outcome }: Deed): string {
+/** Formats an operation, such as `write x = 1`, `read x → 1` or `swap x 1 → 2`. */
+export function formatOperation({ f, key, value, outcome }: OperationSummary): string {
   if (f === 'txn') return valueText(value);
   const object = key === '' ? '' : ` ${printableText(key)}`;
   const name = printableText(f);
@@ -23,11 +23,11 @@ export function deedText({ f, key, value, outcome }: Deed): string {
 export function valueText(value: unknown): string {
   if (value === null || value === undefined) return 'nothing';
   const text = typeof value === 'string' && /^[\w.-]+$/.test(value) ? value : (JSON.stringify(value) ?? '');
-  return shortened(printableText(text));
+  return truncate(printableText(text));
 }
 
-export function shortened(text: string, longest = LONGEST): string {
-  return text.length <= longest ? text : `${text.slice(0, longest - 1)}…`;
+export function truncate(text: string, maxLength = MAX_LENGTH): string {
+  return text.length <= maxLength ? text : `${text.slice(0, maxLength - 1)}…`;
 }
 
 export function plural(count: number, noun: string): string {

@@ -8,25 +8,25 @@ import type { AnyRun, ProtocolAdapter } from '../../engine/recorder.ts';
 import { ZOO_BUGS, type ZooBug, type ZooProtocol } from './bugs.ts';
 
 /** The log index of each value that a client writes. */
-export type Written = Map<string, number>;
+export type WriteIndexes = Map<string, number>;
 
 export interface BugScenario {
   /**
-   * Returns the scenario in which a bug shows. The replicas report to the tap, and record their writes in `written`.
-   * With `untilRead`, a lost write does not end the run until a client's read reveals it.
+   * Returns the scenario that exposes a bug. The replicas report to the tap, and record their writes in `written`. With
+   * `untilRead`, a lost write does not end the run until a client's read reveals it.
    */
-  readonly scenarioOf: (bug: ZooBug, tap: Tap, written: Written, untilRead: boolean) => AnyScenario;
+  readonly scenarioOf: (bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean) => AnyScenario;
   /** Whether the violation is visible in the picture. */
-  readonly isVisible: (run: AnyRun, report: RunReport, written: Written) => boolean;
+  readonly isVisible: (run: AnyRun, report: RunReport, written: WriteIndexes) => boolean;
   /** Returns the acknowledged values that a run is about to lose. */
-  readonly lostWrites?: (report: RunReport, written: Written) => readonly unknown[];
+  readonly lostWrites?: (report: RunReport, written: WriteIndexes) => readonly unknown[];
   /** The labels of messages and states, if they differ from other runs of the protocol. */
   readonly adapter?: ProtocolAdapter;
 }
 
 const UNTIL_READ_SUFFIX = '-until-read';
 
-/** Names no invariant of a protocol, so that only the checker of the clients' history ends a run. */
+/** Matches no protocol invariant, so that only the history checker can end a run. */
 export const ONLY_LINEARIZABILITY = { rule: 'Linearizability' } as const;
 
 const BUG_SCENARIOS: { readonly [protocol in ZooProtocol]: () => Promise<BugScenario> } = {
@@ -55,12 +55,12 @@ export async function campaignOfTrace(
   const bug = ZOO_BUGS.find((each) => scenarioName(each, untilRead) === name);
   if (bug === undefined) return null;
   const { scenarioOf, adapter } = await loadBugScenario(bug);
-  // A scenario injects the bug with this ID, and no bug has an empty one.
-  const staged = keepsRule ? { ...bug, id: '' } : bug;
-  return { campaign: ({ tap }) => scenarioOf(staged, tap, new Map(), untilRead), adapter };
+  // An empty ID matches no bug, so the scenario injects none.
+  const injected = keepsRule ? { ...bug, id: '' } : bug;
+  return { campaign: ({ tap }) => scenarioOf(injected, tap, new Map(), untilRead), adapter };
 }
 
-/** The name of its scenario in traces. It begins with the protocol, as the page expects. */
+/** Returns the name of the bug's scenario in traces. The page expects it to begin with the protocol. */
 export function scenarioName({ protocol, id }: ZooBug, untilRead = false): string {
   return `${protocol}-zoo-${id}${untilRead ? UNTIL_READ_SUFFIX : ''}`;
 }

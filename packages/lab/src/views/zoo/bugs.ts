@@ -21,7 +21,7 @@ export interface Paper {
 
 export interface ZooBug {
   readonly protocol: ZooProtocol;
-  /** Its ID in the zoo. */
+  /** The bug's ID in the zoo. */
   readonly id: string;
   /** What the broken replicas do, in plain words. */
   readonly name: string;
@@ -170,7 +170,7 @@ const RAFT_BUGS: readonly ZooBug[] = [
   },
 ];
 
-const REGISTER_MISTAKES: readonly ZooBug[] = [
+const REGISTER_BUGS: readonly ZooBug[] = [
   {
     protocol: 'registers',
     id: 'g2-reads-without-write-back',
@@ -231,7 +231,7 @@ const REGISTER_MISTAKES: readonly ZooBug[] = [
   },
 ];
 
-const PAXOS_MISTAKES: readonly ZooBug[] = [
+const PAXOS_BUGS: readonly ZooBug[] = [
   {
     protocol: 'paxos',
     id: 'm4-last-answer-wins',
@@ -301,7 +301,7 @@ const PAXOS_MISTAKES: readonly ZooBug[] = [
   },
 ];
 
-const PBFT_MISTAKES: readonly ZooBug[] = [
+const PBFT_BUGS: readonly ZooBug[] = [
   {
     protocol: 'pbft',
     id: 'b1-two-thirds-are-a-quorum',
@@ -348,7 +348,7 @@ const PBFT_MISTAKES: readonly ZooBug[] = [
   },
 ];
 
-export const ZOO_BUGS: readonly ZooBug[] = [...RAFT_BUGS, ...REGISTER_MISTAKES, ...PAXOS_MISTAKES, ...PBFT_MISTAKES];
+export const ZOO_BUGS: readonly ZooBug[] = [...RAFT_BUGS, ...REGISTER_BUGS, ...PAXOS_BUGS, ...PBFT_BUGS];
 
 export function findBug(id: string): ZooBug | undefined {
   return ZOO_BUGS.find((each) => each.id === id);
@@ -358,11 +358,11 @@ export function bugsOfProtocol(protocol: ZooProtocol): readonly ZooBug[] {
   return ZOO_BUGS.filter((each) => each.protocol === protocol);
 }
 
-export function paperOf({ paper, protocol }: ZooBug): Paper {
+export function findPaper({ paper, protocol }: ZooBug): Paper {
   return paper ?? PAPERS[protocol];
 }
 
-/** Where the rule stands, such as "Raft paper, §5.2". */
-export function placeOf(bug: ZooBug): string {
-  return `${paperOf(bug).name.replace(/^the /, '')}, ${bug.section}`;
+/** Returns the rule's citation, such as "Raft paper, §5.2". */
+export function formatCitation(bug: ZooBug): string {
+  return `${findPaper(bug).name.replace(/^the /, '')}, ${bug.section}`;
 }

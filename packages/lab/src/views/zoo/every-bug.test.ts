@@ -4,10 +4,10 @@ import { toPlainText } from '../../ring/names.tsx';
 import type { Recording } from '../../run/recording.ts';
 import { sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { failing } from './failing.test-support.ts';
-import { drawnWorlds } from './scenes.ts';
+import { findFailingRun } from './failing.test-support.ts';
+import { decorateWorlds } from './scenes.ts';
 
-type Failing = Awaited<ReturnType<typeof failing>>;
+type Failing = Awaited<ReturnType<typeof findFailingRun>>;
 
 /** What was done to a cluster until this time. Restarts are left out: only a bug makes replicas stop by themselves. */
 function doneTo({ history, faults }: Recording, untilUs: number) {
@@ -34,7 +34,7 @@ function expectProtest({ seed, recording, story, drawn, last }: Failing): void {
 
 describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   let found: Promise<Failing> | null = null;
-  const first = (): Promise<Failing> => (found ??= failing(id));
+  const first = (): Promise<Failing> => (found ??= findFailingRun(id));
 
   test('has a world with the rule, which differs where the sentence says, and has no violation', async () => {
     const { seed, recording, story, compare } = await first();
@@ -46,7 +46,7 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
     expect(doneTo(withRule, atUs), `seed ${seed}`).toEqual(doneTo(recording, atUs));
     const drawn = (momentUs: number) => {
       const scenes = { withRule: sceneAt(withRule, momentUs, 0), withoutRule: sceneAt(recording, momentUs, 0) };
-      return drawnWorlds(scenes, story, compared);
+      return decorateWorlds(scenes, story, compared);
     };
     const both = drawn(atUs);
     const shown = [both.withRule, both.withoutRule].map(({ members, flights, clients = [] }) => ({
@@ -67,6 +67,6 @@ describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
   test('each of its first two runs ends with a read that misses an acknowledged write, and a protest', async () => {
     const run = await first();
     expectProtest(run);
-    expectProtest(await failing(id, run.seed));
+    expectProtest(await findFailingRun(id, run.seed));
   });
 });

@@ -1,13 +1,13 @@
 /** Extends a run after it has lost a write, until that write's client reads the key and finds it missing. */
 import { type Fault, Run, type RunReport, type ScriptStep, type Trace } from '@polder/core/simulation';
 import type { AnyScenario } from '../../engine/engine.ts';
-import type { BugScenario, Written } from './bug-scenario.ts';
+import type { BugScenario, WriteIndexes } from './bug-scenario.ts';
 import type { ZooBug } from './bugs.ts';
 
 type Script = readonly ScriptStep[];
 
 /** The delays to try between the loss and healing the network. If it heals too soon, the lost write may reappear. */
-const HEALS_US = [40_000, 600_000] as const;
+const HEAL_DELAYS_US = [40_000, 600_000] as const;
 /**
  * Delays after the healing. Replicas that detect the contradiction stop, so they are restarted before the client reads.
  */
@@ -15,27 +15,27 @@ const AFTER_HEALING = { startsUs: 160_000, readsUs: [360_000, 1_160_000], waitsU
 
 /** Returns a longer trace, which ends with a read that the checker rejects. Returns null if no read proves the loss. */
 export function extendUntilRead(bugScenario: BugScenario, bug: ZooBug, trace: Trace): Trace | null {
-  const written: Written = new Map();
+  const written: WriteIndexes = new Map();
   const report = new Run(bugScenario.scenarioOf(bug, () => null, written, false).spec, trace.seed, { trace }).play();
   if (report.violation === null || report.trace === null) return null;
   const { spec } = bugScenario.scenarioOf(bug, () => null, new Map(), true);
-  const scripts = scriptsOf(report, bugScenario.lostWrites?.(report, written) ?? []);
-  for (const healsUs of HEALS_US) {
-    const healedUs = report.violation.atUs + healsUs;
+  const scripts = candidateScripts(report, bugScenario.lostWrites?.(report, written) ?? []);
+  for (const delayUs of HEAL_DELAYS_US) {
+    const healedUs = report.violation.atUs + delayUs;
     for (const steps of scripts) {
       const script = [...steps, fault(healedUs, { type: 'heal' })];
-      const ended = withRead(spec, { ...report.trace, scenario: spec.name, script }, healedUs);
-      if (ended !== null) return ended;
+      const extended = withRead(spec, { ...report.trace, scenario: spec.name, script }, healedUs);
+      if (extended !== null) return extended;
     }
   }
   return null;
 }
 
 /**
- * Returns the steps of a run, and then variations in which fewer operations use `x`. A write with an unknown outcome
- * may take effect at any later time, so it can explain a read. A later write can hide the loss, too.
+ * Returns the run's script, followed by variants in which fewer operations use `x`. Other writes can mask the loss: one
+ * with an unknown outcome may take effect at any time, and a later one may overwrite the value.
  */
-function scriptsOf({ trace, faultTimes, healedAtUs, history }: RunReport, lost: readonly unknown[]): Script[] {
+function candidateScripts({ trace, faultTimes, healedAtUs, history }: RunReport, lost: readonly unknown[]): Script[] {
   // The simulator's own final repairs are not in every trace.
   const healedUs = healedAtUs ?? Number.POSITIVE_INFINITY;
   const all = [
@@ -49,14 +49,14 @@ function scriptsOf({ trace, faultTimes, healedAtUs, history }: RunReport, lost: 
     all,
     all.filter((step) => writes(step, saved)),
     ...(lost.length > 0 ? lost : saved.slice(-1)).map((value) =>
-      all.map((step) => (writes(step, [value]) ? step : atOtherKey(step))),
+      all.map((step) => (writes(step, [value]) ? step : moveToOtherKey(step))),
     ),
   ];
   return [...new Map(scripts.map((script) => [JSON.stringify(script), script])).values()];
 }
 
 /** Moves an operation to the key `y`. The replicas send the same messages at the same times as before. */
-function atOtherKey(step: ScriptStep): ScriptStep {
+function moveToOtherKey(step: ScriptStep): ScriptStep {
   return step.do === 'operation' ? { ...step, operation: { ...step.operation, key: 'y' } } : step;
 }
 
@@ -69,7 +69,7 @@ function fault(atUs: number, what: Fault): ScriptStep {
  * result.
  */
 function withRead(spec: AnyScenario['spec'], lossy: Trace, healedUs: number): Trace | null {
-  const until = (script: Script, endUs: number) => {
+  const runUntil = (script: Script, endUs: number) => {
     // At the end of the fault phase, the simulator would repair everything by itself.
     const troubleUs = endUs + AFTER_HEALING.waitsUs;
     const trace: Trace = { ...lossy, script, troubleUs, complete: true, hashes: [] };
@@ -78,27 +78,27 @@ function withRead(spec: AnyScenario['spec'], lossy: Trace, healedUs: number): Tr
     return { trace, run, history: run.clients?.history ?? [] };
   };
   const startsUs = healedUs + AFTER_HEALING.startsUs;
-  const { simulation } = until(lossy.script, startsUs).run;
+  const { simulation } = runUntil(lossy.script, startsUs).run;
   const stopped = simulation.ids.filter((id) => !simulation.member(id).alive);
   const repaired = [...lossy.script, ...stopped.map((member) => fault(startsUs, { type: 'restart', member }))];
   for (const readsUs of AFTER_HEALING.readsUs) {
     const atUs = healedUs + readsUs;
-    const before = until(repaired, atUs);
+    const before = runUntil(repaired, atUs);
     const saved = before.history.findLast(({ f, key, type }) => f === 'write' && key === 'x' && type === 'ok')?.value;
-    const write = operationsOf(lossy).find(({ f, value }) => f === 'write' && value === saved);
+    const write = scriptOperations(lossy).find(({ f, value }) => f === 'write' && value === saved);
     if (write === undefined || before.run.over) return null;
     const leaders = simulation.ids.filter((id) => before.run.simulation.member(id).status()?.leads === true);
     // Paxos replicas may diverge permanently. Then the leader can have the write while another replica lacks it.
     for (const member of leaders.length === 0 ? [] : new Set([...leaders, ...simulation.ids])) {
       const operation = { ...write, member, f: 'read', value: null, timeoutUs: AFTER_HEALING.waitsUs };
       const script: Script = [...repaired, { atUs, do: 'operation', operation }];
-      const { trace, run, history } = until(script, atUs + AFTER_HEALING.waitsUs);
+      const { trace, run, history } = runUntil(script, atUs + AFTER_HEALING.waitsUs);
       if (run.violation !== null && history.at(-1)?.f === 'read') return { ...trace, violation: run.violation };
     }
   }
   return null;
 }
 
-export function operationsOf({ script }: Trace) {
+export function scriptOperations({ script }: Trace) {
   return script.flatMap((step) => (step.do === 'operation' ? [step.operation] : []));
 }

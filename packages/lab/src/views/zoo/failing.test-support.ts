@@ -1,4 +1,4 @@
-/** Finds runs in which a bug shows, and plays them in the engine, as the page does. */
+/** Finds runs that expose a bug, and plays them in the engine, as the page does. */
 import { expect } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
 import { sceneAt } from '../../run/scene.ts';
@@ -7,15 +7,15 @@ import { setupOfTrace } from '../../run/trace-link.ts';
 import { firstDifference } from '../../worlds/difference.ts';
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug, type ZooBug } from './bugs.ts';
-import { type Compared, drawnScene } from './scenes.ts';
-import { requestsOf, storyOf } from './story.ts';
+import { type WorldComparison, decorateScene } from './scenes.ts';
+import { listRequests, buildStory } from './story.ts';
 import { runTrial, shrinkRun } from './trials.ts';
 
-export function known(id: string): ZooBug {
+export function getBug(id: string): ZooBug {
   return findBug(id) ?? expect.fail(`there is no bug "${id}"`);
 }
 
-async function played(setup: Setup, untilUs: number) {
+async function playSetup(setup: Setup, untilUs: number) {
   const { run, settle } = newRun();
   run.open({ setup, changes: [], first: null }, untilUs, '');
   await settle();
@@ -23,25 +23,25 @@ async function played(setup: Setup, untilUs: number) {
 }
 
 /** Returns the first run that the view shows after this seed. */
-export async function failing(id: string, after = 0) {
-  const bug = known(id);
+export async function findFailingRun(id: string, after = 0) {
+  const bug = getBug(id);
   const bugScenario = await loadBugScenario(bug);
   for (let seed = after + 1; seed <= after + 100; seed++) {
     const short = runTrial(bugScenario, bug, seed).isFailure ? shrinkRun(bugScenario, bug, seed) : null;
     if (short === null) continue;
     const setup = await setupOfTrace(short.trace, null);
-    const { recording, run, settle } = await played(setup, 1e10);
-    const story = storyOf(recording, { bug, asked: short.asked });
-    const drawn = (atUs: number) => drawnScene(sceneAt(recording, atUs, 0), story);
-    const compare = async (): Promise<Compared> => {
+    const { recording, run, settle } = await playSetup(setup, 1e10);
+    const story = buildStory(recording, { bug, asked: short.asked });
+    const drawn = (atUs: number) => decorateScene(sceneAt(recording, atUs, 0), story);
+    const compare = async (): Promise<WorldComparison> => {
       const recordings = {
-        withRule: (await played({ ...setup, keepsRule: true }, recording.endUs)).recording,
+        withRule: (await playSetup({ ...setup, keepsRule: true }, recording.endUs)).recording,
         withoutRule: recording,
       };
       return {
         recordings,
         difference: firstDifference(recordings, recording.endUs),
-        requests: requestsOf(recording, short),
+        requests: listRequests(recording, short),
       };
     };
     const last = story.at(-1) ?? expect.fail('there is no story');

@@ -14,12 +14,12 @@ import {
   type ZooBug,
   type ZooProtocol,
 } from './bugs.ts';
-import type { Compared } from './scenes.ts';
+import type { WorldComparison } from './scenes.ts';
 import { type Search, searchInWorkers } from './search.ts';
-import { requestsOf, type Stop, stopAt, storyOf } from './story.ts';
+import { listRequests, type Stop, stopAt, buildStory } from './story.ts';
 import type { ShrunkRun } from './trials.ts';
 
-export interface Found {
+export interface FailingRun {
   readonly bug: ZooBug;
   /** Whether the page chose the bug at random and hides its name. */
   readonly isSecret: boolean;
@@ -30,12 +30,12 @@ export interface Found {
   readonly guess: string;
 }
 
-export function formatFound({ bug, isSecret, seed, asked, guess }: Found): string {
+export function formatFailingRun({ bug, isSecret, seed, asked, guess }: FailingRun): string {
   return [bug.id, isSecret ? 1 : 0, seed, asked.join('-'), guess].join('.');
 }
 
 /** Returns null if the address has no failing run. */
-export function parseFound(viewState: string): Found | null {
+export function parseFailingRun(viewState: string): FailingRun | null {
   const [, id = '', secret, seed, asked = '', guess = ''] =
     /^([\w-]+)\.([01])\.(\d{1,9})\.([\d-]*)\.([\w-]*)$/.exec(viewState) ?? [];
   const bug = findBug(id);
@@ -49,11 +49,11 @@ export function parseFound(viewState: string): Found | null {
   };
 }
 
-/** Returns four bugs, whose rules are the possible answers. The seed determines the position of the right one. */
-export function answersOf({ bug, seed }: Found): readonly ZooBug[] {
+/** Returns four bugs, whose rules are the quiz's options. The seed determines the position of the correct one. */
+export function quizOptions({ bug, seed }: FailingRun): readonly ZooBug[] {
   const answers = bug.others.map((id) => findBug(id)).filter((each) => each !== undefined);
-  const place = (seed * 7 + ZOO_BUGS.indexOf(bug)) % 4;
-  return [...answers.slice(0, place), bug, ...answers.slice(place)];
+  const position = (seed * 7 + ZOO_BUGS.indexOf(bug)) % 4;
+  return [...answers.slice(0, position), bug, ...answers.slice(position)];
 }
 
 const HARM: { readonly [guarantee in Guarantee]: string } = {
@@ -65,25 +65,25 @@ const HARM: { readonly [guarantee in Guarantee]: string } = {
 };
 
 /** Says which guarantee the run violates, but not why. */
-export function headlineOf({ bug, seed }: Found): string {
+export function formatHeadline({ bug, seed }: FailingRun): string {
   return `Run ${seed} ${HARM[bug.guarantee]}.`;
 }
 
 /** Says how both worlds end, or returns null if the run with the rule also has a violation. */
-export function outcomeOf({ bug }: Found, { withRule, withoutRule }: Compared['recordings']): string | null {
+export function describeOutcome({ bug }: FailingRun, { withRule, withoutRule }: WorldComparison['recordings']): string | null {
   if ((withRule.ending?.violation?.atUs ?? Number.POSITIVE_INFINITY) <= withoutRule.endUs) return null;
   return `The run without the rule ${HARM[bug.guarantee]}; the same run with the rule did not.`;
 }
 
 /** Later than the end of any failing run. */
-const THE_END_US = 1e10;
+const FAR_FUTURE_US = 1e10;
 /** Playback starts this many message latencies before the next moment, and stops there. */
 const APPROACH_FLIGHTS = 3;
 
 export class Hunt {
   readonly #run: RunStore;
   readonly search: Search;
-  /** The bug that is being searched for, or was last. */
+  /** The bug of the current or last search. */
   #wanted: { readonly bug: ZooBug; readonly isSecret: boolean } | null = null;
   /** Whether a new run waits to be shown from its first moment. */
   #isNew = false;
@@ -94,27 +94,27 @@ export class Hunt {
   /** The protocol whose bugs are offered. */
   readonly protocol: ReadonlySignal<ZooProtocol>;
   /** The failing run that the picture shows, or null. */
-  readonly found: ReadonlySignal<Found | null>;
+  readonly found: ReadonlySignal<FailingRun | null>;
   readonly story: ReadonlySignal<readonly Stop[]>;
   /** The index of the current moment in the story. */
   readonly at: ReadonlySignal<number>;
   readonly isOver: ReadonlySignal<boolean>;
   /** The run, compared with the same run without the bug; null until both are known. */
-  readonly compared: ReadonlySignal<Compared | null>;
+  readonly compared: ReadonlySignal<WorldComparison | null>;
 
   constructor(run: RunStore) {
     this.#run = run;
     this.search = searchInWorkers(
-      (short) => void this.#onFound(short),
+      (shrunk) => void this.#onFound(shrunk),
       (sentence) => (run.notice.value = sentence),
     );
     this.protocol = computed(
       () => this.found.value?.bug.protocol ?? ZOO_PROTOCOLS.find((each) => each === run.viewState.value) ?? 'raft',
     );
-    this.found = computed(() => (run.setup.value.course.startsWith('trace-') ? parseFound(run.viewState.value) : null));
+    this.found = computed(() => (run.setup.value.course.startsWith('trace-') ? parseFailingRun(run.viewState.value) : null));
     this.story = computed(() => {
       const { recording } = run;
-      return recording === null || this.found.value === null ? [] : storyOf(recording, this.found.value);
+      return recording === null || this.found.value === null ? [] : buildStory(recording, this.found.value);
     });
     this.at = computed(() => stopAt(this.story.value, run.atUs.value));
     this.isOver = computed(() => run.atUs.value >= (this.story.value.at(-1)?.atUs ?? Number.POSITIVE_INFINITY));
@@ -128,15 +128,15 @@ export class Hunt {
       return {
         recordings,
         difference: firstDifference(recordings, recording.endUs),
-        requests: requestsOf(recording, found),
+        requests: listRequests(recording, found),
       };
     });
   }
 
-  /** Starts following the run. Returns a function that stops that, and the search. */
+  /** Starts following the run. Returns a cleanup function, which also stops the search. */
   start(): () => void {
     const { found, story } = this;
-    const ends = [
+    const disposers = [
       effect(() => {
         // A link shows one moment, but the story needs all of them.
         if (found.value !== null && story.value.length === 0 && this.#run.recording !== null) this.#run.finish();
@@ -156,10 +156,10 @@ export class Hunt {
         this.#run.seek(atUs);
       }),
     ];
-    const present = found.peek();
-    if (present !== null) this.search.begin(present.bug.id);
+    const current = found.peek();
+    if (current !== null) this.search.begin(current.bug.id);
     return () => {
-      for (const end of ends) end();
+      for (const dispose of disposers) dispose();
       this.search.stop();
     };
   }
@@ -194,11 +194,11 @@ export class Hunt {
   guess(id: string): void {
     const found = this.found.peek();
     if (found === null) return;
-    this.#run.viewState.value = formatFound({ ...found, guess: id });
+    this.#run.viewState.value = formatFailingRun({ ...found, guess: id });
     this.#hasGuessed.value = id !== '';
   }
 
-  /** Tells the story again, and asks again. */
+  /** Replays the story and clears the guess. */
   again(): void {
     this.guess('');
     this.show(0);
@@ -237,31 +237,31 @@ export class Hunt {
   /** Plays the last moments before `atUs`, but none before `earliestUs`. */
   #approach(atUs: number, earliestUs: number): void {
     const run = this.#run;
-    const isOnTheWay = this.#target.peek() === atUs;
-    if (isOnTheWay || matchMedia('(prefers-reduced-motion: reduce)').matches) return this.#showAt(atUs);
+    const isApproaching = this.#target.peek() === atUs;
+    if (isApproaching || matchMedia('(prefers-reduced-motion: reduce)').matches) return this.#showAt(atUs);
     run.seek(Math.max(earliestUs, atUs - APPROACH_FLIGHTS * (run.recording?.typicalUs ?? 0)));
     this.#target.value = atUs;
     run.play();
   }
 
-  async #onFound(short: ShrunkRun | null): Promise<void> {
+  async #onFound(shrunk: ShrunkRun | null): Promise<void> {
     if (this.#wanted === null) return;
-    if (short === null) {
+    if (shrunk === null) {
       this.#run.notice.value = 'No further run fails. Choose another bug.';
       return;
     }
     const { bug, isSecret } = this.#wanted;
-    const setup = await setupOfTrace(short.trace, null);
+    const setup = await setupOfTrace(shrunk.trace, null);
     this.#isNew = true;
-    this.#run.open({ setup, changes: [], first: null }, THE_END_US, '');
-    this.#run.viewState.value = formatFound({ ...short, bug, isSecret, guess: '' });
+    this.#run.open({ setup, changes: [], first: null }, FAR_FUTURE_US, '');
+    this.#run.viewState.value = formatFailingRun({ ...shrunk, bug, isSecret, guess: '' });
   }
 }
 
 const hunts = new WeakMap<RunStore, Hunt>();
 
 /** Returns the instance that all components of the view share. */
-export function huntOf(run: RunStore): Hunt {
+export function getHunt(run: RunStore): Hunt {
   const hunt = hunts.get(run) ?? new Hunt(run);
   hunts.set(run, hunt);
   return hunt;

@@ -1,4 +1,4 @@
-/** The shapes of the view: a moment as a small picture, and the runs of a search as a strip with one line each. */
+/** The shapes of the zoo view: a thumbnail of a moment, and a strip with one line per run of a search. */
 import type { Layout, ReplicaPosition } from '../../ring/layout.ts';
 import { partitionGroups, getRiver } from '../../ring/river.ts';
 import { type Look, memberLook } from '../../ring/shapes.ts';
@@ -13,35 +13,35 @@ export interface PictureMember {
   readonly look: Look;
   readonly x: number;
   readonly y: number;
-  /** Its newest entry, or null. */
+  /** The member's newest entry, or null. */
   readonly cell: { readonly x: number; readonly y: number; readonly text: string; readonly look: CellLook } | null;
 }
 
 export interface Picture {
   readonly members: readonly PictureMember[];
-  /** The middle of the water that separates two groups, or null. */
+  /** The SVG path of the river between two groups, or null. */
   readonly river: string | null;
 }
 
 export const PICTURE = { width: 160, height: 124, disc: 13, river: 12 } as const;
 const RADIUS = { x: 44, y: 40 } as const;
 
-/** `lost` is an entry that was saved and is lost here, or empty. */
-export function pictureOf(scene: Scene, lost = ''): Picture {
+/** `lost` is the label of a committed entry that is lost at this moment, or empty. */
+export function buildThumbnail(scene: Scene, lost = ''): Picture {
   const layout = smallLayout(scene.members.length);
   const members = scene.members.map((member): PictureMember => {
     const { x, y, side } = layout.positions[member.id - 1] as ReplicaPosition;
     const newest = member.log.at(-1);
     const [, value = ''] = newest?.text.split('=') ?? [];
-    const aside = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
-    const cell = newest === undefined ? null : { x: x + aside, y, text: value, look: lookOfCell(newest, lost) };
+    const offset = (side === 'left' ? -1 : 1) * (PICTURE.disc + 12);
+    const cell = newest === undefined ? null : { x: x + offset, y, text: value, look: cellLook(newest, lost) };
     return { id: member.id, name: member.name, look: memberLook(member), x, y, cell };
   });
   const isCut = partitionGroups(scene.members.length, scene.cuts).length > 1;
   return { members, river: isCut ? (getRiver(layout, scene.cuts)?.path ?? null) : null };
 }
 
-function lookOfCell({ text, isSaved }: SceneEntry, lost: string): CellLook {
+function cellLook({ text, isSaved }: SceneEntry, lost: string): CellLook {
   if (text === lost) return 'lost';
   return isSaved ? 'saved' : 'waiting';
 }
@@ -49,7 +49,7 @@ function lookOfCell({ text, isSaved }: SceneEntry, lost: string): CellLook {
 function smallLayout(members: number): Layout {
   const { width, height, disc } = PICTURE;
   const centre = { x: width / 2, y: height / 2 + 4 };
-  const places = Array.from({ length: members }, (_, i): ReplicaPosition => {
+  const positions = Array.from({ length: members }, (_, i): ReplicaPosition => {
     const angle = (i * 2 * Math.PI) / members;
     const x = centre.x + Math.sin(angle) * RADIUS.x;
     return {
@@ -69,7 +69,7 @@ function smallLayout(members: number): Layout {
     radiusY: RADIUS.y,
     disc,
     halo: disc,
-    positions: places,
+    positions,
   };
 }
 
@@ -101,13 +101,13 @@ const LINES_MIN = 100;
 
 export function seedStrip({ trials, shown, width, height }: SeedStripInput): SeedStrip {
   const all = [...trials.values()].sort((a, b) => a.seed - b.seed);
-  const apart = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
+  const spacing = width / Math.max(LINES_MIN, all.at(-1)?.seed ?? 0);
   const max = Math.max(1, ...all.map(({ events }) => events));
   const lines = all.map(({ seed, events, isFailure }): SeedShape => {
     // Failing runs end early, and would be the shortest.
     const share = isFailure ? 1 : 0.25 + (0.5 * events) / max;
-    return { seed, x: (seed - 0.5) * apart, length: share * height, isFailure, isShown: seed === shown };
+    return { seed, x: (seed - 0.5) * spacing, length: share * height, isFailure, isShown: seed === shown };
   });
   const failed = all.filter(({ isFailure }) => isFailure).length;
-  return { lines, lineWidth: Math.max(0.75, Math.min(2.5, apart * 0.35)), failed, passed: all.length - failed };
+  return { lines, lineWidth: Math.max(0.75, Math.min(2.5, spacing * 0.35)), failed, passed: all.length - failed };
 }

@@ -11,16 +11,16 @@ import { markLost, type Scene, type SceneClient } from '../../run/scene.ts';
 import type { Difference, Worlds } from '../../worlds/difference.ts';
 import type { Stop } from './story.ts';
 
-/** `asked` are the requests that the clients show. */
-export function drawnScene(scene: Scene, story: readonly Stop[], asked = toldRequests(story)): Scene {
+/** `operations` are the ones that the client figures display. */
+export function decorateScene(scene: Scene, story: readonly Stop[], operations = storyRequests(story)): Scene {
   const { lost = '', isEnd = false } = story.findLast(({ atUs }) => atUs <= scene.atUs) ?? {};
   const { members } = markLost(scene, lost);
-  if (asked.length === 0) return { ...scene, members };
+  if (operations.length === 0) return { ...scene, members };
   const read = isEnd ? story.at(-1)?.asked.findLast(({ f }) => f === 'read') : undefined;
-  const people = assignFigures(asked, members.length);
-  const wronged = read === undefined ? -1 : people[asked.findIndex((each) => isSame(each, read))];
-  const clients = clientsOf(scene, asked, people).map((client, person): SceneClient => {
-    if (person !== wronged) return client;
+  const figures = assignFigures(operations, members.length);
+  const victim = read === undefined ? -1 : figures[operations.findIndex((each) => isSame(each, read))];
+  const clients = sceneClients(scene, operations, figures).map((client, figure): SceneClient => {
+    if (figure !== victim) return client;
     const says = lost === '' ? `I get ${valueText(read?.value)}` : `You said ${lost.slice('x='.length)} was saved!`;
     return { ...client, says, mood: 'protests', member: read?.member ?? 0 };
   });
@@ -28,7 +28,7 @@ export function drawnScene(scene: Scene, story: readonly Stop[], asked = toldReq
 }
 
 /** A failing run, and the same run without the bug. */
-export interface Compared {
+export interface WorldComparison {
   readonly recordings: Worlds<Recording>;
   readonly difference: Difference | null;
   /** All operations of the run with the bug. */
@@ -36,24 +36,24 @@ export interface Compared {
 }
 
 /** Returns a moment of both worlds. The same figure makes the same request in both. */
-export function drawnWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compared: Compared): Worlds<Scene> {
+export function decorateWorlds(scenes: Worlds<Scene>, story: readonly Stop[], compared: WorldComparison): Worlds<Scene> {
   const { recordings, difference, requests } = compared;
   const { withRule, withoutRule } = scenes;
   const isOnTheWay = withRule.atUs <= (difference?.atUs ?? 0) && difference?.atUs !== recordings.withoutRule.endUs;
   const differing = isOnTheWay ? requests[difference?.request ?? -1] : undefined;
-  const asked = differing === undefined ? toldRequests(story) : [differing];
-  const drawn = drawnScene(withoutRule, story, asked);
-  if (asked.length === 0) return { withRule, withoutRule: drawn };
+  const operations = differing === undefined ? storyRequests(story) : [differing];
+  const drawn = decorateScene(withoutRule, story, operations);
+  if (operations.length === 0) return { withRule, withoutRule: drawn };
   const others = listOperations(recordings.withRule, []);
-  const answered = asked.map((each): ClientOperation => {
+  const answered = operations.map((each): ClientOperation => {
     const { value = each.value, end = null } = others[requests.findIndex((other) => isSame(each, other))] ?? {};
     return { ...each, value, end };
   });
-  const clients = clientsOf(withRule, answered, assignFigures(asked, withRule.members.length));
+  const clients = sceneClients(withRule, answered, assignFigures(operations, withRule.members.length));
   return { withRule: { ...withRule, clients }, withoutRule: drawn };
 }
 
-function toldRequests(story: readonly Stop[]): readonly ClientOperation[] {
+function storyRequests(story: readonly Stop[]): readonly ClientOperation[] {
   return [...new Set(story.flatMap((stop) => stop.asked))].sort((a, b) => a.beganUs - b.beganUs);
 }
 
@@ -62,7 +62,7 @@ function isSame(a: ClientOperation, b: ClientOperation): boolean {
 }
 
 /** Hides the clients' lines during a partition: a line across the river would suggest that the partition leaks. */
-function clientsOf({ members, atUs, cuts }: Scene, asked: readonly ClientOperation[], people: number[]): SceneClient[] {
-  const clients = clientsAt(asked, members.length, atUs, 0, people);
+function sceneClients({ members, atUs, cuts }: Scene, operations: readonly ClientOperation[], figures: number[]): SceneClient[] {
+  const clients = clientsAt(operations, members.length, atUs, 0, figures);
   return cuts.length > 0 ? clients.map((client) => ({ ...client, member: 0 })) : clients;
 }

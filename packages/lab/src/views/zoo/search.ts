@@ -1,4 +1,4 @@
-/** Searches for runs in which a bug shows, by running consecutive seeds in several workers. */
+/** Searches for runs that expose a bug, by running consecutive seeds in several workers. */
 import { signal } from '@preact/signals';
 import type { ShrunkRun, Trial } from './trials.ts';
 
@@ -15,11 +15,11 @@ export type ToSearch =
 
 /** A worker, or a test double. */
 export interface Searcher {
-  readonly ask: (question: ToSearcher, onAnswer: (answer: ToSearch) => void) => void;
+  readonly ask: (request: ToSearcher, onResponse: (response: ToSearch) => void) => void;
   readonly end: () => void;
 }
 
-/** At least this many seeds always run, so that the user sees how often the bug shows. */
+/** At least this many seeds always run, so that the user sees how often the bug causes a failure. */
 const SEEDS = 100;
 const SEEDS_MAX = 2_000;
 
@@ -30,18 +30,18 @@ export class Search {
   readonly isWaiting = signal(false);
   readonly #newSearcher: () => Searcher;
   readonly #count: number;
-  readonly #onFound: (short: ShrunkRun | null) => void;
+  readonly #onFound: (shrunk: ShrunkRun | null) => void;
   #searchers: readonly Searcher[] = [];
   #idle: Searcher[] = [];
   #bug = '';
-  /** The last seed that was begun. */
-  #begun = 0;
+  /** The last seed that was dispatched. */
+  #lastSeed = 0;
   /** The search wants the first failing run after this seed. */
   #after = 0;
-  #isShortening = false;
+  #isShrinking = false;
 
   /** `onFound` is called with the result of each `find`, or with null if no run fails. */
-  constructor(newSearcher: () => Searcher, count: number, onFound: (short: ShrunkRun | null) => void) {
+  constructor(newSearcher: () => Searcher, count: number, onFound: (shrunk: ShrunkRun | null) => void) {
     this.#newSearcher = newSearcher;
     this.#count = count;
     this.#onFound = onFound;
@@ -52,13 +52,13 @@ export class Search {
     if (bug === this.#bug) return;
     this.stop();
     this.#bug = bug;
-    this.#begun = 0;
+    this.#lastSeed = 0;
     this.trials.value = new Map();
     this.#searchers = Array.from({ length: this.#count }, this.#newSearcher);
     for (const searcher of this.#searchers) this.#assignWork(searcher);
   }
 
-  /** Searches for the first run after this seed in which the bug shows. */
+  /** Searches for the first failing run after this seed. */
   find(bug: string, after: number): void {
     this.begin(bug);
     this.#after = after;
@@ -72,55 +72,55 @@ export class Search {
     this.#searchers = [];
     this.#idle = [];
     this.#bug = '';
-    this.#isShortening = false;
+    this.#isShrinking = false;
     this.isWaiting.value = false;
   }
 
   #assignWork(searcher: Searcher): void {
-    const wanted = this.isWaiting.peek() && !this.#isShortening ? firstFailure(this.trials.peek(), this.#after) : null;
+    const wanted = this.isWaiting.peek() && !this.#isShrinking ? firstFailure(this.trials.peek(), this.#after) : null;
     if (wanted !== null) {
-      this.#isShortening = true;
-      return this.#ask(searcher, 'shorten', wanted);
+      this.#isShrinking = true;
+      return this.#dispatch(searcher, 'shorten', wanted);
     }
-    const last = this.isWaiting.peek() && !this.#isShortening ? SEEDS_MAX : SEEDS;
-    if (this.#begun < last) return this.#ask(searcher, 'try', ++this.#begun);
+    const last = this.isWaiting.peek() && !this.#isShrinking ? SEEDS_MAX : SEEDS;
+    if (this.#lastSeed < last) return this.#dispatch(searcher, 'try', ++this.#lastSeed);
     this.#idle.push(searcher);
     if (this.#idle.length === this.#searchers.length && this.isWaiting.peek()) this.#end(null);
   }
 
-  #ask(searcher: Searcher, type: ToSearcher['type'], seed: number): void {
-    searcher.ask({ type, bug: this.#bug, seed }, (answer) => {
-      if (answer.type === 'tried') {
-        this.trials.value = new Map(this.trials.peek()).set(seed, answer.trial);
+  #dispatch(searcher: Searcher, type: ToSearcher['type'], seed: number): void {
+    searcher.ask({ type, bug: this.#bug, seed }, (response) => {
+      if (response.type === 'tried') {
+        this.trials.value = new Map(this.trials.peek()).set(seed, response.trial);
       } else {
-        this.#isShortening = false;
-        if (answer.short === null) this.#after = seed;
-        else this.#end(answer.short);
+        this.#isShrinking = false;
+        if (response.short === null) this.#after = seed;
+        else this.#end(response.short);
       }
       for (const each of [searcher, ...this.#idle.splice(0)]) this.#assignWork(each);
     });
   }
 
-  #end(short: ShrunkRun | null): void {
+  #end(shrunk: ShrunkRun | null): void {
     this.isWaiting.value = false;
-    this.#onFound(short);
+    this.#onFound(shrunk);
   }
 }
 
-/** More workers would hardly find anything sooner. */
+/** More workers would barely speed up the search. */
 const SEARCHERS_MAX = 4;
 
 export function searchInWorkers(
-  onFound: (short: ShrunkRun | null) => void,
+  onFound: (shrunk: ShrunkRun | null) => void,
   onError: (sentence: string) => void,
 ): Search {
   const newSearcher = (): Searcher => {
     const worker = new Worker(new URL('./worker.ts', import.meta.url), { type: 'module' });
     worker.onerror = ({ message }) => onError(`The search has failed: ${message}`);
     return {
-      ask: (question, onAnswer) => {
-        worker.onmessage = ({ data }) => onAnswer(data);
-        worker.postMessage(question);
+      ask: (request, onResponse) => {
+        worker.onmessage = ({ data }) => onResponse(data);
+        worker.postMessage(request);
       },
       end: () => worker.terminate(),
     };

@@ -10,7 +10,7 @@ import { nameOf } from '../../run/scene.ts';
 import type { ZooBug } from './bugs.ts';
 
 interface MomentText {
-  /** A few words for the small picture. */
+  /** The caption of the thumbnail. */
   readonly title: string;
   readonly main: Words;
   readonly more: Words;
@@ -40,28 +40,28 @@ interface Outcome {
 }
 
 /** What a link says about a run, besides the run itself. */
-interface Known {
+interface RunInfo {
   readonly bug: Pick<ZooBug, 'guarantee'>;
   /** The replica that received each request, in order. Older links have only some, up to the last read. */
   readonly asked: readonly number[];
 }
 
 /** Returns all client operations of a run. */
-export function requestsOf(recording: Recording, { asked: members }: Pick<Known, 'asked'>): readonly ClientOperation[] {
+export function listRequests(recording: Recording, { asked: members }: Pick<RunInfo, 'asked'>): readonly ClientOperation[] {
   const reads = listOperations(recording, []).findLastIndex(({ f }) => f === 'read') + 1;
   return listOperations(recording, [...Array<number>(Math.max(0, reads - members.length)).fill(0), ...members]);
 }
 
 /** Returns an empty story while the end of the run is not known. */
-export function storyOf(recording: Recording, known: Known): readonly Stop[] {
+export function buildStory(recording: Recording, known: RunInfo): readonly Stop[] {
   const violation = recording.ending?.violation ?? null;
   if (violation === null) return [];
   const { bug } = known;
-  const asked = requestsOf(recording, known);
-  const noticed = bug.guarantee === 'saved writes stay' ? noticedLoss(recording, asked) : null;
+  const asked = listRequests(recording, known);
+  const noticed = bug.guarantee === 'saved writes stay' ? explainLossUntilRead(recording, asked) : null;
   if (noticed !== null) return noticed;
   const endAfter = (atUs: number): End =>
-    endOf(recording, violation, asked, describeFaults(recording, atUs, recording.endUs));
+    describeEnd(recording, violation, asked, describeFaults(recording, atUs, recording.endUs));
   const stops = recording.moments.some(({ type }) => type === 'elected')
     ? leaderStops(recording, asked, violation.atUs, endAfter(0).lost ?? '')
     : answerStops(recording, asked, violation.atUs, STOPS_MAX - 1);
@@ -72,7 +72,7 @@ export function storyOf(recording: Recording, known: Known): readonly Stop[] {
 }
 
 /** Explains a run that continues after a lost write, until its client reads. Returns null for any other run. */
-function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): Stop[] | null {
+function explainLossUntilRead(recording: Recording, asked: readonly ClientOperation[]): Stop[] | null {
   const last = asked.at(-1);
   const healedUs = recording.faults.findLast(({ fault }) => fault.type === 'heal')?.atUs;
   const write = asked
@@ -84,9 +84,9 @@ function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): S
   const lost = `x=${String(write.value)}`;
   const before = leaderStops(recording, asked, healedUs, lost).map((stop) => ({ ...stop, isEnd: false, lost: '' }));
   const atUs = last.beganUs - 1;
-  before.push(...selfStop(recording, lost, write, before.at(-1)?.atUs ?? 0, atUs));
+  before.push(...explainSelfStop(recording, lost, write, before.at(-1)?.atUs ?? 0, atUs));
   const gone = {
-    ...replacement(recording, last.member, lost, before.at(-1)?.atUs ?? 0, atUs),
+    ...describeCopies(recording, last.member, lost, before.at(-1)?.atUs ?? 0, atUs),
     atUs,
     isEnd: false,
     lost,
@@ -96,15 +96,15 @@ function noticedLoss(recording: Recording, asked: readonly ClientOperation[]): S
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
-    title: `${spaced(lost)} is lost`,
-    main: [`The client that wrote ${spaced(lost)} asks `, read.member, ` for x, and gets ${valueText(read.value)}.`],
-    more: [`Nobody wrote anything later to replace ${spaced(lost)}. A saved write is gone.`],
+    title: `${spellOut(lost)} is lost`,
+    main: [`The client that wrote ${spellOut(lost)} asks `, read.member, ` for x, and gets ${valueText(read.value)}.`],
+    more: [`Nobody wrote anything later to replace ${spellOut(lost)}. A saved write is gone.`],
   };
   return [...before, gone, { ...end, isEnd: true, lost, asked: [read] }];
 }
 
 /** Describes replicas that stop themselves, because a leader contradicts their committed entries. */
-function selfStop(recording: Recording, lost: string, write: ClientOperation, fromUs: number, toUs: number): Stop[] {
+function explainSelfStop(recording: Recording, lost: string, write: ClientOperation, fromUs: number, toUs: number): Stop[] {
   const crashes = (id: number, atUs: number): boolean =>
     recording.faults.some((each) => each.atUs === atUs && each.fault.type === 'crash' && each.fault.member === id);
   const stops = recording.members.flatMap((states, id) => {
@@ -114,14 +114,14 @@ function selfStop(recording: Recording, lost: string, write: ClientOperation, fr
   const atUs = Math.max(...stops.map((each) => each.atUs));
   const stopped = stops.map(({ id }) => id).filter((id) => !isUp(recording, id, atUs));
   if (stopped.length === 0) return [];
-  const main = said(stopped, 'notices a contradiction, and stops', 'notice a contradiction, and stop');
+  const main = phrase(stopped, 'notices a contradiction, and stops', 'notice a contradiction, and stop');
   return [
     {
       atUs,
       title: stopped.length === 1 ? `${nameOf(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
-      main: joined(cutText(recording, fromUs, atUs), main),
+      main: joinWords(cutText(recording, fromUs, atUs), main),
       more: [
-        `The log of the leader lacks ${spaced(lost)}, which was saved. A replica that sees this stops rather than go on.`,
+        `The log of the leader lacks ${spellOut(lost)}, which was saved. A replica that sees this stops rather than go on.`,
       ],
       isEnd: false,
       lost: '',
@@ -131,7 +131,7 @@ function selfStop(recording: Recording, lost: string, write: ClientOperation, fr
 }
 
 /** Describes what has become of the copies of a lost write. */
-function replacement(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): MomentText {
+function describeCopies(recording: Recording, reader: number, lost: string, fromUs: number, atUs: number): MomentText {
   const { role, leader: followed = 0 } = stateOf(recording, reader, atUs) ?? {};
   const leader = role === 'leader' ? reader : followed;
   const holders = holdersOf(recording, lost, atUs);
@@ -139,37 +139,37 @@ function replacement(recording: Recording, reader: number, lost: string, fromUs:
   const dropped = had.filter((id) => !holders.includes(id));
   const main =
     dropped.length === 0 || leader === 0 || holders.includes(leader)
-      ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${spaced(lost)}.`]
+      ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${spellOut(lost)}.`]
       : [
-          ...listed(dropped),
+          ...listNames(dropped),
           dropped.length === 1 ? ' copies' : ' copy',
           ' the log of ',
           leader,
-          `, which has no ${spaced(lost)}.`,
+          `, which has no ${spellOut(lost)}.`,
         ];
   const more = copiesText(holders, reader, lost);
   const back = membersOf(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
-    title: `${spaced(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
-    main: joined(cutText(recording, fromUs, atUs), said(back, 'starts again', 'start again'), main),
+    title: `${spellOut(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
+    main: joinWords(cutText(recording, fromUs, atUs), phrase(back, 'starts again', 'start again'), main),
     more,
   };
 }
 
 function copiesText(holders: readonly number[], reader: number, lost: string): Words {
-  if (holders.length === 0) return [`Now no replica has ${spaced(lost)}.`];
+  if (holders.length === 0) return [`Now no replica has ${spellOut(lost)}.`];
   if (holders.includes(reader)) return [reader, ' has it in its log, but has not carried it out.'];
-  return said(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
+  return phrase(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
 }
 
-/** Explains the run by its elections and commits, above all that of the write that is `lost` in the end. */
+/** Explains the run by its elections and commits, especially the commit of the `lost` write. */
 function leaderStops(
   recording: Recording,
   asked: readonly ClientOperation[],
   endUs: number,
   lost: string,
 ): readonly AnswerStop[] {
-  const all = outcomesOf(recording, endUs, lost);
+  const all = listOutcomes(recording, endUs, lost);
   const savedAt = all.findIndex(({ saved }) => saved.includes(lost));
   // The commit of the lost write is always included, however much happens after it.
   const first = Math.max(0, all.length + 1 - STOPS_MAX);
@@ -190,19 +190,19 @@ function leaderStops(
       const lacks =
         savedAt >= 0 && all.indexOf(outcome) > savedAt && !holdersOf(recording, lost, atUs).includes(leader);
       const lead = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
-      const more = lacks ? [leader, ` does not have ${spaced(lost)}.`] : lead;
-      return { ...stop, title: `${nameOf(leader)} leads`, main: joined(before, elected), more };
+      const more = lacks ? [leader, ` does not have ${spellOut(lost)}.`] : lead;
+      return { ...stop, title: `${nameOf(leader)} leads`, main: joinWords(before, elected), more };
     }
     if (outcomes.slice(0, i).some((each) => each.saved.includes(text))) {
-      const main = joined(before, [`${spaced(text)} arrives again, and is written a second time.`]);
+      const main = joinWords(before, [`${spellOut(text)} arrives again, and is written a second time.`]);
       const more = ['Its client had no answer, so it has asked once more.'];
-      return { ...stop, title: `${spaced(text)} again`, main, more };
+      return { ...stop, title: `${spellOut(text)} again`, main, more };
     }
-    const copies = joined(savedBy(recording, text, atUs), [
+    const copies = joinWords(savedBy(recording, text, atUs), [
       answeredUs <= atUs ? 'The client hears that it is saved.' : 'It counts as saved.',
     ]);
-    const main = leader === 0 ? joined(before, copies) : joined(before, elected);
-    return { ...stop, title: `${spaced(text)} is saved`, main, more: leader === 0 ? [] : copies };
+    const main = leader === 0 ? joinWords(before, copies) : joinWords(before, elected);
+    return { ...stop, title: `${spellOut(text)} is saved`, main, more: leader === 0 ? [] : copies };
   });
 }
 
@@ -213,18 +213,19 @@ export function stopAt(story: readonly Stop[], atUs: number): number {
 }
 
 /**
- * Returns the moments of a recording. It has none for a write at an index that was committed before, so this adds one.
+ * Returns the recording's moments, plus one for the commit of `lost` if it is missing. The recorder omits a commit at
+ * an index that was committed before.
  */
-function momentsOf({ moments, history }: Recording, lost: string): readonly Moment[] {
+function momentsWithCommit({ moments, history }: Recording, lost: string): readonly Moment[] {
   const heard = history.find(({ type, f, value }) => type === 'ok' && f === 'write' && `x=${String(value)}` === lost);
   if (heard === undefined || moments.some(({ type, text }) => type === 'saved' && text === lost)) return moments;
   const saved: Moment = { atUs: heard.time, type: 'saved', member: 0, text: lost, index: 0 };
   return [...moments, saved].sort((a, b) => a.atUs - b.atUs);
 }
 
-function outcomesOf(recording: Recording, endUs: number, lost: string): Outcome[] {
+function listOutcomes(recording: Recording, endUs: number, lost: string): Outcome[] {
   const outcomes: Outcome[] = [];
-  for (const { atUs, type, member, text } of momentsOf(recording, lost)) {
+  for (const { atUs, type, member, text } of momentsWithCommit(recording, lost)) {
     if (atUs >= endUs) break;
     const last = outcomes.at(-1);
     const isQuiet = last !== undefined && !recording.faults.some((each) => each.atUs > last.atUs && each.atUs <= atUs);
@@ -243,7 +244,7 @@ type Details = NonNullable<TracedViolation['details']>;
 type End = MomentText & Partial<Pick<Stop, 'lost' | 'asked'>>;
 
 /** `before` describes the faults since the previous moment of the story. */
-function endOf(
+function describeEnd(
   recording: Recording,
   { rule, details = {} }: TracedViolation,
   asked: readonly ClientOperation[],
@@ -268,8 +269,8 @@ function twoLeaders(recording: Recording, { members = [], term }: Details, befor
   ];
   return {
     title: 'Two leaders',
-    main: joined(before, [first, ' and ', second, ` both lead term ${term}.`]),
-    more: both.length === 0 ? counted : [...listed(both), ' voted for both. They can now save different values.'],
+    main: joinWords(before, [first, ' and ', second, ` both lead term ${term}.`]),
+    more: both.length === 0 ? counted : [...listNames(both), ' voted for both. They can now save different values.'],
   };
 }
 
@@ -279,9 +280,9 @@ function lostWrite(recording: Recording, details: Details, before: Words): End {
   const votes = votesOf(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
     lost: text,
-    title: `${spaced(text)} is lost`,
-    main: joined(before, [...listed(votes), ' vote for ', leader, `, which does not have ${spaced(text)}.`]),
-    more: ['The log of ', leader, ` counts now, and is to replace ${spaced(text)} everywhere. A saved write is gone.`],
+    title: `${spellOut(text)} is lost`,
+    main: joinWords(before, [...listNames(votes), ' vote for ', leader, `, which does not have ${spellOut(text)}.`]),
+    more: ['The log of ', leader, ` counts now, and is to replace ${spellOut(text)} everywhere. A saved write is gone.`],
   };
 }
 
@@ -292,12 +293,12 @@ function replacedWrite(recording: Recording, { index = 0 }: Details, before: Wor
   const elected =
     votes.length === 0
       ? [leader, ' leads.']
-      : [...listed(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
+      : [...listNames(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
   return {
     lost: text,
-    title: `${spaced(text)} is lost`,
-    main: joined(before, elected),
-    more: [leader, ` puts something else in the place of ${spaced(text)}. A saved write is gone.`],
+    title: `${spellOut(text)} is lost`,
+    main: joinWords(before, elected),
+    more: [leader, ` puts something else in the place of ${spellOut(text)}. A saved write is gone.`],
   };
 }
 
@@ -324,7 +325,7 @@ function contradiction(recording: Recording, details: Details, before: Words): E
   const savedBy = (id: number): string =>
     stateOf(recording, id, recording.endUs)
       ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')
-      .map(({ text }) => spaced(text))
+      .map(({ text }) => spellOut(text))
       .join(' and ') ?? '';
   const own = savedBy(member);
   const other = recording.members.findIndex((_, id) => {
@@ -333,7 +334,7 @@ function contradiction(recording: Recording, details: Details, before: Words): E
   });
   return {
     title: 'Two truths',
-    main: joined(before, [
+    main: joinWords(before, [
       other,
       ` saves ${savedBy(other) || 'nothing'}, and `,
       member,
@@ -358,20 +359,20 @@ function answerStops(
     .slice(-count);
   return heard.map(({ each, atUs, type }, i) => {
     const before = describeFaults(recording, heard[i - 1]?.atUs ?? 0, atUs);
-    return { atUs, asked: [each], ...toldAnswer(recording, { ...each, atUs, type }, before) };
+    return { atUs, asked: [each], ...describeResponse(recording, { ...each, atUs, type }, before) };
   });
 }
 
-type Heard = ClientOperation & { readonly atUs: number; readonly type: HistoryEvent['type'] };
+type CompletedOperation = ClientOperation & { readonly atUs: number; readonly type: HistoryEvent['type'] };
 
-function toldAnswer(recording: Recording, { member, f, value, atUs, type }: Heard, before: Words): MomentText {
+function describeResponse(recording: Recording, { member, f, value, atUs, type }: CompletedOperation, before: Words): MomentText {
   const text = valueText(value);
   const at: Words = member === 0 ? [] : [' at ', member];
   if (f === 'read') {
-    const main = joined(before, ['A client reads x', ...at, ` and gets ${text}.`]);
+    const main = joinWords(before, ['A client reads x', ...at, ` and gets ${text}.`]);
     return { title: `Somebody reads ${text}`, main, more: [] };
   }
-  const main = joined(before, [`A client writes ${text}`, ...at, '.']);
+  const main = joinWords(before, [`A client writes ${text}`, ...at, '.']);
   if (type === 'fail') return { title: `${text} has failed`, main, more: ['It hears that this has failed.'] };
   return {
     title: `${text} is saved`,
@@ -386,7 +387,7 @@ function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   if (read === undefined) return { title: 'A wrong answer', main: before, more: [] };
   const got = valueText(read.value);
   const who: Words = read.member === 0 ? ['Now a client reads x'] : ['Now a client asks ', read.member, ' for x'];
-  const main = joined(before, [...who, ` and gets ${got}.`]);
+  const main = joinWords(before, [...who, ` and gets ${got}.`]);
   const write = asked.find(({ f, value }) => f === 'write' && value === read.value);
   if (read.value !== null && write === undefined) {
     return {
@@ -419,7 +420,7 @@ function wrongAnswer(asked: readonly ClientOperation[], before: Words): End {
   };
 }
 
-/** Describes the faults and repairs between two moments, as far as they still matter. */
+/** Describes the net effect of the faults and repairs between two times. */
 function describeFaults(recording: Recording, fromUs: number, toUs: number): Words {
   const faults = recording.faults.filter(({ atUs }) => atUs > fromUs && atUs <= toUs).map(({ fault }) => fault);
   const crashed = new Set(faults.flatMap((fault) => (fault.type === 'crash' ? [fault.member] : [])));
@@ -430,24 +431,24 @@ function describeFaults(recording: Recording, fromUs: number, toUs: number): Wor
   const isPower = faults.some((fault) => fault.type === 'crash' && fault.power);
   const restarted = members.filter((id) => crashed.has(id) && isUp(recording, id, toUs) && isUp(recording, id, fromUs));
   const back = members.filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, toUs));
-  const liars = faults.flatMap((fault) => (fault.type === 'control' ? [fault.member] : []));
+  const byzantine = faults.flatMap((fault) => (fault.type === 'control' ? [fault.member] : []));
   const clocks = [...new Set(faults.flatMap((fault) => (fault.type === 'clock' ? [fault.member] : [])))].sort(
     (a, b) => a - b,
   );
-  return joined(
+  return joinWords(
     cutText(recording, fromUs, toUs),
     isPower
-      ? said(restarted, 'loses power for a moment', 'lose power for a moment')
-      : said(restarted, 'restarts', 'restart'),
-    said(stopped, 'stops', 'stop'),
-    said(liars, 'begins to lie', 'begin to lie'),
-    said(clocks, 'has a wrong clock', 'have wrong clocks'),
-    said(back, 'is back', 'are back'),
+      ? phrase(restarted, 'loses power for a moment', 'lose power for a moment')
+      : phrase(restarted, 'restarts', 'restart'),
+    phrase(stopped, 'stops', 'stop'),
+    phrase(byzantine, 'begins to lie', 'begin to lie'),
+    phrase(clocks, 'has a wrong clock', 'have wrong clocks'),
+    phrase(back, 'is back', 'are back'),
   );
 }
 
-function said(members: readonly number[], one: string, many: string): Words {
-  return members.length === 0 ? [] : [...listed(members), ` ${members.length === 1 ? one : many}.`];
+function phrase(members: readonly number[], one: string, many: string): Words {
+  return members.length === 0 ? [] : [...listNames(members), ` ${members.length === 1 ? one : many}.`];
 }
 
 function cutText(recording: Recording, fromUs: number, toUs: number): Words {
@@ -456,7 +457,7 @@ function cutText(recording: Recording, fromUs: number, toUs: number): Words {
   if (JSON.stringify(before) === JSON.stringify(now)) return [];
   if (now.length === 1) return ['The network works again.'];
   const smallest = [...now].sort((a, b) => a.length - b.length)[0] ?? [];
-  return ['The network is cut: ', ...listed(smallest), ` cannot reach the others.`];
+  return ['The network is cut: ', ...listNames(smallest), ` cannot reach the others.`];
 }
 
 function electedText(recording: Recording, leader: number, atUs: number): Words {
@@ -464,12 +465,12 @@ function electedText(recording: Recording, leader: number, atUs: number): Words 
   if (votes.length === 0) return [leader, ' leads.'];
   const [verb, whom] =
     stateOf(recording, leader, atUs)?.decides?.by === 'promise' ? ['promise', 'to follow'] : ['vote', 'for'];
-  return [...listed(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${whom} `, leader, ', which now leads.'];
+  return [...listNames(votes), ` ${verb}${votes.length === 1 ? 's' : ''} ${whom} `, leader, ', which now leads.'];
 }
 
 /** Says which replicas have a write. */
 function savedBy(recording: Recording, text: string, atUs: number): Words {
-  return said(holdersOf(recording, text, atUs), `has ${spaced(text)}`, `have ${spaced(text)}`);
+  return phrase(holdersOf(recording, text, atUs), `has ${spellOut(text)}`, `have ${spellOut(text)}`);
 }
 
 function holdersOf(recording: Recording, text: string, atUs: number): number[] {
@@ -490,7 +491,7 @@ function stateOf(recording: Recording, member: number, atUs: number): MemberStat
   return latest(recording.members[member] ?? [], atUs);
 }
 
-/** Returns who elected this leader, itself included. */
+/** Returns the members that elected this leader, itself included. */
 function votesOf(recording: Recording, leader: number, atUs: number): readonly number[] {
   const states = recording.members[leader] ?? [];
   const known = states.slice(
@@ -500,11 +501,11 @@ function votesOf(recording: Recording, leader: number, atUs: number): readonly n
   return known.findLast(({ role, votes }) => role === 'leader' && votes.length > 0)?.votes ?? [];
 }
 
-function joined(...parts: readonly Words[]): Words {
+function joinWords(...parts: readonly Words[]): Words {
   return parts.filter((part) => part.length > 0).flatMap((part, i) => (i === 0 ? part : [' ', ...part]));
 }
 
-function listed(members: readonly number[]): Words {
+function listNames(members: readonly number[]): Words {
   return members.flatMap((id, i): (string | number)[] => {
     if (i === 0) return [id];
     return [i === members.length - 1 ? ' and ' : ', ', id];
@@ -512,6 +513,6 @@ function listed(members: readonly number[]): Words {
 }
 
 /** Formats `x=1` as `x = 1`, for sentences. */
-function spaced(text: string): string {
+function spellOut(text: string): string {
   return text.replace('=', ' = ');
 }

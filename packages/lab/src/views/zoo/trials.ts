@@ -3,9 +3,9 @@ import { defined } from '@polder/core';
 import { formatTrace, Run, type RunOptions, type RunReport, shrinking, type Trace } from '@polder/core/simulation';
 import { partitionGroups } from '../../ring/river.ts';
 import type { Link } from '../../run/recording.ts';
-import { type BugScenario, ONLY_LINEARIZABILITY, type Written } from './bug-scenario.ts';
+import { type BugScenario, ONLY_LINEARIZABILITY, type WriteIndexes } from './bug-scenario.ts';
 import type { Guarantee, ZooBug } from './bugs.ts';
-import { extendUntilRead, operationsOf } from './extend-until-read.ts';
+import { extendUntilRead, scriptOperations } from './extend-until-read.ts';
 
 /** One run with the bug. */
 export interface Trial {
@@ -61,12 +61,12 @@ export function shrinkRun(bugScenario: BugScenario, bug: ZooBug, seed: number): 
     }
     step = search.next(report);
   }
-  const counted = withSmallValues(step.value.trace);
-  const again = runSeed(bugScenario, bug, seed, { trace: counted });
-  const plain = again.violation === null ? step.value.trace : counted;
+  const renumbered = withSmallValues(step.value.trace);
+  const rerun = runSeed(bugScenario, bug, seed, { trace: renumbered });
+  const plain = rerun.violation === null ? step.value.trace : renumbered;
   const trace = bug.guarantee === 'saved writes stay' ? extendUntilRead(bugScenario, bug, plain) : plain;
   if (trace === null) return null;
-  return { seed, trace: formatTrace(trace), asked: operationsOf(trace).map(({ member }) => member) };
+  return { seed, trace: formatTrace(trace), asked: scriptOperations(trace).map(({ member }) => member) };
 }
 
 /** Renumbers the written values from 1, because shrinking has removed most of them. */
@@ -81,17 +81,17 @@ function withSmallValues(trace: Trace): Trace {
 
 /** Runs a seed or its trace. Violations that the picture cannot show are not counted as failures. */
 function runSeed(bugScenario: BugScenario, bug: ZooBug, seed: number, options: RunOptions): RunReport {
-  const written: Written = new Map();
+  const written: WriteIndexes = new Map();
   const run = new Run(bugScenario.scenarioOf(bug, () => null, written, false).spec, seed, options);
   const report = run.play();
-  const isWhole = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
-  const isPromised = RULES[bug.guarantee].includes(report.violation?.rule ?? '');
-  const isShown = isWhole && isPromised && isDrawn(report) && bugScenario.isVisible(run, report, written);
+  const hasEnoughMembers = report.members >= (bug.protocol === 'pbft' ? MIN_REPLICAS.pbft : MIN_REPLICAS.others);
+  const isExpectedRule = RULES[bug.guarantee].includes(report.violation?.rule ?? '');
+  const isShown = hasEnoughMembers && isExpectedRule && isDrawable(report) && bugScenario.isVisible(run, report, written);
   return isShown ? report : { ...report, violation: null };
 }
 
 /** The picture can draw a partition with two sides, but not with more. */
-function isDrawn({ faultTimes, members }: RunReport): boolean {
+function isDrawable({ faultTimes, members }: RunReport): boolean {
   let cuts: readonly Link[] = [];
   return faultTimes.every(({ fault }) => {
     if (fault.type === 'heal') cuts = [];

@@ -1,4 +1,4 @@
-/** Find the bug: a bug is switched on, and the page looks for a run in which it shows. */
+/** The bug zoo: injects a bug, searches for a run that exposes it, and asks the user which rule was broken. */
 import './zoo.css';
 import type { JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
@@ -12,19 +12,19 @@ import { PROTOCOLS } from '../../run/setup.ts';
 import { shownScene } from '../../run/store.ts';
 import { TwoWorlds } from '../../worlds/two-worlds.tsx';
 import { MembersTable } from '../cluster/members-table.tsx';
-import { bugsOfProtocol, paperOf, placeOf, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
-import { answersOf, type Found, type Hunt, headlineOf, huntOf, outcomeOf } from './hunt.ts';
-import { PICTURE, type Picture, pictureOf, seedStrip } from './pictures.ts';
-import { drawnScene, drawnWorlds } from './scenes.ts';
+import { bugsOfProtocol, findPaper, formatCitation, ZOO_PROTOCOLS, type ZooProtocol } from './bugs.ts';
+import { quizOptions, type FailingRun, type Hunt, formatHeadline, getHunt, describeOutcome } from './hunt.ts';
+import { PICTURE, type Picture, buildThumbnail, seedStrip } from './pictures.ts';
+import { decorateScene, decorateWorlds } from './scenes.ts';
 import type { Stop } from './story.ts';
 
 export const view: View = { Words, Stage };
 
 /** The ID of the form to which the list of bugs belongs. */
-const FORM = 'mistakes';
+const FORM_ID = 'mistakes';
 
 function Words({ run }: ViewProps): JSX.Element {
-  const hunt = huntOf(run);
+  const hunt = getHunt(run);
   useEffect(() => hunt.start(), []);
   const found = hunt.found.value;
   const scene = run.scene.value;
@@ -39,10 +39,10 @@ function Words({ run }: ViewProps): JSX.Element {
           {hunt.at.value + 1} of {hunt.story.value.length}
         </p>
         <h1>
-          <Sentence words={unbroken(stop.main)} scene={scene} />
+          <Sentence words={preventLineBreaks(stop.main)} scene={scene} />
         </h1>
         <p class="more">
-          <Sentence words={unbroken(stop.more)} scene={scene} />
+          <Sentence words={preventLineBreaks(stop.more)} scene={scene} />
         </p>
       </div>
       {hunt.isOver.value ? (
@@ -58,7 +58,7 @@ function Words({ run }: ViewProps): JSX.Element {
 }
 
 /** Keeps writes such as x = 1 on one line. */
-function unbroken(words: Stop['main']): Stop['main'] {
+function preventLineBreaks(words: Stop['main']): Stop['main'] {
   return words.map((part) => (typeof part === 'number' ? part : part.replaceAll(' = ', '\u00a0=\u00a0')));
 }
 
@@ -91,7 +91,7 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
     );
   }
   return (
-    <form id={FORM} onSubmit={submit}>
+    <form id={FORM_ID} onSubmit={submit}>
       <div class="caption">
         <h1>Find the bug.</h1>
         <p class="more">
@@ -117,11 +117,11 @@ function Choice({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }): JSX.Element {
+function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
   return (
     <div class="question" role="group" aria-labelledby="question">
       <h2 id="question">Which rule did they break?</h2>
-      {answersOf(found).map(({ id, rule }, i) => (
+      {quizOptions(found).map(({ id, rule }, i) => (
         <button key={id} type="button" class="act" aria-keyshortcuts={String(i + 1)} onClick={() => hunt.guess(id)}>
           <span>{rule}</span>
           <kbd aria-hidden="true">{i + 1}</kbd>
@@ -131,10 +131,10 @@ function Question({ hunt, found }: { readonly hunt: Hunt; readonly found: Found 
   );
 }
 
-function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }): JSX.Element {
+function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun }): JSX.Element {
   const { bug, guess } = found;
   const isRight = guess === bug.id;
-  const paper = paperOf(bug);
+  const paper = findPaper(bug);
   const isOver = hunt.isOver.value;
   // A stale read is often both the first difference and the end.
   const hasEnd = hunt.compared.value?.difference?.atUs !== hunt.story.value.at(-1)?.atUs;
@@ -177,10 +177,10 @@ function Cause({ hunt, found }: { readonly hunt: Hunt; readonly found: Found }):
 }
 
 function Stage({ run }: ViewProps): JSX.Element {
-  const hunt = huntOf(run);
+  const hunt = getHunt(run);
   const found = hunt.found.value;
   if (found === null)
-    return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <Mistakes hunt={hunt} />;
+    return hunt.search.isWaiting.value ? <Seeds hunt={hunt} found={null} /> : <BugList hunt={hunt} />;
   // The world with the rule would give the answer away.
   if (found.guess !== '') return <Comparison run={run} found={found} />;
   const scene = run.scene.value;
@@ -188,23 +188,23 @@ function Stage({ run }: ViewProps): JSX.Element {
     <div class="telling">
       <Seeds hunt={hunt} found={found} />
       <div class="now-picture">
-        <Ring scene={scene === null ? null : drawnScene(scene, hunt.story.value)} />
+        <Ring scene={scene === null ? null : decorateScene(scene, hunt.story.value)} />
       </div>
       <Story run={run} />
     </div>
   );
 }
 
-function Comparison({ run, found }: ViewProps & { readonly found: Found }): JSX.Element {
-  const hunt = huntOf(run);
+function Comparison({ run, found }: ViewProps & { readonly found: FailingRun }): JSX.Element {
+  const hunt = getHunt(run);
   const compared = hunt.compared.value;
   const scene = run.scene.value;
   if (compared === null || scene === null) return <TwoWorlds scenes={null} difference={null} />;
   const { recordings, difference } = compared;
-  const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? outcomeOf(found, recordings) : null;
+  const outcome = hunt.isOver.value && scene.atUs !== difference?.atUs ? describeOutcome(found, recordings) : null;
   return (
     <TwoWorlds
-      scenes={drawnWorlds(
+      scenes={decorateWorlds(
         { withRule: shownScene(recordings.withRule, scene.atUs), withoutRule: scene },
         hunt.story.value,
         compared,
@@ -215,13 +215,13 @@ function Comparison({ run, found }: ViewProps & { readonly found: Found }): JSX.
   );
 }
 
-function Mistakes({ hunt }: { readonly hunt: Hunt }): JSX.Element {
+function BugList({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   const protocol = hunt.protocol.value;
   return (
     <fieldset class="mistakes" key={protocol}>
       <legend class="unseen">What do they do wrong?</legend>
       <label class="secret">
-        <input type="radio" name="mistake" value="" form={FORM} defaultChecked />
+        <input type="radio" name="mistake" value="" form={FORM_ID} defaultChecked />
         <span>
           Surprise me
           <small>The page chooses one, and does not say which.</small>
@@ -229,10 +229,10 @@ function Mistakes({ hunt }: { readonly hunt: Hunt }): JSX.Element {
       </label>
       {bugsOfProtocol(protocol).map((bug) => (
         <label key={bug.id}>
-          <input type="radio" name="mistake" value={bug.id} form={FORM} />
+          <input type="radio" name="mistake" value={bug.id} form={FORM_ID} />
           <span>
             {bug.name}
-            <small>{placeOf(bug)}</small>
+            <small>{formatCitation(bug)}</small>
           </span>
         </label>
       ))}
@@ -240,10 +240,10 @@ function Mistakes({ hunt }: { readonly hunt: Hunt }): JSX.Element {
   );
 }
 
-/** Height of the lines while there is nothing else to see, and beside a picture. */
+/** The height of the seed strip when it is shown alone, and beside a picture. */
 const SEEDS_HEIGHT = { alone: 150, beside: 40 } as const;
 
-function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: Found | null }): JSX.Element {
+function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: FailingRun | null }): JSX.Element {
   const { box, size } = useSize();
   const { width } = size.value;
   const trials = hunt.search.trials.value;
@@ -254,7 +254,7 @@ function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: Found | n
   return (
     <div class={found === null ? 'seeds alone' : 'seeds'} ref={box}>
       <p>
-        <b>{isNext ? 'Looking for the next failure.' : found === null ? '' : headlineOf(found)}</b>
+        <b>{isNext ? 'Looking for the next failure.' : found === null ? '' : formatHeadline(found)}</b>
         {passed + failed > 0 && (
           <span class="count">
             {passed} runs went well{failed > 0 && <b>, {failed} did not</b>}
@@ -287,7 +287,7 @@ function Seeds({ hunt, found }: { readonly hunt: Hunt; readonly found: Found | n
 }
 
 function Story({ run }: ViewProps): JSX.Element {
-  const hunt = huntOf(run);
+  const hunt = getHunt(run);
   const { recording } = run;
   const at = hunt.at.value;
   const list = useRef<HTMLOListElement>(null);
@@ -306,7 +306,7 @@ function Story({ run }: ViewProps): JSX.Element {
             aria-current={i === at ? 'step' : undefined}
             onClick={() => hunt.show(i)}
           >
-            {recording !== null && <PictureView picture={pictureOf(sceneAt(recording, atUs, 0), lost)} />}
+            {recording !== null && <PictureView picture={buildThumbnail(sceneAt(recording, atUs, 0), lost)} />}
             <span>{title}</span>
           </button>
         </li>

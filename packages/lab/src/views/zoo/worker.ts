@@ -1,4 +1,4 @@
-/** Runs seeds beside the page. It answers each question with one message. */
+/** Web Worker that runs and shrinks seeds. It sends one response per request. */
 
 import { loadBugScenario } from './bug-scenario.ts';
 import { findBug } from './bugs.ts';
@@ -9,9 +9,9 @@ onmessage = async ({ data: { type, bug: id, seed } }: MessageEvent<ToSearcher>):
   const bug = findBug(id);
   if (bug === undefined) throw new Error(`There is no bug "${id}".`);
   const bugScenario = await loadBugScenario(bug);
-  const answer: ToSearch =
+  const response: ToSearch =
     type === 'try'
       ? { type: 'tried', trial: runTrial(bugScenario, bug, seed) }
       : { type: 'shortened', short: shrinkRun(bugScenario, bug, seed) };
-  postMessage(answer);
+  postMessage(response);
 };

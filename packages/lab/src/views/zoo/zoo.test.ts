@@ -3,9 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { toPlainText as said } from '../../ring/names.tsx';
 import { type Scene, sceneAt } from '../../run/scene.ts';
 import { ZOO_BUGS } from './bugs.ts';
-import { failing, known } from './failing.test-support.ts';
-import { answersOf, type Found, formatFound, headlineOf, parseFound } from './hunt.ts';
-import { pictureOf, seedStrip } from './pictures.ts';
+import { findFailingRun, getBug } from './failing.test-support.ts';
+import { quizOptions, type FailingRun, formatFailingRun, formatHeadline, parseFailingRun } from './hunt.ts';
+import { buildThumbnail, seedStrip } from './pictures.ts';
 import { firstFailure, Search, type Searcher, type ToSearch, type ToSearcher } from './search.ts';
 import { stopAt } from './story.ts';
 import type { Trial } from './trials.ts';
@@ -19,22 +19,22 @@ describe('the list of bugs', () => {
     const elsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
     if (!elsewhere.includes(id)) expect(inZoo.source).toContain(section);
     expect(new Set([id, ...bug.others]).size).toBe(4);
-    expect(bug.others.map((other) => known(other).protocol)).toEqual(Array(3).fill(bug.protocol));
+    expect(bug.others.map((other) => getBug(other).protocol)).toEqual(Array(3).fill(bug.protocol));
   });
 });
 
 describe('the story of a failing run', () => {
   test('describes two leaders, and who voted for both', async () => {
-    const { recording, last } = await failing('r2-votes-again-in-a-term');
+    const { recording, last } = await findFailingRun('r2-votes-again-in-a-term');
     expect(last).toMatchObject({ title: 'Two leaders', isEnd: true, atUs: recording.endUs });
     expect(said(last.main)).toMatch(/[A-E] and [A-E] both lead term \d+\.$/);
     expect(said(last.more)).toMatch(/voted for both/);
-    const { members } = pictureOf(sceneAt(recording, last.atUs, 0));
+    const { members } = buildThumbnail(sceneAt(recording, last.atUs, 0));
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
 
   test('goes on until a saved write is replaced, and its client reads and protests', async () => {
-    const { recording, story, drawn, last } = await failing('s1-half-commits');
+    const { recording, story, drawn, last } = await findFailingRun('s1-half-commits');
     expect(story.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
       expect.stringMatching(/^[A-E] leads$/),
@@ -57,32 +57,32 @@ describe('the story of a failing run', () => {
   });
 
   test('describes a write that was confirmed before it was copied', async () => {
-    const { story } = await failing('s1-confirms-before-copying');
+    const { story } = await findFailingRun('s1-confirms-before-copying');
     expect(story.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
   });
 
   test('leaves the protest to the client of the write, although another one still waits for a read', async () => {
-    const { drawn, last } = await failing('s1-confirms-before-copying');
+    const { drawn, last } = await findFailingRun('s1-confirms-before-copying');
     expect(drawn(last.atUs).clients?.map(({ says }) => says)).toContain('You said 1 was saved!');
   });
 
   test('describes an old answer, and who gave it', async () => {
-    const { last } = await failing('r9-any-member-answers-reads');
+    const { last } = await findFailingRun('r9-any-member-answers-reads');
     expect(said(last.main)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
     expect(said(last.more)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
   test('describes registers by what clients heard', async () => {
-    const { recording, story } = await failing('g1-counts-only-the-reached');
+    const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
     expect(said(story[0]?.more ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
     expect(said(story[1]?.main ?? [])).toMatch(/^Now a client asks [A-E] for x and gets nothing\.$/);
-    const { members } = pictureOf(sceneAt(recording, recording.endUs, 0));
+    const { members } = buildThumbnail(sceneAt(recording, recording.endUs, 0));
     expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
   });
 
   test('moves other writes to y if they would hide that a new leader of Paxos loses x', async () => {
-    const { recording, story, last, drawn } = await failing('m1-promise-omits-the-chosen');
+    const { recording, story, last, drawn } = await findFailingRun('m1-promise-omits-the-chosen');
     expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
       'write x',
       'write y',
@@ -97,19 +97,19 @@ describe('the story of a failing run', () => {
   });
 
   test('draws a replica as stopped from the moment at which it notices a contradiction', async () => {
-    const { recording, story, drawn } = await failing('r3-compares-nothing');
+    const { recording, story, drawn } = await findFailingRun('r3-compares-nothing');
     const stop = story.find(({ title }) => title.endsWith('stop')) ?? expect.fail('nobody stops');
     expect(said(stop.main)).toMatch(/^A, B and C notice a contradiction, and stop\./);
     expect(recording.faults.filter(({ fault }) => fault.type === 'crash')).toEqual([]);
     expect(
-      pictureOf(drawn(stop.atUs))
+      buildThumbnail(drawn(stop.atUs))
         .members.map(({ look }) => look)
         .slice(0, 3),
     ).toEqual(Array(3).fill('stopped'));
   });
 
   test('describes a lie that a client of PBFT believes', async () => {
-    const { last } = await failing('b9-believes-the-first-reply');
+    const { last } = await findFailingRun('b9-believes-the-first-reply');
     expect(said(last.main)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
 
@@ -128,7 +128,7 @@ describe('the story of a failing run', () => {
 });
 
 test('the members can be asked what they did at the violation', async () => {
-  const { run, settle } = await failing('s1-half-elects');
+  const { run, settle } = await findFailingRun('s1-half-elects');
   run.explain();
   await settle();
   expect(run.notice.value).toBe('');
@@ -213,24 +213,24 @@ describe('the search', () => {
 });
 
 describe('the link', () => {
-  const FOUND: Found = { bug: known('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
+  const FOUND: FailingRun = { bug: getBug('s1-half-elects'), isSecret: true, seed: 12, asked: [1, 3], guess: '' };
 
   test('keeps the bug and the guess', () => {
     for (const found of [FOUND, { ...FOUND, isSecret: false, guess: 's1-half-commits' }]) {
-      expect(parseFound(formatFound(found))).toEqual(found);
+      expect(parseFailingRun(formatFailingRun(found))).toEqual(found);
     }
     for (const damaged of ['', 'x', 'r0-unknown.1.2.0.', 's1-half-elects.1.-2.0.'])
-      expect(parseFound(damaged)).toBe(null);
+      expect(parseFailingRun(damaged)).toBe(null);
   });
 
   test('of former versions still shows who was asked last', () => {
-    expect(parseFound('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
+    expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
   });
 
   test('the question has four answers, one of them right, at a position that depends on the seed', () => {
-    const places = [1, 2, 3, 4].map((seed) => answersOf({ ...FOUND, seed }).indexOf(FOUND.bug));
+    const places = [1, 2, 3, 4].map((seed) => quizOptions({ ...FOUND, seed }).indexOf(FOUND.bug));
     expect(places.toSorted()).toEqual([0, 1, 2, 3]);
-    expect(answersOf(FOUND)).toHaveLength(4);
-    expect(headlineOf(FOUND)).toBe('Run 12 had two leaders at once.');
+    expect(quizOptions(FOUND)).toHaveLength(4);
+    expect(formatHeadline(FOUND)).toBe('Run 12 had two leaders at once.');
   });
 });

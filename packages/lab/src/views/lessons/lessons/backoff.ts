@@ -1,4 +1,4 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
 import { countAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
@@ -16,16 +16,16 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 const toTheEnd: Part = { type: 'run', untilS: 18 };
 
 /** The world that the question is about. */
-const asked = ({ end }: Shown<Frame>): World => end.worlds.at(-1) as World;
-const answered = (seen: Shown<Frame>): number => countAt(asked(seen), seen.end.atMs, 'call', 'answered');
+const asked = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const answered = (seen: ShownFrames<Frame>): number => countAt(asked(seen), seen.end.atMs, 'call', 'answered');
 /** How often the service breaks down after it has stopped for the first time. */
 const breakdowns = (world: World | undefined): number =>
   world === undefined
     ? Number.NaN
     : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
-const comesBack = (seen: Shown<Frame>): boolean => breakdowns(asked(seen)) === 0 && answered(seen) === 40;
-const staysDown = (seen: Shown<Frame>): boolean => breakdowns(asked(seen)) > 1 && answered(seen) === 0;
-const helpsSome = (seen: Shown<Frame>): boolean => !comesBack(seen) && answered(seen) > 0;
+const comesBack = (seen: ShownFrames<Frame>): boolean => breakdowns(asked(seen)) === 0 && answered(seen) === 40;
+const staysDown = (seen: ShownFrames<Frame>): boolean => breakdowns(asked(seen)) > 1 && answered(seen) === 0;
+const helpsSome = (seen: ShownFrames<Frame>): boolean => !comesBack(seen) && answered(seen) > 0;
 /** The seconds at which any client calls. */
 const waves = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
 

@@ -1,4 +1,4 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
 import { type Call, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
@@ -9,20 +9,20 @@ const PROBES: Setting = { type: 'caller', title: 'With Polder’s breaker', brea
 const run = (untilS: number): Part => ({ type: 'run', untilS });
 
 const [ABOVE, BELOW] = [0, 1] as const;
-const worldOf = ({ end }: Shown<Frame>, world: number): World => end.worlds[world] as World;
+const worldOf = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
 /** The calls that begin while the answer is shown. */
-const callsOf = (seen: Shown<Frame>, world: number): readonly Call[] =>
+const callsOf = (seen: ShownFrames<Frame>, world: number): readonly Call[] =>
   worldOf(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
-const sent = (seen: Shown<Frame>, world: number): number =>
+const sent = (seen: ShownFrames<Frame>, world: number): number =>
   callsOf(seen, world).filter(({ outcome }) => outcome !== 'refused').length;
-const allAre = (seen: Shown<Frame>, world: number, outcome: Call['outcome']): boolean =>
+const allAre = (seen: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
   callsOf(seen, world).length > 0 && callsOf(seen, world).every((call) => call.outcome === outcome);
-const statesOf = (seen: Shown<Frame>): string =>
+const statesOf = (seen: ShownFrames<Frame>): string =>
   statesAt(worldOf(seen, BELOW), 'breaker', seen.end.atMs)
     .map(({ state }) => state)
     .join();
 /** For how many seconds the breaker is open, each time. */
-const pauses = (seen: Shown<Frame>): number[] =>
+const pauses = (seen: ShownFrames<Frame>): number[] =>
   statesAt(worldOf(seen, BELOW), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
     state === 'open' ? Math.round(((all[i + 1]?.fromMs ?? Infinity) - fromMs) / 1_000) : [],
   );

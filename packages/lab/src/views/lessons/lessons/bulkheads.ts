@@ -1,4 +1,4 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part, Setting } from '../pictures/calls/recording.ts';
 import { type Call, countAt, type World } from '../pictures/timeline/timeline.ts';
 
@@ -13,8 +13,8 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 const toTheEnd: Part = { type: 'run', untilS: 12 };
 
 /** The world that the question is about, and the one above it. */
-const asked = ({ end }: Shown<Frame>): World => end.worlds.at(-1) as World;
-const above = ({ end }: Shown<Frame>): World => end.worlds[0] as World;
+const asked = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const above = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
 const count = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
   countAt(world, 12_000, kind, outcome);
 /** The second from which all payments are refused, or Infinity. */
@@ -23,7 +23,7 @@ function stopsAtS({ calls }: World): number {
   const last = payments.findLastIndex(({ outcome }) => outcome === 'answered');
   return (payments[last + 1]?.fromMs ?? Infinity) / 1_000;
 }
-const goOn = (seen: Shown<Frame>): boolean => count(asked(seen), 'payment', 'refused') === 0;
+const goOn = (seen: ShownFrames<Frame>): boolean => count(asked(seen), 'payment', 'refused') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',

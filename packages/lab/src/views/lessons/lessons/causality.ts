@@ -1,5 +1,5 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
-import { linesOf } from '../pictures/clocks/log.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
+import { sortLog } from '../pictures/clocks/log.ts';
 import type { Frame, Part } from '../pictures/clocks/recording.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
@@ -14,14 +14,14 @@ const AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as const;
 const sort = (by: NonNullable<Frame['sortedBy']>): Part => ({ type: 'sort', by });
 
 /** The log as it stands in the picture. */
-const logOf = ({ end }: Shown<Frame>) => linesOf(end, end.sortedBy ?? 'computer');
+const logOf = ({ end }: ShownFrames<Frame>) => sortLog(end, end.sortedBy ?? 'computer');
 /** The number of a line in it, from 0, or NaN. */
-function lineOf(seen: Shown<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
+function lineOf(seen: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
   const line = logOf(seen).findIndex(({ event }) => event.at === at && event.text === text);
   return line < 0 ? Number.NaN : line;
 }
-const early = (seen: Shown<Frame>): number => logOf(seen).filter(({ isEarly }) => isEarly).length;
-const isOrderFirst = (seen: Shown<Frame>): boolean => lineOf(seen, ORDER_AT_C) < lineOf(seen, AT_C);
+const early = (seen: ShownFrames<Frame>): number => logOf(seen).filter(({ isEarly }) => isEarly).length;
+const isOrderFirst = (seen: ShownFrames<Frame>): boolean => lineOf(seen, ORDER_AT_C) < lineOf(seen, AT_C);
 
 export const causality: PictureLesson<'clocks'> = {
   id: 'causality',

@@ -1,4 +1,4 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Test } from '../pictures/seeds/recording.ts';
 import { type Call, lostAt, statesAt, type World } from '../pictures/timeline/timeline.ts';
 
@@ -16,15 +16,15 @@ const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: 
 const FAILING = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
 /** How many runs of this search fail, or NaN if not all 20 have run. */
-function failures({ end }: Shown<Frame>, { title }: Test): number {
+function failures({ end }: ShownFrames<Frame>, { title }: Test): number {
   const failed = end.searches.find(({ test }) => test.title === title)?.failed;
   return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;
 }
 
 const some = (count: number): boolean => count > 0 && count < 20;
-const verdictOf = ({ end }: Shown<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
-const failsAgain = (seen: Shown<Frame>): boolean => verdictOf(seen, 1)?.isBroken === true;
-const isSameMoment = (seen: Shown<Frame>): boolean => verdictOf(seen, 0)?.atMs === verdictOf(seen, 1)?.atMs;
+const verdictOf = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
+const failsAgain = (seen: ShownFrames<Frame>): boolean => verdictOf(seen, 1)?.isBroken === true;
+const isSameMoment = (seen: ShownFrames<Frame>): boolean => verdictOf(seen, 0)?.atMs === verdictOf(seen, 1)?.atMs;
 
 function markedLost({ timeline }: Frame, run: number): Call[] {
   const world = timeline?.worlds[run];
@@ -32,7 +32,7 @@ function markedLost({ timeline }: Frame, run: number): Call[] {
 }
 
 /** Whether a leader gets a write and calls it saved, all while it is cut off. `calls` narrows down which writes count. */
-function savesAlone({ end }: Shown<Frame>, run: number, calls?: readonly Call[]): boolean {
+function savesAlone({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
   const world = end.timeline?.worlds[run];
   if (world === undefined) return false;
   const isAlone = (name: string, atMs: number) => statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';

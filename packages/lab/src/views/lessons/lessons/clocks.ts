@@ -1,4 +1,4 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { ClockEvent, Frame, Part } from '../pictures/clocks/recording.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
@@ -12,12 +12,12 @@ const notes = { type: 'event', at: C, text: 'note', minute: 20 } as const;
 
 const eventOf = ({ events }: Frame, at: number, text: string): ClockEvent | undefined =>
   events.find((event) => event.at === at && event.text === text);
-const last = ({ end }: Shown<Frame>): ClockEvent | undefined => end.events.at(-1);
+const last = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events.at(-1);
 const vector = (frame: Frame, at: number, text: string): string | undefined =>
   eventOf(frame, at, text)?.vector.join(' ');
 
 /** Which of the two messages comes first for somebody who sorts them by the clocks on the wall. */
-function firstByWall({ end }: Shown<Frame>): string {
+function firstByWall({ end }: ShownFrames<Frame>): string {
   const [question = '', answer = ''] = [eventOf(end, A, 'Lunch?')?.wall, eventOf(end, B, 'Yes')?.wall];
   return question === answer ? 'none' : question < answer ? 'question' : 'answer';
 }

@@ -1,13 +1,13 @@
 import {
-  calm,
+  allFollow,
   cutOff,
   differ,
   heal,
-  leadersOf,
+  leaderIds,
   member,
-  requestsOf,
+  candidateIds,
   running,
-  someoneAsks,
+  someoneCampaigns,
   someoneLeads,
   start,
   stop,
@@ -31,7 +31,7 @@ export const elections: Lesson = {
   steps: [
     {
       name: 'Patience',
-      before: [calm, wait(30)],
+      before: [allFollow, wait(30)],
       says: say`${C} leads. Its messages keep the others patient: the arc around each one shows how much patience is left.`,
       question: {
         asks: 'C stops. What happens?',
@@ -41,19 +41,19 @@ export const elections: Lesson = {
             ({ start: { atUs }, end }) => end.atUs - atUs < 50_000,
             'Nobody tells them that C has stopped: they only notice that it is silent.',
           ],
-          ['One of them loses patience', ({ end }) => requestsOf(end).length > 0 && leadersOf(end).length === 0],
+          ['One of them loses patience', ({ end }) => candidateIds(end).length > 0 && leaderIds(end).length === 0],
           [
             'They wait for C to return',
-            ({ end }) => requestsOf(end).length === 0,
+            ({ end }) => candidateIds(end).length === 0,
             'C may never return, so no replica waits for ever.',
           ],
         ],
       },
-      shows: [stop(C), someoneAsks, wait(6)],
+      shows: [stop(C), someoneCampaigns, wait(6)],
       because: say`${A} loses patience first. Each replica waits for a random time, so two seldom ask at once.`,
       claims: {
-        'C leads': ({ start: scene }) => leadersOf(scene).join() === '3',
-        'only A asks': ({ end }) => requestsOf(end).join() === '1',
+        'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
+        'only A asks': ({ end }) => candidateIds(end).join() === '1',
       },
     },
     {
@@ -76,10 +76,10 @@ export const elections: Lesson = {
           ],
         ],
       },
-      shows: [someoneLeads, calm, wait(20)],
+      shows: [someoneLeads, allFollow, wait(20)],
       because: say`Three of five are a majority, even if ${C} has stopped. Nobody votes twice in a term, so there can be no second majority.`,
       claims: {
-        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'A leads': ({ end }) => leaderIds(end).join() === '1',
         'C has stopped': ({ end }) => running(end).join() === '1,2,4,5',
       },
     },
@@ -92,10 +92,10 @@ export const elections: Lesson = {
         options: [
           [
             'C, because it was first',
-            ({ end }) => leadersOf(end).join() === '3',
+            ({ end }) => leaderIds(end).join() === '3',
             'Being first gives no right to lead: the others have left term 1 behind.',
           ],
-          ['A, and C follows', ({ end }) => leadersOf(end).join() === '1' && member(end, C).leader === A],
+          ['A, and C follows', ({ end }) => leaderIds(end).join() === '1' && member(end, C).leader === A],
           [
             'Both, for a while',
             ({ end }) => end.members.filter(({ role }) => role === 'leader').length === 2,
@@ -129,38 +129,38 @@ export const elections: Lesson = {
           ],
           [
             'No, they have only two votes',
-            ({ end }) => requestsOf(end).some((id) => member(end, id).votes.length === 2),
+            ({ end }) => candidateIds(end).some((id) => member(end, id).votes.length === 2),
           ],
           [
             'They do not even try',
-            ({ end }) => requestsOf(end).length === 0,
+            ({ end }) => candidateIds(end).length === 0,
             'They cannot see the cut: to them it looks as if A had stopped.',
           ],
         ],
       },
-      shows: [someoneAsks, differ],
+      shows: [someoneCampaigns, differ],
       because: say`One asks whether it may lead and the other agrees, but it takes three before the real vote begins. So two sides never have a leader each in the same term.`,
       claims: {
-        'one of the two asks': ({ end }) => requestsOf(end).length === 1,
-        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'one of the two asks': ({ end }) => candidateIds(end).length === 1,
+        'A leads': ({ end }) => leaderIds(end).join() === '1',
       },
     },
     {
       name: 'Leader alone',
-      before: [heal, calm, wait(30), cutOff([A, B], 5), wait(25)],
+      before: [heal, allFollow, wait(30), cutOff([A, B], 5), wait(25)],
       says: say`Now the leader is on the small side. Only ${B} can hear ${A}.`,
       question: {
         asks: 'What do the other three do?',
         options: [
-          ['They elect a new leader', ({ end }) => leadersOf(end).some((id) => id >= C)],
+          ['They elect a new leader', ({ end }) => leaderIds(end).some((id) => id >= C)],
           [
             'They wait for A',
-            ({ end }) => requestsOf(end).length === 0 && leadersOf(end).length === 0,
+            ({ end }) => candidateIds(end).length === 0 && leaderIds(end).length === 0,
             'They cannot know that A still runs, and their patience ends.',
           ],
           [
             'They cannot agree without A',
-            ({ end }) => requestsOf(end).length > 0 && leadersOf(end).length === 0,
+            ({ end }) => candidateIds(end).length > 0 && leaderIds(end).length === 0,
             'An election needs three votes, and the old leader’s need not be one of them.',
           ],
         ],

@@ -1,12 +1,12 @@
 import {
-  calm,
+  allFollow,
   confirmed,
-  copiesOf,
+  replicasWith,
   cutOff,
   differ,
   heal,
   isSaved,
-  leadersOf,
+  leaderIds,
   leads,
   member,
   running,
@@ -15,7 +15,7 @@ import {
   start,
   stop,
   until,
-  valuesOf,
+  logText,
   votesFor,
   wait,
   write,
@@ -33,7 +33,7 @@ const WORLDS = {
 
 /** A leaves x = 1 on B only. */
 const BEGUN: readonly Cue[] = [
-  calm,
+  allFollow,
   wait(30),
   cutOff([A, B], 5),
   wait(10),
@@ -51,13 +51,13 @@ const SENT: readonly Cue[] = [leads(B), wait(5), write(B, 3)];
 const COPIED: readonly Cue[] = [...SENT, confirmed(B, [C, D]), wait(1)];
 const RETURNED: readonly Cue[] = [cutOff([B], 5), stop(B), heal, start(E), leads(E)];
 const REPLACED: readonly Cue[] = [
-  until('C and D have x = 2', (scene) => [C, D].every((id) => copiesOf(scene, 2).includes(id))),
+  until('C and D have x = 2', (scene) => [C, D].every((id) => replicasWith(scene, 2).includes(id))),
   wait(40),
 ];
 
-const isKept: Check = ({ end }) => [C, D].every((id) => valuesOf(end, id) === 'x=1');
-const isReplaced: Check = ({ end }) => [C, D].every((id) => valuesOf(end, id) === 'x=2');
-const haveBoth: Check = ({ end }) => [C, D].every((id) => valuesOf(end, id).split(' ').length === 2);
+const isKept: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=1');
+const isReplaced: Check = ({ end }) => [C, D].every((id) => logText(end, id) === 'x=2');
+const haveBoth: Check = ({ end }) => [C, D].every((id) => logText(end, id).split(' ').length === 2);
 
 export const figure8: Lesson = {
   id: 'figure8',
@@ -91,7 +91,7 @@ export const figure8: Lesson = {
       shows: ELECTED,
       because: say`${B} refuses, because its log has more. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
       claims: {
-        'only A and B have x = 1': ({ start: before }) => copiesOf(before, 1).join() === '1,2',
+        'only A and B have x = 1': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'C and D vote for E, and B does not': ({ end }) => votesFor(end, E) === '3,4,5',
       },
     },
@@ -102,25 +102,25 @@ export const figure8: Lesson = {
       question: {
         asks: 'What does B do with x = 1?',
         options: [
-          ['It copies x = 1 to C and D', ({ end }) => copiesOf(end, 1).join() === '1,2,3,4'],
+          ['It copies x = 1 to C and D', ({ end }) => replicasWith(end, 1).join() === '1,2,3,4'],
           [
             'It removes x = 1, as A is gone',
-            ({ end }) => !copiesOf(end, 1).includes(B),
+            ({ end }) => !replicasWith(end, 1).includes(B),
             'B cannot know whether A has called x = 1 saved, so a leader never removes a write.',
           ],
           [
             'It keeps x = 1 until A returns',
-            ({ end }) => copiesOf(end, 1).join() === '1,2',
+            ({ end }) => replicasWith(end, 1).join() === '1,2',
             'A may never return, and B needs nothing from it.',
           ],
         ],
       },
-      shows: [...SENT, until('C and D have x = 1', (scene) => copiesOf(scene, 1).length === 4)],
+      shows: [...SENT, until('C and D have x = 1', (scene) => replicasWith(scene, 1).length === 4)],
       because: say`A new leader copies its whole log. Next comes x = 3, which has just arrived.`,
       claims: {
-        'only E has x = 2': ({ start: before }) => copiesOf(before, 2).join() === '5',
-        'B leads': ({ end }) => leadersOf(end).join() === '2',
-        'only B has x = 3': ({ end }) => copiesOf(end, 3).join() === '2',
+        'only E has x = 2': ({ start: before }) => replicasWith(before, 2).join() === '5',
+        'B leads': ({ end }) => leaderIds(end).join() === '2',
+        'only B has x = 3': ({ end }) => replicasWith(end, 3).join() === '2',
       },
     },
     {
@@ -136,10 +136,10 @@ export const figure8: Lesson = {
             ({ end }) => isSaved(end, 1),
             'A majority is enough only for a write from the leader’s own term.',
           ],
-          ['No, its box stays hollow', ({ end }) => !isSaved(end, 1) && copiesOf(end, 1).length === 4],
+          ['No, its box stays hollow', ({ end }) => !isSaved(end, 1) && replicasWith(end, 1).length === 4],
           [
             'No, B removes it',
-            ({ end }) => !copiesOf(end, 1).includes(B),
+            ({ end }) => !replicasWith(end, 1).includes(B),
             'A leader never removes a write from its own log.',
           ],
         ],
@@ -221,11 +221,11 @@ export const figure8: Lesson = {
           ['Both at the same time', ({ recording }) => savedAtUs(recording, 1) === savedAtUs(recording, 3)],
         ],
       },
-      shows: [saved(3), wait(20), start(E), until('E has x = 3', (scene) => copiesOf(scene, 3).includes(E)), wait(20)],
+      shows: [saved(3), wait(20), start(E), until('E has x = 3', (scene) => replicasWith(scene, 3).includes(E)), wait(20)],
       because: say`Nobody who has x = 3 votes for ${E}. So x = 3 is safe, and with it all that comes before it.`,
       claims: {
         'E follows B': ({ end }) => member(end, E).leader === B,
-        'E has x = 1 and x = 3, but no x = 2': ({ end }) => valuesOf(end, E) === 'x=1 x=3',
+        'E has x = 1 and x = 3, but no x = 2': ({ end }) => logText(end, E) === 'x=1 x=3',
       },
     },
   ],

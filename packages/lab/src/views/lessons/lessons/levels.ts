@@ -1,5 +1,5 @@
 import type { Level } from '@polder/core/registers';
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part } from '../pictures/registers/recording.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
@@ -26,7 +26,7 @@ const waitsMs = ({ moment }: Frame, member: number, level: Level): number =>
   Math.round((moment.answers[level][member - 1]?.afterUs ?? 0) / 1_000);
 
 /** What the client that reads in this step gets. */
-function answer({ end }: Shown<Frame>): string | null {
+function answer({ end }: ShownFrames<Frame>): string | null {
   return end.read === null ? '' : gets(end, end.read.member, end.read.level);
 }
 

@@ -1,9 +1,9 @@
 import {
-  copiesOf,
+  replicasWith,
   cutOff,
   differ,
   isSaved,
-  leadersOf,
+  leaderIds,
   leads,
   member,
   members,
@@ -24,7 +24,7 @@ const HASTY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 
 const follow = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));
 const has = (id: number, value: number): Cue =>
-  until(`the new replica has x = ${value}`, (scene) => copiesOf(scene, value).includes(id));
+  until(`the new replica has x = ${value}`, (scene) => replicasWith(scene, value).includes(id));
 /** The members have changed, and everybody who takes part knows it. */
 const vote = (ids: readonly number[]): Cue =>
   until(`${ids.length} replicas vote`, (scene) => ids.every((id) => votersFor(scene, id) === ids.join()));
@@ -76,10 +76,10 @@ export const membership: Lesson = {
             ({ end }) => votersFor(end, C).includes('4'),
             'With a vote and no data, D would raise the majority to three before it can help to save anything.',
           ],
-          ['A copy of the data', ({ end }) => copiesOf(end, 1).includes(D) && votersFor(end, C) === '1,2,3'],
+          ['A copy of the data', ({ end }) => replicasWith(end, 1).includes(D) && votersFor(end, C) === '1,2,3'],
           [
             'Nothing, until the next write',
-            ({ end }) => !copiesOf(end, 1).includes(D),
+            ({ end }) => !replicasWith(end, 1).includes(D),
             'D also needs the old writes, and the leader sends them at once.',
           ],
         ],
@@ -88,7 +88,7 @@ export const membership: Lesson = {
       because: say`${D} is a learner now: it copies the log, but has no vote. So an empty replica never decides anything.`,
       claims: {
         'A, B and C vote': ({ start: before }) => votersFor(before, C) === '1,2,3',
-        'D and E have nothing': ({ start: before }) => copiesOf(before, 1).join() === '1,2,3',
+        'D and E have nothing': ({ start: before }) => replicasWith(before, 1).join() === '1,2,3',
         'D knows that it is a learner': ({ end }) => member(end, D).membership?.learners.join() === '4',
       },
     },
@@ -104,10 +104,10 @@ export const membership: Lesson = {
             ({ end }) => isSaved(end, 2),
             'The other half could then save something else.',
           ],
-          ['No, it takes three', ({ end }) => copiesOf(end, 2).join() === '3,4' && !isSaved(end, 2)],
+          ['No, it takes three', ({ end }) => replicasWith(end, 2).join() === '3,4' && !isSaved(end, 2)],
           [
             'No, D may not copy it',
-            ({ end }) => !copiesOf(end, 2).includes(D),
+            ({ end }) => !replicasWith(end, 2).includes(D),
             'D does copy it, but two copies of four are too few.',
           ],
         ],
@@ -134,7 +134,7 @@ export const membership: Lesson = {
       shows: WRITES,
       because: say`Two of three are a majority, and so are three of five. No replica is in both, so nobody notices that the logs differ.`,
       claims: {
-        'two lead': ({ end }) => leadersOf(end).length === 2,
+        'two lead': ({ end }) => leaderIds(end).length === 2,
         'A and B know of three votes': ({ end }) => votersFor(end, A) === '1,2,3',
         'C knows of five': ({ end }) => votersFor(end, C) === '1,2,3,4,5',
       },
@@ -158,7 +158,7 @@ export const membership: Lesson = {
       shows: [leads(A), wait(5), ...WRITES],
       because: say`${C} had three of the new five, but only itself of the old three. So the votes did not change, and only one side can save writes.`,
       claims: {
-        'one leads that is heard': ({ end }) => leadersOf(end).length === 1,
+        'one leads that is heard': ({ end }) => leaderIds(end).length === 1,
       },
     },
     {

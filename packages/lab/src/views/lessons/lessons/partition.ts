@@ -1,17 +1,17 @@
 import {
-  calm,
-  copiesOf,
+  allFollow,
+  replicasWith,
   cutOff,
   heal,
   isAnswered,
   isSaved,
-  leadersOf,
+  leaderIds,
   member,
   running,
   saved,
   someoneLeads,
   stop,
-  valuesOf,
+  logText,
   wait,
   write,
 } from '../cues.ts';
@@ -35,7 +35,7 @@ export const partition: Lesson = {
   steps: [
     {
       name: 'Small side',
-      before: [calm, wait(30), cutOff([B, C], 5), wait(20)],
+      before: [allFollow, wait(30), cutOff([B, C], 5), wait(20)],
       says: say`The water cuts the network, and each side has a client. ${C} still thinks it leads, but only ${B} can hear it.`,
       question: {
         asks: 'A client asks C to write x = 1. What does it hear?',
@@ -45,10 +45,10 @@ export const partition: Lesson = {
             ({ recording, end }) => isAnswered(recording, end, 1),
             'That could be untrue: the other side may give this place in the log to another write.',
           ],
-          ['Nothing yet', ({ recording, end }) => !isAnswered(recording, end, 1) && copiesOf(end, 1).length > 0],
+          ['Nothing yet', ({ recording, end }) => !isAnswered(recording, end, 1) && replicasWith(end, 1).length > 0],
           [
             '“Ask the other side”',
-            ({ end }) => copiesOf(end, 1).length === 0,
+            ({ end }) => replicasWith(end, 1).length === 0,
             'C does not know of the cut: to C, the others are only slow.',
           ],
         ],
@@ -57,8 +57,8 @@ export const partition: Lesson = {
       because: say`Two of five are no majority. ${C} cannot know what the other side does, so it promises nothing.`,
       claims: {
         'C thinks that it leads': ({ start: scene }) =>
-          member(scene, C).role === 'leader' && leadersOf(scene).length === 0,
-        'B and C have x = 1': ({ end }) => copiesOf(end, 1).join() === '2,3',
+          member(scene, C).role === 'leader' && leaderIds(scene).length === 0,
+        'B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
       },
     },
     {
@@ -70,16 +70,16 @@ export const partition: Lesson = {
         options: [
           [
             'Yes, after an election',
-            ({ recording, end }) => isAnswered(recording, end, 2) && leadersOf(end).length === 1,
+            ({ recording, end }) => isAnswered(recording, end, 2) && leaderIds(end).length === 1,
           ],
           [
             'No, C is the leader',
-            ({ end }) => leadersOf(end).length === 0,
+            ({ end }) => leaderIds(end).length === 0,
             'A leader that the majority cannot hear is replaced, whatever it thinks itself.',
           ],
           [
             'No, x = 1 comes first',
-            ({ recording, end }) => leadersOf(end).length === 1 && !isAnswered(recording, end, 2),
+            ({ recording, end }) => leaderIds(end).length === 1 && !isAnswered(recording, end, 2),
             'This side has never heard of x = 1, so it cannot wait for it.',
           ],
         ],
@@ -87,7 +87,7 @@ export const partition: Lesson = {
       shows: [someoneLeads, wait(15), write(A, 2), saved(2), wait(30)],
       because: say`Three replicas elect ${A} and save the write. This side works on as if nothing had happened.`,
       claims: {
-        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'A leads': ({ end }) => leaderIds(end).join() === '1',
         'x = 1 still waits': ({ recording, end }) => !isAnswered(recording, end, 1) && !isSaved(end, 1),
       },
     },
@@ -108,7 +108,7 @@ export const partition: Lesson = {
             ({ end }) => isSaved(end, 3) && isSaved(end, 1),
             'Then each side would have another x, and clients would get answers that contradict each other.',
           ],
-          ['Nowhere', ({ end }) => copiesOf(end, 3).length > 0 && !isSaved(end, 3) && !isSaved(end, 1)],
+          ['Nowhere', ({ end }) => replicasWith(end, 3).length > 0 && !isSaved(end, 3) && !isSaved(end, 1)],
         ],
       },
       shows: [write(A, 3), wait(60)],
@@ -141,9 +141,9 @@ export const partition: Lesson = {
       shows: [saved(1), wait(60)],
       because: say`There is a majority again, and ${C} passes x = 1 on to the leader. The writes were late, but nobody was told anything wrong.`,
       claims: {
-        'each write is in the log once': ({ end }) => valuesOf(end, A).split(' ').length === 3,
+        'each write is in the log once': ({ end }) => logText(end, A).split(' ').length === 3,
         'all that run have both': ({ end }) =>
-          running(end).every((id) => copiesOf(end, 1).includes(id) && copiesOf(end, 3).includes(id)),
+          running(end).every((id) => replicasWith(end, 1).includes(id) && replicasWith(end, 3).includes(id)),
       },
     },
   ],

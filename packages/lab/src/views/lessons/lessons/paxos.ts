@@ -1,10 +1,10 @@
 import {
-  calm,
-  copiesOf,
+  allFollow,
+  replicasWith,
   cutOff,
   heal,
   isSaved,
-  leadersOf,
+  leaderIds,
   member,
   running,
   someoneLeads,
@@ -33,32 +33,32 @@ export const paxos: Lesson = {
   steps: [
     {
       name: 'Promises',
-      before: [calm, wait(30)],
+      before: [allFollow, wait(30)],
       says: say`This cluster runs Paxos. ${C} leads, because a majority promised to follow its number, which is shown as its term.`,
       question: {
         asks: 'C stops. Which number does the next leader take?',
         options: [
           [
             'The same',
-            ({ start: before, end }) => leadersOf(end).some((id) => member(end, id).term === member(before, C).term),
+            ({ start: before, end }) => leaderIds(end).some((id) => member(end, id).term === member(before, C).term),
             'Replicas could then not tell the old leader’s messages from the new one’s.',
           ],
           [
             'A higher one',
-            ({ start: before, end }) => leadersOf(end).some((id) => member(end, id).term > member(before, C).term),
+            ({ start: before, end }) => leaderIds(end).some((id) => member(end, id).term > member(before, C).term),
           ],
           [
             'None, nobody can lead now',
-            ({ end }) => leadersOf(end).length === 0,
+            ({ end }) => leaderIds(end).length === 0,
             'Four replicas run, and three promises are enough.',
           ],
         ],
       },
-      shows: [stop(C), someoneLeads, calm, wait(20)],
+      shows: [stop(C), someoneLeads, allFollow, wait(20)],
       because: say`${A} asks for promises with a higher number. Who gives one ignores all lower numbers from then on.`,
       claims: {
-        'C leads at first': ({ start: before }) => leadersOf(before).join() === '3',
-        'A leads': ({ end }) => leadersOf(end).join() === '1',
+        'C leads at first': ({ start: before }) => leaderIds(before).join() === '3',
+        'A leads': ({ end }) => leaderIds(end).join() === '1',
         'A asks for promises': ({ recording, start: { atUs } }) =>
           recording.flights.some(({ from, kind, sentUs }) => from === A && kind === 'prepare' && sentUs > atUs),
       },
@@ -72,23 +72,23 @@ export const paxos: Lesson = {
         options: [
           [
             'It is lost',
-            ({ end }) => !isSaved(end, 1) && leadersOf(end).length === 1,
+            ({ end }) => !isSaved(end, 1) && leaderIds(end).length === 1,
             'It could be lost if the next leader did not hear from B, but here it needs B.',
           ],
-          ['It waits for A', ({ end }) => leadersOf(end).length === 0, 'A may never return, and B has the write, too.'],
-          ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leadersOf(end).length === 1],
+          ['It waits for A', ({ end }) => leaderIds(end).length === 0, 'A may never return, and B has the write, too.'],
+          ['The next leader finishes it', ({ end }) => isSaved(end, 1) && leaderIds(end).length === 1],
         ],
       },
       shows: [
         someoneLeads,
-        until('all that run have x = 1', (scene) => [B, D, E].every((id) => copiesOf(scene, 1).includes(id))),
+        until('all that run have x = 1', (scene) => [B, D, E].every((id) => replicasWith(scene, 1).includes(id))),
         wait(50),
       ],
       because: say`${D} needs three promises to lead, so also that of ${B}. With it, ${B} tells what it has accepted, and ${D} finishes that first.`,
       claims: {
-        'only A and B have x = 1 at first': ({ start: before }) => copiesOf(before, 1).join() === '1,2',
+        'only A and B have x = 1 at first': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
         'D leads, and B has promised it that': ({ recording, start: { atUs }, end }) =>
-          leadersOf(end).join() === '4' &&
+          leaderIds(end).join() === '4' &&
           recording.flights.some(
             ({ from, to, kind, sentUs }) => from === B && to === D && kind === 'promise' && sentUs > atUs,
           ),
@@ -104,10 +104,10 @@ export const paxos: Lesson = {
         options: [
           [
             'Yes, the others know it',
-            ({ end }) => leadersOf(end).join() === '1',
+            ({ end }) => leaderIds(end).join() === '1',
             'They know it by its old number, which they have promised to ignore.',
           ],
-          ['No, it follows', ({ end }) => leadersOf(end).length === 1 && member(end, A).leader === leadersOf(end)[0]],
+          ['No, it follows', ({ end }) => leaderIds(end).length === 1 && member(end, A).leader === leaderIds(end)[0]],
           [
             'Two lead for a while',
             ({ end }) => end.members.filter(({ role }) => role === 'leader').length === 2,
@@ -115,11 +115,11 @@ export const paxos: Lesson = {
           ],
         ],
       },
-      shows: [until('A follows', (scene) => leadersOf(scene).includes(member(scene, A).leader)), wait(45)],
+      shows: [until('A follows', (scene) => leaderIds(scene).includes(member(scene, A).leader)), wait(45)],
       because: say`A majority has promised to ignore lower numbers. So an old leader cannot finish anything, and two leaders cannot contradict each other.`,
       claims: {
         'A had a lower number': ({ start: before }) =>
-          leadersOf(before).some((id) => member(before, id).term > member(before, A).term),
+          leaderIds(before).some((id) => member(before, id).term > member(before, A).term),
       },
     },
   ],

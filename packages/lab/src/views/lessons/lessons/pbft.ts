@@ -1,20 +1,20 @@
 import type { Recording } from '../../../run/recording.ts';
 import type { Scene } from '../../../run/scene.ts';
 import {
-  answerAt,
-  copiesOf,
+  readResultAt,
+  replicasWith,
   differ,
   isSaved,
-  leadersOf,
+  leaderIds,
   member,
   read,
   someoneLeads,
   until,
-  valuesOf,
+  logText,
   wait,
   write,
 } from '../cues.ts';
-import { type Cue, type Lesson, type Seen, say } from '../lesson.ts';
+import { type Cue, type Lesson, type Observation, say } from '../lesson.ts';
 
 const [A, B, C, D] = [1, 2, 3, 4] as const;
 
@@ -38,7 +38,7 @@ const savedBy = (scene: Scene, id: number): string =>
     .join();
 
 /** The answers that have arrived at this replica for its client, in the order of time. */
-function answersFor(at: number, { recording, start, end }: Seen): { from: number; word: string; atUs: number }[] {
+function answersFor(at: number, { recording, start, end }: Observation): { from: number; word: string; atUs: number }[] {
   return recording.flights
     .filter(({ kind, to, sentUs }) => kind === 'reply' && to === at && sentUs >= start.atUs)
     .flatMap(({ from, word, arrivesUs }) => arrivesUs.map((atUs) => ({ from, word, atUs })))
@@ -47,14 +47,14 @@ function answersFor(at: number, { recording, start, end }: Seen): { from: number
 }
 
 /** How many replicas had given the answer that the client of D believes. The one of D itself does not travel. */
-function supporters(seen: Seen): number {
+function supporters(seen: Observation): number {
   const believedUs = believedAtUs(seen.recording, seen);
-  const answer = answerAt(seen.end, D);
+  const answer = readResultAt(seen.end, D);
   const others = answersFor(D, seen).filter(({ word, atUs }) => word === answer && atUs <= believedUs);
   return 1 + new Set(others.map(({ from }) => from)).size;
 }
 
-function believedAtUs({ history }: Recording, { start, end }: Seen): number {
+function believedAtUs({ history }: Recording, { start, end }: Observation): number {
   return (
     history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs && time <= end.atUs)?.time ??
     0
@@ -99,7 +99,7 @@ export const pbft: Lesson = {
       shows: [write(A, 1), write(A, 2), contradiction],
       because: say`${A} agrees with both of them. So ${B} counts a majority for x = 1, and ${C} one for x = 2.`,
       claims: {
-        'A leads': ({ start }) => leadersOf(start).join() === '1',
+        'A leads': ({ start }) => leaderIds(start).join() === '1',
       },
     },
     {
@@ -131,7 +131,7 @@ export const pbft: Lesson = {
       because: say`They tell each other what they have heard. Even with ${A}, only two say x = 1, and it takes three.`,
       claims: {
         'B, C and D have heard of different writes': ({ end }) =>
-          [B, C, D].map((id) => valuesOf(end, id)).join() === 'x=1,x=2,x=3',
+          [B, C, D].map((id) => logText(end, id)).join() === 'x=1,x=2,x=3',
       },
     },
     {
@@ -143,10 +143,10 @@ export const pbft: Lesson = {
         options: [
           [
             'They wait until A tells the truth',
-            ({ end }) => leadersOf(end).join() === '1',
+            ({ end }) => leaderIds(end).join() === '1',
             'Then one liar could stop the cluster for ever, so their patience is limited.',
           ],
-          ['They follow another leader', ({ end }) => leadersOf(end).join() === '2' && isSaved(end, 1)],
+          ['They follow another leader', ({ end }) => leaderIds(end).join() === '2' && isSaved(end, 1)],
           [
             'Each saves what it has heard',
             ({ end }) => new Set([B, C, D].map((id) => savedBy(end, id))).size === 3,
@@ -161,10 +161,10 @@ export const pbft: Lesson = {
       ],
       because: say`A leader that gets nothing done is replaced, whether it lies or has stopped. ${B} puts all three writes in one order.`,
       claims: {
-        'B leads': ({ end }) => leadersOf(end).join() === '2',
+        'B leads': ({ end }) => leaderIds(end).join() === '2',
         'all have the three writes in one order': ({ end }) =>
-          [1, 2, 3].every((value) => copiesOf(end, value).length === 4) &&
-          new Set(end.members.map(({ id }) => valuesOf(end, id))).size === 1,
+          [1, 2, 3].every((value) => replicasWith(end, value).length === 4) &&
+          new Set(end.members.map(({ id }) => logText(end, id))).size === 1,
       },
     },
     {
@@ -183,7 +183,7 @@ export const pbft: Lesson = {
           ],
         ],
       },
-      shows: [read(D), until('the client has its answer', (scene) => answerAt(scene, D) !== null), wait(20)],
+      shows: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
       because: say`Only one replica lies, so one of two that say the same is honest. Nobody confirms the 0 of ${A}.`,
       claims: {
         'A says 0': (seen) => answersFor(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
@@ -214,7 +214,7 @@ export const pbft: Lesson = {
       shows: [write(A, 1), write(A, 2), contradiction],
       because: say`${C} counts three that say x = 1: ${A}, ${B} and itself. ${D} counts three for x = 2, so four replicas are too few for two liars.`,
       claims: {
-        'A leads': ({ start }) => leadersOf(start).join() === '1',
+        'A leads': ({ start }) => leaderIds(start).join() === '1',
         'A and B lie': ({ start }) => start.members.map(({ lies }) => lies).join() === 'true,true,false,false',
       },
     },

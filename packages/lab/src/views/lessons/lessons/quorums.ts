@@ -1,11 +1,11 @@
 import {
-  calm,
-  copiesOf,
+  allFollow,
+  replicasWith,
   cutOff,
   differ,
   isAnswered,
   isSaved,
-  leadersOf,
+  leaderIds,
   leads,
   member,
   running,
@@ -38,28 +38,28 @@ export const quorums: Lesson = {
   steps: [
     {
       name: 'Five copies',
-      before: [calm, wait(30)],
+      before: [allFollow, wait(30)],
       says: say`Five replicas keep the same data. ${C} leads them, so it takes the writes.`,
       question: {
         asks: 'A client writes x = 1. Who gets a copy?',
         options: [
           [
             'Only C',
-            ({ end }) => copiesOf(end, 1).length === 1,
+            ({ end }) => replicasWith(end, 1).length === 1,
             'With one copy, the write would be gone when C breaks.',
           ],
           [
             'Three of the five',
-            ({ end }) => copiesOf(end, 1).length === 3,
+            ({ end }) => replicasWith(end, 1).length === 3,
             'Three copies are enough to save it, but C does not know who will answer first, so it sends to all.',
           ],
-          ['All five', ({ end }) => copiesOf(end, 1).length === 5],
+          ['All five', ({ end }) => replicasWith(end, 1).length === 5],
         ],
       },
-      shows: [write(C, 1), until('all have x = 1', (scene) => copiesOf(scene, 1).length === 5), wait(20)],
+      shows: [write(C, 1), until('all have x = 1', (scene) => replicasWith(scene, 1).length === 5), wait(20)],
       because: say`${C} copies x = 1 to all others. The box is hollow at first, and solid once the write is saved.`,
       claims: {
-        'C leads': ({ start }) => leadersOf(start).join() === '3',
+        'C leads': ({ start }) => leaderIds(start).join() === '3',
         'x = 1 is saved in the end': ({ end }) => isSaved(end, 1),
       },
     },
@@ -86,8 +86,8 @@ export const quorums: Lesson = {
       shows: [write(C, 2), saved(2), wait(40)],
       because: say`Three of five are a majority: more than half. ${C} waits for no more, and tells the client that x = 2 is saved.`,
       claims: {
-        'A, C and D have x = 2': ({ end }) => copiesOf(end, 2).join() === '1,3,4',
-        'C leads': ({ end }) => leadersOf(end).join() === '3',
+        'A, C and D have x = 2': ({ end }) => replicasWith(end, 2).join() === '1,3,4',
+        'C leads': ({ end }) => leaderIds(end).join() === '3',
       },
     },
     {
@@ -99,7 +99,7 @@ export const quorums: Lesson = {
         options: [
           [
             'C refuses it',
-            ({ end }) => copiesOf(end, 3).length === 0,
+            ({ end }) => replicasWith(end, 3).length === 0,
             'C cannot tell a stopped replica from a slow one, so it takes the write and tries.',
           ],
           [
@@ -107,13 +107,13 @@ export const quorums: Lesson = {
             ({ end }) => isSaved(end, 3),
             'The other three could elect a leader that has never heard of these two copies.',
           ],
-          ['It waits for a third copy', ({ end }) => copiesOf(end, 3).length === 2 && !isSaved(end, 3)],
+          ['It waits for a third copy', ({ end }) => replicasWith(end, 3).length === 2 && !isSaved(end, 3)],
         ],
       },
       shows: [write(C, 3), wait(60)],
       because: say`Two of five are no majority. x = 3 stays hollow, and its client waits for an answer.`,
       claims: {
-        'A and C have x = 3': ({ end }) => copiesOf(end, 3).join() === '1,3',
+        'A and C have x = 3': ({ end }) => replicasWith(end, 3).join() === '1,3',
         'the client has no answer': ({ recording, end }) => !isAnswered(recording, end, 3),
       },
     },
@@ -127,7 +127,7 @@ export const quorums: Lesson = {
           ['It is saved after all', ({ end }) => isSaved(end, 3) && running(end).length === 3],
           [
             'It is lost',
-            ({ end }) => copiesOf(end, 3).length === 0,
+            ({ end }) => replicasWith(end, 3).length === 0,
             'A write that waits is not thrown away: A and C still have it.',
           ],
           [
@@ -140,7 +140,7 @@ export const quorums: Lesson = {
       shows: [saved(3), wait(40)],
       because: say`${D} gets the third copy. Now a majority has x = 3, and the client gets its answer.`,
       claims: {
-        'A, C and D have x = 3': ({ end }) => copiesOf(end, 3).join() === '1,3,4',
+        'A, C and D have x = 3': ({ end }) => replicasWith(end, 3).join() === '1,3,4',
         'the client has its answer': ({ recording, end }) => isAnswered(recording, end, 3),
       },
     },
@@ -153,23 +153,23 @@ export const quorums: Lesson = {
         options: [
           [
             'Yes, most of its copies are gone',
-            ({ end }) => copiesOf(end, 3).length <= 3,
+            ({ end }) => replicasWith(end, 3).length <= 3,
             'One copy is enough to bring a write back, and D has one.',
           ],
-          ['No, D brings it back', ({ end }) => isSaved(end, 3) && leadersOf(end).join() === '4'],
+          ['No, D brings it back', ({ end }) => isSaved(end, 3) && leaderIds(end).join() === '4'],
           [
             'Nobody knows until C returns',
-            ({ end }) => leadersOf(end).length === 0,
+            ({ end }) => leaderIds(end).length === 0,
             'Nothing depends on C: B, D and E are a majority without it.',
           ],
         ],
       },
-      shows: [leads(D), until('all have x = 3', (scene) => copiesOf(scene, 3).length === 5), wait(40)],
+      shows: [leads(D), until('all have x = 3', (scene) => replicasWith(scene, 3).length === 5), wait(40)],
       because: say`Any three of the five include one that has x = 3. Here it is ${D}, and nobody votes for a leader that knows less than the voter.`,
       claims: {
         'only D of the running replicas has x = 3': ({ start: scene }) =>
           running(scene)
-            .filter((id) => copiesOf(scene, 3).includes(id))
+            .filter((id) => replicasWith(scene, 3).includes(id))
             .join() === '4',
         'B and E vote for D': ({ end }) => [B, E].every((id) => member(end, D).votes.includes(id)),
       },
@@ -181,20 +181,20 @@ export const quorums: Lesson = {
         withRule: { setup: CAREFUL, note: 'it takes three copies' },
         withoutRule: { setup: HASTY, note: 'two copies are enough' },
       },
-      before: [calm, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), differ],
+      before: [allFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), differ],
       says: say`Two worlds begin anew, and water cuts ${B} and ${C} off. In one of them, ${C} is content with two copies of x = 1.`,
       question: {
         asks: 'B and C stop, and the other three elect a leader. Does it have x = 1?',
         options: [
           [
             'Yes, where x = 1 is saved',
-            ({ end }) => leadersOf(end).some((id) => copiesOf(end, 1).includes(id)),
+            ({ end }) => leaderIds(end).some((id) => replicasWith(end, 1).includes(id)),
             'Calling a write saved makes no further copy of it.',
           ],
-          ['No, in neither world', ({ end }) => leadersOf(end).some((id) => !copiesOf(end, 1).includes(id))],
+          ['No, in neither world', ({ end }) => leaderIds(end).some((id) => !replicasWith(end, 1).includes(id))],
           [
             'They cannot elect one',
-            ({ end }) => leadersOf(end).length === 0,
+            ({ end }) => leaderIds(end).length === 0,
             'Three of five are a majority, and none of them knows that a write is missing.',
           ],
         ],
@@ -203,7 +203,7 @@ export const quorums: Lesson = {
       loses: 1,
       because: say`Two replicas and the other three have none in common, so a saved write is lost. With the rule, nobody has told the client that it is saved.`,
       claims: {
-        'only B and C have x = 1': ({ end }) => copiesOf(end, 1).join() === '2,3',
+        'only B and C have x = 1': ({ end }) => replicasWith(end, 1).join() === '2,3',
         'the client has heard that it is saved': ({ recording, start: scene }) => isAnswered(recording, scene, 1),
         'the new leader lacks a saved write': ({ recording }) =>
           recording.ending?.violation?.rule === 'Leader Completeness',

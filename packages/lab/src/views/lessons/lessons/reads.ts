@@ -1,13 +1,13 @@
 import {
-  answerAt,
-  calm,
+  readResultAt,
+  allFollow,
   cutOff,
   differ,
   isSaved,
-  leadersOf,
+  leaderIds,
   leads,
   member,
-  messagesOf,
+  messagesLabelled,
   read,
   saved,
   slowClock,
@@ -24,11 +24,11 @@ const CAREFUL = { ...SETUP, seed: 19 } as const;
 const CARELESS = { ...CAREFUL, bug: 'r9-any-member-answers-reads' } as const;
 const LEASES = { ...SETUP, seed: 43, variant: 'leases' } as const;
 
-const SAVED: readonly Cue[] = [calm, wait(30), write(C, 1), saved(1), wait(45)];
+const SAVED: readonly Cue[] = [allFollow, wait(30), write(C, 1), saved(1), wait(45)];
 /** C is cut off, and the others elect A and save x = 2. */
 const OUTDATED: readonly Cue[] = [cutOff([B, C], 5), leads(A), wait(5), write(A, 2), saved(2), wait(15)];
 const ASKED: readonly Cue[] = [read(C), wait(50)];
-const answered = until('C answers', (scene) => answerAt(scene, C) !== null);
+const answered = until('C answers', (scene) => readResultAt(scene, C) !== null);
 
 const hears =
   (answer: string | null): Check =>
@@ -42,9 +42,9 @@ const whatCSays = (whyNot: { old?: string; fresh?: string; nothing?: string }): 
   ['Nothing yet', hears(null), whyNot.nothing],
 ];
 
-const leadsAtFirst: Check = ({ start }) => leadersOf(start).join() === '3' && isSaved(start, 1);
+const leadsAtFirst: Check = ({ start }) => leaderIds(start).join() === '3' && isSaved(start, 1);
 const isLateToC: Check = ({ start }) =>
-  leadersOf(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
+  leaderIds(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
 
 export const reads: Lesson = {
   id: 'reads',
@@ -68,16 +68,16 @@ export const reads: Lesson = {
         options: [
           [
             'It answers: it has x = 1',
-            (seen) => messagesOf(seen, 'do I lead?').length === 0,
+            (seen) => messagesLabelled(seen, 'do I lead?').length === 0,
             'Its copy may be old: a leader can be replaced without noticing.',
           ],
           [
             'It asks the others something',
-            (seen) => new Set(messagesOf(seen, 'do I lead?').map(({ to }) => to)).size === 4,
+            (seen) => new Set(messagesLabelled(seen, 'do I lead?').map(({ to }) => to)).size === 4,
           ],
           [
             'It copies x = 1 once more',
-            (seen) => messagesOf(seen, 'x=1').length > 0,
+            (seen) => messagesLabelled(seen, 'x=1').length > 0,
             'A read changes nothing, and all have x = 1 already.',
           ],
         ],
@@ -87,7 +87,7 @@ export const reads: Lesson = {
       claims: {
         'C leads and x = 1 is saved': leadsAtFirst,
         'the client hears x = 1': hears('x=1'),
-        'two others say yes': (seen) => messagesOf(seen, 'yes').length >= 2,
+        'two others say yes': (seen) => messagesLabelled(seen, 'yes').length >= 2,
       },
     },
     {
@@ -106,7 +106,7 @@ export const reads: Lesson = {
       claims: {
         'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
         'only B says yes': (seen) =>
-          messagesOf(seen, 'yes').length > 0 && messagesOf(seen, 'yes').every(({ from }) => from === B),
+          messagesLabelled(seen, 'yes').length > 0 && messagesLabelled(seen, 'yes').every(({ from }) => from === B),
       },
     },
     {
@@ -128,7 +128,7 @@ export const reads: Lesson = {
       shows: [read(C), differ],
       because: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
       claims: {
-        'C asks nobody': (seen) => messagesOf(seen, 'do I lead?').length === 0,
+        'C asks nobody': (seen) => messagesLabelled(seen, 'do I lead?').length === 0,
         'A leads, and C has not heard of x = 2, which is saved': isLateToC,
       },
     },
@@ -142,15 +142,15 @@ export const reads: Lesson = {
         options: [
           [
             'All four',
-            (seen) => messagesOf(seen, 'do I lead?').length >= 4,
+            (seen) => messagesLabelled(seen, 'do I lead?').length >= 4,
             'That is the cost that the lease saves: they have promised to wait.',
           ],
           [
             'Two, for a majority',
-            (seen) => messagesOf(seen, 'do I lead?').length === 2,
+            (seen) => messagesLabelled(seen, 'do I lead?').length === 2,
             'Their last answers to C still count, so C needs no new ones.',
           ],
-          ['None', (seen) => messagesOf(seen, 'do I lead?').length === 0],
+          ['None', (seen) => messagesLabelled(seen, 'do I lead?').length === 0],
         ],
       },
       shows: [read(C), answered, wait(30)],

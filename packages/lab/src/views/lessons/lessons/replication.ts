@@ -1,18 +1,18 @@
 import {
-  calm,
-  copiesOf,
+  allFollow,
+  replicasWith,
   cutOff,
   entriesSent,
   haveAll,
   heal,
   isSaved,
-  leadersOf,
+  leaderIds,
   saved,
   someoneLeads,
   start,
   stop,
   until,
-  valuesOf,
+  logText,
   wait,
   write,
 } from '../cues.ts';
@@ -31,19 +31,19 @@ export const replication: Lesson = {
   steps: [
     {
       name: 'One order',
-      before: [calm, wait(30)],
+      before: [allFollow, wait(30)],
       says: say`Each replica keeps a log, its list of writes. ${C} leads.`,
       question: {
         asks: 'Two clients write at once: x = 1 to A, x = 2 to E. What do the logs say?',
         options: [
           [
             'Each has its own order',
-            ({ end }) => new Set(end.members.map(({ id }) => valuesOf(end, id))).size > 1,
+            ({ end }) => new Set(end.members.map(({ id }) => logText(end, id))).size > 1,
             'With different orders, x would end as 1 on some replicas and as 2 on others.',
           ],
           [
             'All have the same order',
-            ({ end }) => haveAll(end, 1, 2) && new Set(end.members.map(({ id }) => valuesOf(end, id))).size === 1,
+            ({ end }) => haveAll(end, 1, 2) && new Set(end.members.map(({ id }) => logText(end, id))).size === 1,
           ],
           [
             'Only one of them is written',
@@ -55,7 +55,7 @@ export const replication: Lesson = {
       shows: [write(A, 1), write(E, 2), until('all have both', (scene) => haveAll(scene, 1, 2)), wait(30)],
       because: say`${A} and ${E} pass the writes on to ${C}. It puts them in order, and the others copy its log.`,
       claims: {
-        'C leads': ({ start: scene }) => leadersOf(scene).join() === '3',
+        'C leads': ({ start: scene }) => leaderIds(scene).join() === '3',
         'A and E pass the writes on to C': ({ recording, start: { atUs } }) =>
           [A, E].every((from) =>
             recording.flights.some(
@@ -87,7 +87,7 @@ export const replication: Lesson = {
           ],
         ],
       },
-      shows: [until('B has x = 3', (scene) => copiesOf(scene, 3).includes(B)), wait(30)],
+      shows: [until('B has x = 3', (scene) => replicasWith(scene, 3).includes(B)), wait(30)],
       because: say`${B} says that x = 3 is missing. ${C} goes back to where both logs agree, and sends the rest.`,
       claims: {
         'B tells C that its log does not match': ({ recording, start: { atUs } }) =>
@@ -106,12 +106,12 @@ export const replication: Lesson = {
           ['Yes, with a leader of its own', ({ end }) => isSaved(end, 5)],
           [
             'No, C is the leader',
-            ({ end }) => !isSaved(end, 5) && leadersOf(end).length === 0,
+            ({ end }) => !isSaved(end, 5) && leaderIds(end).length === 0,
             'The other side does not hear C, so to them it is as if C had stopped.',
           ],
           [
             'No, x = 4 comes first',
-            ({ end }) => !isSaved(end, 5) && leadersOf(end).length > 0,
+            ({ end }) => !isSaved(end, 5) && leaderIds(end).length > 0,
             'The other side has never heard of x = 4, and nobody was told that it is saved.',
           ],
         ],
@@ -120,9 +120,9 @@ export const replication: Lesson = {
       because: say`${A}, ${D} and ${E} are a majority. Now there are two logs: one ends with x = 4, and the other with x = 5.`,
       claims: {
         'only B and C have x = 4, which is not saved': ({ end }) =>
-          copiesOf(end, 4).join() === '2,3' && !isSaved(end, 4),
-        'A leads': ({ end }) => leadersOf(end).join() === '1',
-        'A, D and E have x = 5': ({ end }) => copiesOf(end, 5).join() === '1,4,5',
+          replicasWith(end, 4).join() === '2,3' && !isSaved(end, 4),
+        'A leads': ({ end }) => leaderIds(end).join() === '1',
+        'A, D and E have x = 5': ({ end }) => replicasWith(end, 5).join() === '1,4,5',
       },
     },
     {

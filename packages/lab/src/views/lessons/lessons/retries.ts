@@ -1,4 +1,4 @@
-import { type PictureLesson, type Shown, say } from '../lesson.ts';
+import { type PictureLesson, type ShownFrames, say } from '../lesson.ts';
 import type { Frame, Part } from '../pictures/fleet/recording.ts';
 
 const OUTAGE_ENDS_S = 15;
@@ -16,12 +16,12 @@ const at = ({ samples }: Frame, second: number): Sample =>
   samples.findLast(({ atMs }) => atMs <= second * 1_000) as Sample;
 
 /** How many seconds after the outage nearly all new calls are answered in time, and then until the end. */
-function backAfterS({ end: { samples } }: Shown<Frame>): number {
+function backAfterS({ end: { samples } }: ShownFrames<Frame>): number {
   const last = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
   return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
 }
 
-const never = (seen: Shown<Frame>): boolean => backAfterS(seen) > 40;
+const never = (seen: ShownFrames<Frame>): boolean => backAfterS(seen) > 40;
 
 export const retries: PictureLesson<'fleet'> = {
   id: 'retries',

@@ -1,17 +1,17 @@
 /** Runs each lesson that has a picture of its own, and checks that it says what Polder's code does. */
 import { describe, expect, test } from 'vitest';
 import { LESSONS } from '../catalog.ts';
-import type { Shown } from '../lesson.ts';
-import { framesOf } from './recordings.ts';
-import { scriptOf } from './script.ts';
+import type { ShownFrames } from '../lesson.ts';
+import { computeFrames } from './recordings.ts';
+import { buildScript } from './script.ts';
 import { STAGES } from './stages.ts';
 
 const lessons = LESSONS.filter((lesson) => 'picture' in lesson);
 
 describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))('"%s" is so', async (_, step, i) => {
-    const { frames, asked } = await framesOf(scriptOf(lesson, i));
-    const seen: Shown<unknown> = { start: frames[asked], frames: frames.slice(asked), end: frames.at(-1) };
+    const { frames, asked } = await computeFrames(buildScript(lesson, i));
+    const seen: ShownFrames<unknown> = { start: frames[asked], frames: frames.slice(asked), end: frames.at(-1) };
     const wrong = Object.entries(step.claims).filter(([, isSo]) => !isSo(seen as never));
     expect(wrong.map(([claim]) => claim)).toEqual([]);
     const right = step.question.options.filter(([, isRight]) => isRight(seen as never));

@@ -10,7 +10,7 @@ const RECORDINGS: { readonly [Id in PictureId]: () => Promise<RecordFrames<Id>> 
   seeds: async () => (await import('./seeds/recording.ts')).recording,
 };
 
-export async function framesOf({ picture, past, before, shows }: Script): Promise<Frames> {
+export async function computeFrames({ picture, past, before, shows }: Script): Promise<Frames> {
   // The lesson's type makes sure that its parts belong to its picture.
   const recording = (await RECORDINGS[picture]()) as (
     past: readonly unknown[],

@@ -27,7 +27,7 @@ export interface ToPage extends Frames {
   readonly id: number;
 }
 
-export function scriptOf({ picture, steps }: AnyPictureLesson, index: number): Script {
+export function buildScript({ picture, steps }: AnyPictureLesson, index: number): Script {
   const { before = [], shows = [] } = steps[index] ?? {};
   const past = steps.slice(0, index).flatMap((step) => [...step.before, ...step.shows]);
   return { picture, past, before, shows };

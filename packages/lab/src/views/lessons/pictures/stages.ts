@@ -1,4 +1,4 @@
-/** How the page draws the pictures. Each is loaded when a lesson needs it. */
+/** Lazy loaders for the components that draw the pictures. */
 import type { PictureId, Stage } from './pictures.ts';
 
 export const STAGES: { readonly [Id in PictureId]: () => Promise<Stage<Id>> } = {

@@ -1,7 +1,7 @@
-/** Runs the pictures of lessons beside the page. */
-import { framesOf } from './recordings.ts';
+/** Web Worker that computes the frames of lesson animations off the main thread. */
+import { computeFrames } from './recordings.ts';
 import type { ToPage, ToWorker } from './script.ts';
 
 addEventListener('message', ({ data: { id, script } }: MessageEvent<ToWorker>) => {
-  void framesOf(script).then((frames) => postMessage({ id, ...frames } satisfies ToPage));
+  void computeFrames(script).then((frames) => postMessage({ id, ...frames } satisfies ToPage));
 });

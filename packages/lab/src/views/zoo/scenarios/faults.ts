@@ -1,18 +1,18 @@
 /** The fault sources of the zoo view: a few kinds that the picture can show. */
 import type { Fault, FaultSource, PlannedStep } from '@polder/core/simulation';
 
-type Draw = Parameters<FaultSource['plan']>[1];
+type RandomInt = Parameters<FaultSource['plan']>[1];
 
 /** A replica crashes (the leader in half of the cases), and restarts a little later. */
-const STOPS: FaultSource = {
+const CRASHES: FaultSource = {
   name: 'a replica stops',
   weight: 3,
-  plan: ({ ids, paceUs }, draw) => [
+  plan: ({ ids, paceUs }, random) => [
     {
       afterUs: 0,
-      act: draw(2) === 0 ? { type: 'crashLeader' } : { type: 'crash', member: anyOf(ids, draw), power: true },
+      act: random(2) === 0 ? { type: 'crashLeader' } : { type: 'crash', member: pickRandom(ids, random), power: true },
     },
-    { afterUs: paceUs / 4 + draw(paceUs * 5), act: { type: 'recoverAll' } },
+    { afterUs: paceUs / 4 + random(paceUs * 5), act: { type: 'recoverAll' } },
   ],
 };
 
@@ -20,14 +20,14 @@ const STOPS: FaultSource = {
 const CUTS: FaultSource = {
   name: 'the network is cut',
   weight: 3,
-  plan: ({ ids, paceUs }, draw) => {
-    const first = draw(ids.length);
-    const size = 1 + draw(Math.max(1, Math.floor(ids.length / 2)));
+  plan: ({ ids, paceUs }, random) => {
+    const first = random(ids.length);
+    const size = 1 + random(Math.max(1, Math.floor(ids.length / 2)));
     const ring = ids.map((_, i) => ids[(first + i) % ids.length] as number);
     return [
       { afterUs: 0, act: { type: 'heal' } },
       { afterUs: 0, act: cutBetween(ring, size) },
-      { afterUs: paceUs * 2 + draw(paceUs * 5), act: { type: 'heal' } },
+      { afterUs: paceUs * 2 + random(paceUs * 5), act: { type: 'heal' } },
     ];
   },
 };
@@ -39,10 +39,10 @@ const CUTS: FaultSource = {
 const SIDES: FaultSource = {
   name: 'a voter changes sides',
   weight: 1,
-  plan: (scene, draw) => {
+  plan: (scene, random) => {
     const { ids, paceUs } = scene;
     const leader = Math.max(1, scene.leader());
-    const ring = ringFrom(ids, leader, draw);
+    const ring = ringFrom(ids, leader, random);
     const minority = Math.ceil(ids.length / 2) - 1;
     const voter = ring[minority] as number;
     const steps: PlannedStep[] = [
@@ -77,7 +77,7 @@ const POWER: FaultSource = {
 const FIGURE_8: FaultSource = {
   name: 'Figure 8',
   weight: 1,
-  plan: (scene, draw) => {
+  plan: (scene, random) => {
     const { ids } = scene;
     const first = Math.max(1, scene.leader());
     const [a = 1, b = 2, ...others] = ids.map((_, i) => ids[(first - 1 + i) % ids.length] as number);
@@ -86,41 +86,41 @@ const FIGURE_8: FaultSource = {
     const restart = (members: readonly number[], afterUs: number): PlannedStep[] =>
       members.map((member) => ({ afterUs, act: { type: 'restart', member } }));
     const cut = cutBetween([a, b, ...others], 2);
-    // (c) A majority has the old write. The leader stops before anybody gets what it wrote since.
-    const stopsUs = 40_000 + draw(35_000);
-    const again: PlannedStep[] = [
+    // (c) A majority has the old entry. The leader crashes before replicating anything from its new term.
+    const stopsUs = 40_000 + random(35_000);
+    const reelected: PlannedStep[] = [
       ...crash([a, b, ...others], stopsUs),
       { afterUs: stopsUs, act: cut },
-      // (d) The leader of the term between wins.
+      // (d) The leader of the intermediate term wins.
       ...restart(others, stopsUs + 30_000),
     ];
-    // (b) Another leader writes something that nobody gets, and stops. The first one leads again.
-    const between: PlannedStep[] = [
+    // (b) Another leader appends an entry without replicating it, and crashes. The first leader is re-elected.
+    const intermediateTerm: PlannedStep[] = [
       ...crash(others, 3_000),
       ...restart(others, 33_000),
       { afterUs: 33_001, act: { type: 'crash', member: 0, power: false } },
       { afterUs: 33_002, act: { type: 'heal' } },
-      { afterUs: 33_003, act: { type: 'await', moment: 'elected', steps: again } },
+      { afterUs: 33_003, act: { type: 'await', moment: 'elected', steps: reelected } },
     ];
-    // (a) Only one other replica gets what the first leader writes.
+    // (a) The first leader replicates an entry to only one follower.
     return [
       { afterUs: 0, act: { type: 'heal' } },
       { afterUs: 0, act: cut },
-      { afterUs: 1, act: { type: 'await', moment: 'elected', steps: between } },
+      { afterUs: 1, act: { type: 'await', moment: 'elected', steps: intermediateTerm } },
     ];
   },
 };
 
 /**
- * A leader writes something that only a neighbour gets. The others elect another one, which stops as soon as it has
- * answered a client. The next leader hears of what both have written.
+ * A leader replicates a write to only one neighbour. The others elect a second leader, which crashes right after
+ * responding to a client. The third leader learns of both leaders' writes.
  */
 const SUCCESSORS: FaultSource = {
   name: 'two leaders follow each other',
   weight: 1,
-  plan: (scene, draw) => {
+  plan: (scene, random) => {
     const { ids, paceUs } = scene;
-    const ring = ringFrom(ids, Math.max(1, scene.leader()), draw);
+    const ring = ringFrom(ids, Math.max(1, scene.leader()), random);
     const stops: PlannedStep[] = [
       { afterUs: 1, act: { type: 'crash', member: 0, power: false } },
       { afterUs: 2, act: { type: 'heal' } },
@@ -146,14 +146,14 @@ const EQUIVOCATION: FaultSource = {
 const CLOCKS: FaultSource = {
   name: 'a clock jumps',
   weight: 1,
-  plan: ({ ids }, draw) => [
-    { afterUs: 0, act: { type: 'clock', member: anyOf(ids, draw), driftPpm: 0, stepMs: draw(2_000) - 1_000 } },
+  plan: ({ ids }, random) => [
+    { afterUs: 0, act: { type: 'clock', member: pickRandom(ids, random), driftPpm: 0, stepMs: random(2_000) - 1_000 } },
   ],
 };
 
 /** For each kind of bug, the faults that expose it and little else, so that the failing run is easy to follow. */
 export const FAULT_MIXES = {
-  stops: [STOPS],
+  stops: [CRASHES],
   cuts: [CUTS],
   sides: [SIDES],
   power: [POWER],
@@ -164,17 +164,17 @@ export const FAULT_MIXES = {
 } as const satisfies Readonly<Record<string, readonly FaultSource[]>>;
 
 /** Returns the members in the order of the ring, beginning with this one, in a random direction. */
-function ringFrom(ids: readonly number[], first: number, draw: Draw): number[] {
-  const step = draw(2) === 0 ? 1 : ids.length - 1;
+function ringFrom(ids: readonly number[], first: number, random: RandomInt): number[] {
+  const step = random(2) === 0 ? 1 : ids.length - 1;
   return ids.map((_, i) => ids[(first - 1 + i * step) % ids.length] as number);
 }
 
-/** Cuts the first members of a list off from the others. */
+/** Returns a partition between the first `size` members of the list and the rest. */
 function cutBetween(ids: readonly number[], size: number): Fault {
   const links = ids.slice(0, size).flatMap((a) => ids.slice(size).flatMap((b) => [[a, b] as const, [b, a] as const]));
   return { type: 'partition', shape: 'split', links };
 }
 
-function anyOf(ids: readonly number[], draw: Draw): number {
-  return ids[draw(ids.length)] ?? 1;
+function pickRandom(ids: readonly number[], random: RandomInt): number {
+  return ids[random(ids.length)] ?? 1;
 }

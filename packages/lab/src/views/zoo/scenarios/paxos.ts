@@ -10,7 +10,7 @@ import {
 } from '@polder/core/simulation';
 import { type AnyScenario, LATENCY, type Tap, TIMING } from '../../../engine/engine.ts';
 import { createPaxosOptions } from '../../../engine/paxos.ts';
-import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type Written } from '../bug-scenario.ts';
+import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { lostValues, ONE_KEY, recordWrites, SLOW_DISKS, WRITES } from './store.ts';
@@ -21,25 +21,25 @@ type Rules = NonNullable<PaxosSimulationOptions['sabotage']>['rules'];
 const AS_IN_THE_PAPERS: Rules = { sticksToLeader: () => false, checksQuorum: () => false };
 
 /** A leader's opening no-op is compared correctly, because losing it is harmless but would end the run. */
-const COMPARED: Rules = { binds: (told, known) => known.entry.origin !== null || told.ballot > known.ballot };
+const LAST_PROMISE_WINS: Rules = { binds: (reported, known) => known.entry.origin !== null || reported.ballot > known.ballot };
 
-function rulesOf({ id }: ZooBug): Rules {
-  return id === 'm4-last-answer-wins' ? COMPARED : (PAXOS_BUGS.find((bug) => bug.id === id)?.change.rules ?? {});
+function bugRules({ id }: ZooBug): Rules {
+  return id === 'm4-last-answer-wins' ? LAST_PROMISE_WINS : (PAXOS_BUGS.find((bug) => bug.id === id)?.change.rules ?? {});
 }
 
 /** The only invariant that is checked, because the picture cannot show violations of the others. */
 const RULE = { rule: 'One value chosen' };
 
-function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean): AnyScenario {
+function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean): AnyScenario {
   const outbox = (inner: Outbox<PaxosMessage>): Outbox<PaxosMessage> => recordWrites(inner, written);
-  const broken = {
+  const sabotage = {
     ...noSabotage<PaxosMessage, Rules>(),
-    rules: { ...AS_IN_THE_PAPERS, ...rulesOf(bug) },
+    rules: { ...AS_IN_THE_PAPERS, ...bugRules(bug) },
     outbox,
   };
   return scenario({
     name: scenarioName(bug, untilRead),
-    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(tap, broken) }),
+    replicas: (_, members = 5) => paxos(members, { timing: TIMING, ...createPaxosOptions(tap, sabotage) }),
     mayStop: true,
     clients: 5,
     latency: LATENCY,
@@ -53,14 +53,14 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean)
     .check(consistent()) as unknown as AnyScenario;
 }
 
-function isVisible(_: unknown, report: RunReport, written: Written): boolean {
+function isVisible(_: unknown, report: RunReport, written: WriteIndexes): boolean {
   if (report.violation?.rule !== RULE.rule) return true;
   // A violation without a ballot was found by the final sweep, so it has no moment that the view could show.
   if (report.violation.details?.term === undefined) return false;
   return lostWrites(report, written).length > 0;
 }
 
-function lostWrites(report: RunReport, written: Written): unknown[] {
+function lostWrites(report: RunReport, written: WriteIndexes): unknown[] {
   if (report.violation?.rule !== RULE.rule) return [];
   const lost = report.violation.details?.index;
   return lostValues(report, written, (index) => index === lost);

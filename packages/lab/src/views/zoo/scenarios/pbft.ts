@@ -6,25 +6,25 @@ import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { ONE_KEY } from './store.ts';
 
-const ASKED = direct(ONE_KEY.name, ONE_KEY.model, (choice) => ONE_KEY.begin(choice));
+const BASE_WORKLOAD = direct(ONE_KEY.name, ONE_KEY.model, (choice) => ONE_KEY.begin(choice));
 
 /** A forged response to a write proves nothing; only the results of reads count. */
-const WORKLOAD: typeof ASKED = {
-  ...ASKED,
+const WORKLOAD: typeof BASE_WORKLOAD = {
+  ...BASE_WORKLOAD,
   next: (intent, answers) => {
-    const step = ASKED.next(intent, answers);
+    const step = BASE_WORKLOAD.next(intent, answers);
     return step.type === 'done' && intent.f === 'write' ? { ...step, value: intent.value } : step;
   },
 };
 
-function changeOf({ id }: ZooBug): PbftSimulationOptions {
+function bugOptions({ id }: ZooBug): PbftSimulationOptions {
   return PBFT_BUGS.find((bug) => bug.id === id)?.change ?? {};
 }
 
 function scenarioOf(bug: ZooBug): AnyScenario {
   return scenario({
     name: scenarioName(bug),
-    replicas: (_, members = 4) => pbft(members, { byzantine: [], timing: TIMING, ...changeOf(bug) }),
+    replicas: (_, members = 4) => pbft(members, { byzantine: [], timing: TIMING, ...bugOptions(bug) }),
     mayStop: true,
     clients: 3,
     latency: LATENCY,

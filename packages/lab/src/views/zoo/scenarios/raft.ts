@@ -13,7 +13,7 @@ import { type AnyScenario, type Instrumentation, LATENCY, type Tap, TIMING } fro
 import { splitAppendsByTerm } from '../../../engine/one-term-each.ts';
 import { createRaftOptions } from '../../../engine/raft.ts';
 import type { AnyRun } from '../../../engine/recorder.ts';
-import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type Written } from '../bug-scenario.ts';
+import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName, type WriteIndexes } from '../bug-scenario.ts';
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 import { lostValues, ONE_KEY, recordWrites, SLOW_DISKS } from './store.ts';
@@ -30,12 +30,12 @@ const AS_IN_THE_PAPER: Partial<RaftRules> = {
 };
 
 /** Returns an invariant whose violation the picture can show. Stale reads are found by the history checker. */
-function ruleOf({ guarantee }: ZooBug): { readonly rule: string } {
+function invariantFor({ guarantee }: ZooBug): { readonly rule: string } {
   return guarantee === 'saved writes stay' ? raft.leaderCompleteness : raft.electionSafety;
 }
 
-function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean): Scenario<RaftTypes> {
-  const options = createRaftOptions({ tap, bug: sabotageOf(bug, written, untilRead) });
+function scenarioOf(bug: ZooBug, tap: Tap, written: WriteIndexes, untilRead: boolean): Scenario<RaftTypes> {
+  const options = createRaftOptions({ tap, bug: createSabotage(bug, written, untilRead) });
   return scenario<RaftTypes>({
     name: scenarioName(bug, untilRead),
     replicas: (_, members = 5) => raft(members, { timing: TIMING, ...options }),
@@ -49,19 +49,19 @@ function scenarioOf(bug: ZooBug, tap: Tap, written: Written, untilRead: boolean)
   })
     .workload(ONE_KEY)
     .faults(...FAULT_MIXES[bug.faults])
-    .always(untilRead ? ONLY_LINEARIZABILITY : ruleOf(bug))
+    .always(untilRead ? ONLY_LINEARIZABILITY : invariantFor(bug))
     .check(consistent());
 }
 
 /** Returns what the bug changes in each replica. */
-function sabotageOf({ id }: ZooBug, written: Written, untilRead: boolean): Instrumentation['bug'] {
+function createSabotage({ id }: ZooBug, written: WriteIndexes, untilRead: boolean): Instrumentation['bug'] {
   const caughtBy = BUGS.find((bug) => bug.id === id)?.caughtBy;
   const bug = (caughtBy !== undefined && 'raft' in caughtBy && caughtBy.raft) || {};
   const outbox = (inner: Outbox<RaftMessage>): Outbox<RaftMessage> =>
     recordWrites(bug.outbox?.(inner) ?? splitAppendsByTerm(inner), written);
   const broken = { ...noSabotage<RaftMessage, RaftRules>(), ...bug };
   const replica: typeof broken.replica = (inner, ...rest) =>
-    broken.replica(untilRead ? forgetful(inner) : inner, ...rest);
+    broken.replica(untilRead ? forgetCommitOnRestart(inner) : inner, ...rest);
   return { ...broken, rules: { ...AS_IN_THE_PAPER, ...bug.rules }, outbox, replica };
 }
 
@@ -69,7 +69,7 @@ function sabotageOf({ id }: ZooBug, written: Written, untilRead: boolean): Instr
  * As in the paper, a member forgets its commit index at a restart. Polder's members persist it, and would keep stopping
  * rather than overwrite a committed write.
  */
-function forgetful(replica: Replica<RaftMessage>): Replica<RaftMessage> {
+function forgetCommitOnRestart(replica: Replica<RaftMessage>): Replica<RaftMessage> {
   const step = replica.step.bind(replica);
   replica.step = (nowUs, event) =>
     step(nowUs, event.type === 'start' ? { ...event, recovered: { ...event.recovered, chosenIndex: 0 } } : event);
@@ -77,7 +77,7 @@ function forgetful(replica: Replica<RaftMessage>): Replica<RaftMessage> {
 }
 
 /** Two leaders are only visible if both still lead. */
-function isVisible({ simulation }: AnyRun, report: RunReport, written: Written): boolean {
+function isVisible({ simulation }: AnyRun, report: RunReport, written: WriteIndexes): boolean {
   const { violation } = report;
   if (violation?.rule === 'Election Safety') {
     return (violation.details?.members ?? []).every((id) => simulation.member(id).status()?.leads === true);
@@ -85,7 +85,7 @@ function isVisible({ simulation }: AnyRun, report: RunReport, written: Written):
   return violation?.rule !== 'Leader Completeness' || lostWrites(report, written).length > 0;
 }
 
-function lostWrites(report: RunReport, written: Written): unknown[] {
+function lostWrites(report: RunReport, written: WriteIndexes): unknown[] {
   const lost = report.violation?.details?.index ?? Number.POSITIVE_INFINITY;
   return lostValues(report, written, (index) => index >= lost);
 }

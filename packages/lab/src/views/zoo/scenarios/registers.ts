@@ -20,7 +20,7 @@ import { type BugScenario, ONLY_LINEARIZABILITY, scenarioName } from '../bug-sce
 import type { ZooBug } from '../bugs.ts';
 import { FAULT_MIXES } from './faults.ts';
 
-interface Shown {
+interface VersionStatus {
   /** The sort key of the replica's version, or 0 if it has none. */
   readonly index: number;
   readonly value: string;
@@ -31,10 +31,10 @@ interface Shown {
 const KEY = 'x';
 const DAY_MS = 86_400_000;
 /** Clocks of simulated replicas start at midnight, and may be slow. */
-const EARLIER_MS = 10_000;
+const CLOCK_MARGIN_MS = 10_000;
 
-/** Puts the version of each replica into its status. */
-function showingVersions(protocol: Protocol<RegistersTypes>): Protocol<RegistersTypes> {
+/** Adds each replica's version to its status. */
+function withVersionStatus(protocol: Protocol<RegistersTypes>): Protocol<RegistersTypes> {
   return {
     ...protocol,
     begin: (context) => {
@@ -42,13 +42,13 @@ function showingVersions(protocol: Protocol<RegistersTypes>): Protocol<Registers
       const create = run.createProcess.bind(run);
       const hosts = new Map<number, RegistersHost>();
       const values = new Map<number, string>();
-      const note = (frame: Uint8Array): void => {
-        for (const [index, value] of versionsIn(protocol.readable?.message(frame) ?? null)) values.set(index, value);
+      const recordVersions = (frame: Uint8Array): void => {
+        for (const [index, value] of extractVersions(protocol.readable?.message(frame) ?? null)) values.set(index, value);
       };
       run.createProcess = (environment) => {
         const { member, world } = environment;
         const send = (to: number, frame: Uint8Array): void => {
-          note(frame);
+          recordVersions(frame);
           world.network.send(to, frame);
         };
         const { clock, disk, random } = world;
@@ -57,8 +57,8 @@ function showingVersions(protocol: Protocol<RegistersTypes>): Protocol<Registers
         const status = process.status.bind(process);
         process.status = () => {
           const savedIndex = quorumSortKey(hosts, protocol.members);
-          const index = indexOf(hosts.get(member)?.highestTag(KEY) ?? null);
-          const shown: Shown = { index, value: values.get(index) ?? '', savedIndex };
+          const index = tagToSortKey(hosts.get(member)?.highestTag(KEY) ?? null);
+          const shown: VersionStatus = { index, value: values.get(index) ?? '', savedIndex };
           return { ...status(), shown };
         };
         return process;
@@ -70,35 +70,35 @@ function showingVersions(protocol: Protocol<RegistersTypes>): Protocol<Registers
 
 /** Returns the highest sort key that a majority has reached. */
 function quorumSortKey(hosts: ReadonlyMap<number, RegistersHost>, members: number): number {
-  const reached = [...hosts.values()].map((host) => indexOf(host.highestTag(KEY))).sort((a, b) => b - a);
+  const reached = [...hosts.values()].map((host) => tagToSortKey(host.highestTag(KEY))).sort((a, b) => b - a);
   return reached[Math.floor(members / 2)] ?? 0;
 }
 
-function indexOf(tag: Tag | null): number {
-  return tag === null ? 0 : sortKeyOf(tag.time.physicalMs % DAY_MS, tag.time.logical, tag.member);
+function tagToSortKey(tag: Tag | null): number {
+  return tag === null ? 0 : toSortKey(tag.time.physicalMs % DAY_MS, tag.time.logical, tag.member);
 }
 
 /** Orders versions as the registers do: by time, then by member. */
-function sortKeyOf(ms: number, logical: number, member: number): number {
-  return (((ms + EARLIER_MS) % DAY_MS) * 256 + logical) * 16 + member;
+function toSortKey(ms: number, logical: number, member: number): number {
+  return (((ms + CLOCK_MARGIN_MS) % DAY_MS) * 256 + logical) * 16 + member;
 }
 
 /** The versions in the readable form of a message, such as `{ x: '1', at: '250.0', by: 2 }`. */
-function versionsIn(content: Json): [index: number, value: string][] {
+function extractVersions(content: Json): [index: number, value: string][] {
   if (content === null || typeof content !== 'object') return [];
-  if (Array.isArray(content)) return content.flatMap(versionsIn);
+  if (Array.isArray(content)) return content.flatMap(extractVersions);
   const { [KEY]: value, at, by, newer } = content as Readonly<Record<string, Json>>;
-  if (newer !== undefined) return versionsIn(newer);
+  if (newer !== undefined) return extractVersions(newer);
   if (typeof value !== 'string' || typeof at !== 'string') return [];
   const [ms = 0, logical = 0] = at.split('.').map(Number);
-  return [[sortKeyOf(ms, logical, Number(by)), value]];
+  return [[toSortKey(ms, logical, Number(by)), value]];
 }
 
 const QUIET: MessageLabel = { word: '', tone: 'quiet' };
 
 const ADAPTER: ProtocolAdapter = {
   wordingOf: (_, __, kind, content) => {
-    const [[, value] = []] = versionsIn(content);
+    const [[, value] = []] = extractVersions(content);
     const word = value === undefined ? '' : `${KEY}=${value}`;
     switch (kind) {
       case 'query':
@@ -112,20 +112,20 @@ const ADAPTER: ProtocolAdapter = {
     }
   },
   stateOf: ({ shown }) => {
-    const { index, value, savedIndex } = shown as Shown;
+    const { index, value, savedIndex } = shown as VersionStatus;
     const log = value === '' ? [] : [{ index, term: 0, text: `${KEY}=${value}` }];
-    // Without a state of its own, it would be shown as a follower.
+    // An empty `state` keeps the replica from being labelled as a follower.
     return { log, commitIndex: savedIndex, state: [] };
   },
 };
 
 /** Anti-entropy is slow enough that requests encounter stale replicas. */
 const SLOW = { exchangeUs: 1_000_000, retryUs: 300_000, auditUs: 4_000_000, awayUs: 1_000_000 };
-const TERMS = { level: 'strong', degradeTo: null, timeoutUs: 150_000, token: null } as const;
+const REQUEST_OPTIONS = { level: 'strong', degradeTo: null, timeoutUs: 150_000, token: null } as const;
 
 type Workload = Parameters<Scenario<RegistersTypes>['workload']>[0];
 
-/** Clients write and read one key, `x`, which must always look like a single copy. */
+/** Clients write and read one key, `x`, which must be linearizable. */
 const ONE_KEY: Workload = {
   name: 'registers',
   model: 'register',
@@ -136,8 +136,8 @@ const ONE_KEY: Workload = {
     if (answer !== undefined) return done(f === 'read' ? answer.v : value);
     const request: AskedOfRegisters['request'] =
       f === 'read'
-        ? { type: 'read', key, ...TERMS }
-        : { type: 'write', key, value: utf8(JSON.stringify(value)), tag: null, ...TERMS };
+        ? { type: 'read', key, ...REQUEST_OPTIONS }
+        : { type: 'write', key, value: utf8(JSON.stringify(value)), tag: null, ...REQUEST_OPTIONS };
     return { type: 'ask', request: { request, repeats: false }, changes: f === 'write' };
   },
 };
@@ -147,7 +147,7 @@ function scenarioOf(bug: ZooBug): AnyScenario {
   return (
     scenario<RegistersTypes>({
       name: scenarioName(bug),
-      replicas: (_, members = 5) => showingVersions(registers(members, { timing: SLOW, rules })),
+      replicas: (_, members = 5) => withVersionStatus(registers(members, { timing: SLOW, rules })),
       mayStop: true,
       clients: 4,
       latency: LATENCY,
@@ -156,7 +156,7 @@ function scenarioOf(bug: ZooBug): AnyScenario {
     })
       .workload(ONE_KEY)
       .faults(...FAULT_MIXES[bug.faults])
-      // The checker of the clients' history finds everything that counts here.
+      // The history checker detects all of these bugs.
       .always(ONLY_LINEARIZABILITY)
       .check(linearizable()) as unknown as AnyScenario
   );

@@ -2,7 +2,7 @@
 import type { Effect, Outbox } from '@polder/core';
 import { kv, type RaftTypes, type RunReport, type Workload } from '@polder/core/simulation';
 import { toLogEntry } from '../../../engine/entry-text.ts';
-import type { Written } from '../bug-scenario.ts';
+import type { WriteIndexes } from '../bug-scenario.ts';
 
 /** A disk write takes as long as a message, so that their order matters. */
 export const SLOW_DISKS = { minLatencyUs: 8_000, maxLatencyUs: 16_000 } as const;
@@ -15,14 +15,14 @@ export const ONE_KEY: typeof REGISTERS = {
   begin: (choice) => ({ ...REGISTERS.begin({ ...choice, known: () => null }), key: 'x' }),
 };
 
-/** Clients only write, since a lost write shows without a read. */
+/** Clients only write, because a lost write is detected without a read. */
 export const WRITES: typeof REGISTERS = {
   ...REGISTERS,
   begin: ({ fresh }) => ({ f: 'write', key: 'x', value: fresh() }),
 };
 
 /** Records the entries that a replica writes to its log. */
-export function recordWrites<Message>(inner: Outbox<Message>, written: Written): Outbox<Message> {
+export function recordWrites<Message>(inner: Outbox<Message>, written: WriteIndexes): Outbox<Message> {
   return {
     put: (effect: Effect<Message>) => {
       const record = effect.type === 'persist' ? effect.record : null;
@@ -35,7 +35,7 @@ export function recordWrites<Message>(inner: Outbox<Message>, written: Written):
 }
 
 /** Returns the acknowledged values at the lost log indexes. */
-export function lostValues({ history }: RunReport, written: Written, isLost: (index: number) => boolean): unknown[] {
+export function lostValues({ history }: RunReport, written: WriteIndexes, isLost: (index: number) => boolean): unknown[] {
   return history.flatMap(({ type, f, value }) =>
     type === 'ok' && f === 'write' && isLost(written.get(`x=${String(value)}`) ?? 0) ? [value] : [],
   );

@@ -1,9 +1,12 @@
-/** Clients and services in trouble, call by call. The services are models; Polder's policies decide when the clients call. */
+/**
+ * Simulates individual calls from clients to failing services. The services are models; Polder's real policies decide
+ * when the clients call.
+ */
 import { type Backoff, BreakerCore, BulkheadCore, NO_PERMIT, RetryCore } from '@polder/resilience/cores';
 import { VirtualPlatform } from '@polder/resilience/testing';
-import { type Band, type Call, passing, type Timeline, type World } from '../timeline/timeline.ts';
+import { type Band, type Call, framesUntil, type Timeline, type World } from '../timeline/timeline.ts';
 
-/** Clients that have all failed at once, and try again. */
+/** A thundering herd: clients that all fail at the same time, and retry. */
 interface Crowd extends Pick<Backoff, 'growth' | 'jitter'> {
   readonly type: 'crowd';
   readonly seed: number;
@@ -15,11 +18,11 @@ interface Caller {
   readonly breaker: 'none' | 'closes' | 'probes';
 }
 
-/** A shop whose workers call two services. That for reviews hangs, or is asked very often for a while. */
+/** A shop whose workers call two services. The review service hangs, or has a temporary load spike. */
 interface Shop {
   readonly type: 'shop';
   readonly workers: number;
-  /** How many of the workers may wait for reviews. Absent: there is no bulkhead. */
+  /** The bulkhead's limit on workers that wait for reviews. If absent, there is no bulkhead. */
   readonly forReviews?: number;
   readonly trouble: 'hangs' | 'rush';
 }
@@ -27,7 +30,7 @@ interface Shop {
 export type Setting = { readonly title: string } & (Crowd | Caller | Shop);
 
 export type Part =
-  /** The picture shows these worlds, from this second on. */
+  /** Shows these worlds, starting at `atS` seconds. */
   | { readonly type: 'begin'; readonly worlds: readonly Setting[]; readonly atS: number }
   | { readonly type: 'run'; readonly untilS: number };
 
@@ -36,21 +39,21 @@ export type Frame = Timeline;
 const UNTIL_MS = { crowd: 18_000, caller: 16_000, shop: 12_000 } as const;
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  let frame = past.reduce(after, { worlds: [], untilMs: 0, atMs: 0 });
+  let frame = past.reduce(applyPart, { worlds: [], untilMs: 0, atMs: 0 });
   if (next.length === 0) return [frame];
   return next.flatMap((part) => {
     const before = frame;
-    frame = after(frame, part);
-    return part.type === 'run' ? passing(before, frame.atMs) : frame;
+    frame = applyPart(frame, part);
+    return part.type === 'run' ? framesUntil(before, frame.atMs) : frame;
   });
 }
 
-function after(frame: Frame, part: Part): Frame {
+function applyPart(frame: Frame, part: Part): Frame {
   if (part.type === 'run') return { ...frame, atMs: part.untilS * 1_000 };
   return { ...timelineOf(part.worlds), atMs: part.atS * 1_000 };
 }
 
-/** Returns these worlds at their last moment. */
+/** Simulates these worlds, and returns their timeline at its end. */
 export function timelineOf(settings: readonly Setting[]): Timeline {
   const untilMs = Math.max(...settings.map(({ type }) => UNTIL_MS[type]));
   return { worlds: settings.map(worldOf), untilMs, atMs: untilMs };
@@ -60,29 +63,29 @@ export function worldOf(setting: Setting): World {
   const { title } = setting;
   switch (setting.type) {
     case 'crowd':
-      return { title, ...crowd(setting) };
+      return { title, ...simulateCrowd(setting) };
     case 'caller':
-      return { title, ...caller(setting) };
+      return { title, ...simulateCaller(setting) };
     case 'shop':
-      return { title, ...shop(setting) };
+      return { title, ...simulateShop(setting) };
   }
 }
 
-type Happened = Omit<World, 'title'>;
+type WorldResult = Omit<World, 'title'>;
 type States = Band['states'][number][];
 
-/** Calls `act` at `fromMs`, and then at regular times before `toMs`. */
-function every(
+/** Calls `callback` every `gapMs`, from `fromMs` until before `toMs`. */
+function scheduleEvery(
   clock: VirtualPlatform,
   gapMs: number,
   [fromMs, toMs]: readonly [number, number],
-  act: () => void,
+  callback: () => void,
 ): void {
-  for (let atMs = fromMs; atMs < toMs; atMs += gapMs) clock.schedule(atMs, act);
+  for (let atMs = fromMs; atMs < toMs; atMs += gapMs) clock.schedule(atMs, callback);
 }
 
 const CROWD = { clients: 40, atOnce: 10, callMs: 250, stopsMs: 1_000, restartMs: 2_400 } as const;
-const LOST = {
+const RETRYABLE_FAILURE = {
   retryable: true,
   ambiguous: false,
   idempotent: true,
@@ -91,20 +94,20 @@ const LOST = {
   deadline: Infinity,
 } as const;
 
-/** The service breaks down when it has too many calls at once, as one does that runs out of memory. */
-function crowd({ growth, jitter, seed }: Crowd): Happened {
+/** The service crashes when too many calls are in flight, as if it ran out of memory. */
+function simulateCrowd({ growth, jitter, seed }: Crowd): WorldResult {
   const clock = new VirtualPlatform(seed);
   const backoff = { growth, jitter, baseMs: 1_000, maxMs: 8_000 };
   const retry = new RetryCore({ maxRetries: 100, backoff, maxRetryAfterMs: 0, deadlineMs: Infinity, budget: null });
   const states: States = [{ fromMs: 0, state: 'runs' }];
   const calls: Call[] = [];
   const running = new Set<(outcome: Call['outcome']) => void>();
-  const breakDown = (): void => {
+  const crash = (): void => {
     states.push({ fromMs: clock.now(), state: 'down' });
     clock.schedule(CROWD.restartMs, () => states.push({ fromMs: clock.now(), state: 'runs' }));
     for (const end of running) end('failed');
   };
-  clock.schedule(CROWD.stopsMs, breakDown);
+  clock.schedule(CROWD.stopsMs, crash);
   for (let row = 0; row < CROWD.clients; row++) {
     const progress = { failures: 0, previousDelayMs: 0 };
     const call = (): void => {
@@ -113,12 +116,12 @@ function crowd({ growth, jitter, seed }: Crowd): Happened {
         if (!running.delete(end)) return;
         calls.push({ row, kind: 'call', fromMs, toMs: clock.now(), outcome });
         if (outcome === 'answered') return;
-        const decision = retry.decide(clock.now(), progress, LOST, () => clock.random());
+        const decision = retry.decide(clock.now(), progress, RETRYABLE_FAILURE, () => clock.random());
         if (decision.type === 'retry') clock.schedule(decision.delayMs, call);
       };
       running.add(end);
       if (states.at(-1)?.state === 'down') end('failed');
-      else if (running.size > CROWD.atOnce) breakDown();
+      else if (running.size > CROWD.atOnce) crash();
       else clock.schedule(CROWD.callMs, () => end('answered'));
     };
     clock.schedule(CROWD.stopsMs, call);
@@ -152,7 +155,7 @@ const BREAKER = {
   mode: 'enforcing',
 } as const;
 
-function caller({ breaker: kind }: Caller): Happened {
+function simulateCaller({ breaker: kind }: Caller): WorldResult {
   const clock = new VirtualPlatform();
   const states: States = [{ fromMs: 0, state: 'closed' }];
   const breaker = new BreakerCore(
@@ -161,7 +164,7 @@ function caller({ breaker: kind }: Caller): Happened {
     ({ to }) => states.push({ fromMs: clock.now(), state: to }),
   );
   const calls: Call[] = [];
-  every(clock, CALLER.gapMs, [0, UNTIL_MS.caller], () => {
+  scheduleEvery(clock, CALLER.gapMs, [0, UNTIL_MS.caller], () => {
     const fromMs = clock.now();
     const call = { row: calls.length % CALLER.rows, kind: 'call', fromMs } as const;
     if (kind === 'closes' && breaker.state === 'open' && breaker.retryAfterMs(fromMs) === 0) breaker.reset();
@@ -171,9 +174,9 @@ function caller({ breaker: kind }: Caller): Happened {
       return;
     }
     const hangs = fromMs >= CALLER.hangsMs && fromMs < CALLER.recoversMs;
-    const takesMs = hangs ? CALLER.timeoutMs : CALLER.callMs;
-    calls.push({ ...call, toMs: fromMs + takesMs, outcome: hangs ? 'failed' : 'answered' });
-    clock.schedule(takesMs, () => breaker.settle(clock.now(), permit, hangs ? 'failure' : 'success', takesMs));
+    const durationMs = hangs ? CALLER.timeoutMs : CALLER.callMs;
+    calls.push({ ...call, toMs: fromMs + durationMs, outcome: hangs ? 'failed' : 'answered' });
+    clock.schedule(durationMs, () => breaker.settle(clock.now(), permit, hangs ? 'failure' : 'success', durationMs));
   });
   clock.advanceSynchronously(UNTIL_MS.caller);
   const service: States = [
@@ -195,8 +198,8 @@ function caller({ breaker: kind }: Caller): Happened {
 
 const SHOP = { gapMs: 400, callMs: 300, troubleMs: 2_000, rushGapMs: 80, rushEndsMs: 8_000 } as const;
 
-/** The workers are a bulkhead, too: one that all calls share. */
-function shop({ workers, forReviews = Infinity, trouble }: Shop): Happened {
+/** The worker pool is itself a bulkhead, shared by all calls. */
+function simulateShop({ workers, forReviews = Infinity, trouble }: Shop): WorldResult {
   const clock = new VirtualPlatform();
   const [all, reviews] = [new BulkheadCore(workers, 0), new BulkheadCore(forReviews, 0)];
   const isBusy = Array.from({ length: workers }, () => false);
@@ -216,17 +219,17 @@ function shop({ workers, forReviews = Infinity, trouble }: Shop): Happened {
     // Payments take workers from the other end, so that the two kinds are easy to tell apart.
     const row = kind === 'review' ? isBusy.indexOf(false) : isBusy.lastIndexOf(false);
     const hangs = kind === 'review' && trouble === 'hangs' && fromMs >= SHOP.troubleMs;
-    const takesMs = hangs ? UNTIL_MS.shop : SHOP.callMs;
+    const durationMs = hangs ? UNTIL_MS.shop : SHOP.callMs;
     isBusy[row] = true;
-    calls.push({ row, kind, fromMs, toMs: fromMs + takesMs, outcome: 'answered' });
-    clock.schedule(takesMs, () => {
+    calls.push({ row, kind, fromMs, toMs: fromMs + durationMs, outcome: 'answered' });
+    clock.schedule(durationMs, () => {
       isBusy[row] = false;
       release();
     });
   };
-  every(clock, SHOP.gapMs, [0, UNTIL_MS.shop], () => call('review'));
-  every(clock, SHOP.gapMs, [50, UNTIL_MS.shop], () => call('payment'));
-  if (trouble === 'rush') every(clock, SHOP.rushGapMs, [SHOP.troubleMs, SHOP.rushEndsMs], () => call('review'));
+  scheduleEvery(clock, SHOP.gapMs, [0, UNTIL_MS.shop], () => call('review'));
+  scheduleEvery(clock, SHOP.gapMs, [50, UNTIL_MS.shop], () => call('payment'));
+  if (trouble === 'rush') scheduleEvery(clock, SHOP.rushGapMs, [SHOP.troubleMs, SHOP.rushEndsMs], () => call('review'));
   clock.advanceSynchronously(UNTIL_MS.shop);
   const runs = { fromMs: 0, state: 'runs' } as const;
   return {

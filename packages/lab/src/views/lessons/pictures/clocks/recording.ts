@@ -1,65 +1,65 @@
-/** Events at three computers, with the time that each clock gives them. The logical clocks are those of Polder. */
+/** Events at three computers, timestamped by a wall clock and by Polder's logical clocks. */
 import { type Causality, LamportClock, VectorClock } from '@polder/core/clocks';
 import { nameOf } from '../../../../run/scene.ts';
 import type { Sorting } from './log.ts';
 
 export type Clock = 'wall' | 'lamport' | 'vector';
 
-/** Names an event by the computer and what happens there. */
+/** Identifies an event by its computer (`at`) and its text. */
 export interface EventName {
   readonly at: number;
   readonly text: string;
 }
 
 export type Part =
-  /** A new story begins, told with this clock. */
+  /** Starts a new sequence of events, timestamped by this clock. */
   | { readonly type: 'begin'; readonly clock: Clock }
-  /** The same events get the times of another clock. */
+  /** Shows the same events with another clock's timestamps. */
   | { readonly type: 'clock'; readonly clock: Clock }
   /**
-   * Something happens at a computer, so many minutes after noon. It sends a message, receives the one with this text, or
-   * does neither. If `isAsked`, its time is hidden until something else happens.
+   * An event at a computer, `minute` minutes after noon: a send, the receipt of the message with this text, or a local
+   * event. If `isAsked`, its timestamp is hidden until the next part.
    */
   | (EventName & {
       readonly type: 'event' | 'send' | 'receive';
       readonly minute: number;
       readonly isAsked?: boolean;
     })
-  /** The picture shows all events as a log, in this order. */
+  /** Shows all events as a log, in this sort order. */
   | { readonly type: 'sort'; readonly by: Sorting }
-  /** Marks events, and with `pasts` also everything that was known there. */
+  /** Highlights events, and with `pasts` also their causal history. */
   | { readonly type: 'mark'; readonly events: readonly EventName[]; readonly pasts: boolean };
 
 export interface ClockEvent extends EventName {
   readonly type: 'event' | 'send' | 'receive';
-  /** The number of the event that sent what is received here, or null. */
+  /** For a receive event, the index of the matching send event; otherwise null. */
   readonly sentBy: number | null;
   readonly wall: string;
   readonly lamport: number;
-  /** How many events of each computer are known here. */
+  /** The vector timestamp: how many events of each computer are known here. */
   readonly vector: readonly number[];
-  /** The numbers of the events that can have led to this one. */
+  /** The indexes of the events that happened before this one. */
   readonly causes: readonly number[];
 }
 
 export interface Frame {
   readonly clock: Clock;
-  /** In the order in which they really happened, which nobody there can see. */
+  /** The events in true order, which no computer can observe. */
   readonly events: readonly ClockEvent[];
   readonly isLastAsked: boolean;
-  /** Numbers of events. */
+  /** The indexes of the highlighted events. `known` has those of their causal history. */
   readonly marked: readonly number[];
   readonly known: readonly number[];
-  /** How the first marked event is related to the second one, if there are two. */
+  /** The causal relation of the first highlighted event to the second, if there are two. */
   readonly relation: Causality | null;
   /** The order of the log, or null if the picture has none. */
   readonly sortedBy: Sorting | null;
 }
 
 export const COMPUTERS = [1, 2, 3] as const;
-/** By how many minutes each clock is wrong. */
-const WRONG_BY = [0, -4, 1] as const;
-const NOTHING: Frame = {
+/** Each computer's wall clock offset, in minutes. */
+const CLOCK_OFFSETS = [0, -4, 1] as const;
+const EMPTY_FRAME: Frame = {
   clock: 'wall',
   events: [],
   isLastAsked: false,
@@ -70,16 +70,16 @@ const NOTHING: Frame = {
 };
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  let frame = past.reduce(after, NOTHING);
+  let frame = past.reduce(applyPart, EMPTY_FRAME);
   if (next.length === 0) return [frame];
-  return next.map((part) => (frame = after(frame, part)));
+  return next.map((part) => (frame = applyPart(frame, part)));
 }
 
-function after(frame: Frame, part: Part): Frame {
+function applyPart(frame: Frame, part: Part): Frame {
   const { events } = frame;
   switch (part.type) {
     case 'begin':
-      return { ...NOTHING, clock: part.clock };
+      return { ...EMPTY_FRAME, clock: part.clock };
     case 'clock':
       return { ...frame, clock: part.clock, isLastAsked: false, marked: [] };
     case 'sort':
@@ -102,7 +102,7 @@ function after(frame: Frame, part: Part): Frame {
         ...frame,
         marked: [],
         known: [],
-        events: [...events, happens(events, part)],
+        events: [...events, createEvent(events, part)],
         isLastAsked: part.isAsked === true,
       };
     default:
@@ -110,7 +110,7 @@ function after(frame: Frame, part: Part): Frame {
   }
 }
 
-function happens(events: readonly ClockEvent[], part: Extract<Part, EventName>): ClockEvent {
+function createEvent(events: readonly ClockEvent[], part: Extract<Part, EventName>): ClockEvent {
   const { type, at, text, minute } = part;
   const before = events.findLast((each) => each.at === at);
   const sentBy = type === 'receive' ? events.findIndex((each) => each.type === 'send' && each.text === text) : null;
@@ -122,7 +122,7 @@ function happens(events: readonly ClockEvent[], part: Extract<Part, EventName>):
     at,
     text,
     sentBy,
-    wall: `12:${String(minute + (WRONG_BY[at - 1] ?? 0)).padStart(2, '0')}`,
+    wall: `12:${String(minute + (CLOCK_OFFSETS[at - 1] ?? 0)).padStart(2, '0')}`,
     lamport: message === undefined ? lamport.tick() : lamport.receive(message.lamport),
     vector: COMPUTERS.map((computer) => vector.get(nameOf(computer))),
     causes: events.flatMap((event, i) => (vectorOf(event).compare(vector) === 'before' ? [i] : [])),

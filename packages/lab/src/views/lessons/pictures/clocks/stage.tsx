@@ -3,9 +3,9 @@ import { useState } from 'preact/hooks';
 import { useSize } from '../../../../page/size.ts';
 import { nameOf } from '../../../../run/scene.ts';
 import type { Stage } from '../pictures.ts';
-import { linesOf, type Sorting } from './log.ts';
+import { sortLog, type Sorting } from './log.ts';
 import type { Frame } from './recording.ts';
-import { type DiagramShapes, diagramShapes, type EventShape, timeOf } from './shapes.ts';
+import { type DiagramShapes, diagramShapes, type EventShape, formatTimestamp } from './shapes.ts';
 import './clocks.css';
 
 export const stage: Stage<'clocks'> = { Picture, frameMs: 1_000 };
@@ -77,7 +77,7 @@ function Event({
   );
 }
 
-/** The columns of the log. Each clock adds its own to those before it. */
+/** The columns of the log. It shows those up to and including the current clock's. */
 const COLUMNS = [
   ['wall', 'time'],
   ['lamport', 'Lamport'],
@@ -85,11 +85,11 @@ const COLUMNS = [
 ] as const;
 const VERBS = { event: 'makes a', send: 'sends', receive: 'gets' } as const;
 
-/** People can sort the log themselves, until the lesson sorts it again. */
+/** The user can re-sort the log until the lesson changes its order. */
 function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: Sorting }): JSX.Element {
   const [by, setBy] = useState(sortedBy);
   const columns = COLUMNS.slice(0, COLUMNS.findIndex(([clock]) => clock === frame.clock) + 1);
-  const lookOf = (index: number): string =>
+  const rowClass = (index: number): string =>
     frame.marked.includes(index) ? 'is-marked' : frame.known.includes(index) ? 'in-history' : '';
   return (
     <div class="joined">
@@ -111,14 +111,14 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
           </tr>
         </thead>
         <tbody>
-          {linesOf(frame, by).map(({ event, index, isEarly }) => (
-            <tr key={index} class={lookOf(index)}>
+          {sortLog(frame, by).map(({ event, index, isEarly }) => (
+            <tr key={index} class={rowClass(index)}>
               <td>
                 <b>{nameOf(event.at)}</b> {VERBS[event.type]} {event.text}
                 {isEarly && <em>too early</em>}
               </td>
               {columns.map(([clock]) => (
-                <td key={clock}>{timeOf(event, clock)}</td>
+                <td key={clock}>{formatTimestamp(event, clock)}</td>
               ))}
             </tr>
           ))}
@@ -128,7 +128,7 @@ function Log({ frame, sortedBy }: { readonly frame: Frame; readonly sortedBy: So
   );
 }
 
-/** What somebody sees who sorts the messages by these times. */
+/** The messages, sorted by the current clock's timestamps. */
 function Messages({ frame: { events, clock, isLastAsked } }: { readonly frame: Frame }): JSX.Element {
   const sent = events.filter(({ type }) => type === 'send');
   const isSorted = clock !== 'vector' && sent.length > 1 && !isLastAsked;
@@ -140,7 +140,7 @@ function Messages({ frame: { events, clock, isLastAsked } }: { readonly frame: F
           Sorted by these times:
           {sorted.map((event) => (
             <span key={event.text}>
-              {event.text} <small>{timeOf(event, clock)}</small>
+              {event.text} <small>{formatTimestamp(event, clock)}</small>
             </span>
           ))}
         </>
@@ -149,7 +149,7 @@ function Messages({ frame: { events, clock, isLastAsked } }: { readonly frame: F
   );
 }
 
-/** The same for screen readers. */
+/** The diagram as a table, for screen readers. */
 function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Frame }): JSX.Element {
   return (
     <table class="unseen">
@@ -161,7 +161,7 @@ function Events({ frame: { events, clock, isLastAsked } }: { readonly frame: Fra
             <td>
               {event.type === 'event' ? '' : `${event.type}s`} {event.text}
             </td>
-            <td>{isLastAsked && i === events.length - 1 ? 'time not known yet' : timeOf(event, clock)}</td>
+            <td>{isLastAsked && i === events.length - 1 ? 'time not known yet' : formatTimestamp(event, clock)}</td>
           </tr>
         ))}
       </tbody>

@@ -7,15 +7,15 @@ import '../../../load/load.css';
 
 export const stage: Stage<'fleet'> = { Picture, frameMs: 50 };
 
-/** The same in all steps, so that the scale does not tell what comes. */
-const MOST_SENT = 5_000;
+/** A fixed scale for all steps, so that it does not give the answer away. */
+const MAX_SENT = 5_000;
 
 function Picture({ frame }: { readonly frame: Frame }): JSX.Element {
   const { box, size } = useSize();
   return (
     <div class="picture curves" ref={box}>
       {size.value.width > 0 && (
-        <Chart {...frame} {...size.value} maxSent={MOST_SENT} beforeName="in time in the last run" />
+        <Chart {...frame} {...size.value} maxSent={MAX_SENT} beforeName="in time in the last run" />
       )}
     </div>
   );

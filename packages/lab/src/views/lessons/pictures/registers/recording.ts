@@ -1,14 +1,14 @@
-/** One register at five replicas, as in the Consistency view, and what reads get there. */
+/** One register on five replicas, as in the Consistency view, and the results of reads at each. */
 import type { Level } from '@polder/core/registers';
-import type { Act } from '../../../levels/acts.ts';
+import type { Action } from '../../../levels/acts.ts';
 import { type Moment, RegisterWorld } from '../../../levels/world.ts';
 
 export type Part =
-  /** The network is cut or healed, or a client writes. With `moments`, the picture stops after so many of them. */
-  | (Act & { readonly moments?: number })
-  /** The last act goes on where the picture stopped. */
+  /** A partition, a heal or a write. With `moments`, the animation pauses after that many moments. */
+  | (Action & { readonly moments?: number })
+  /** Resumes the last action's animation where it paused. */
   | { readonly type: 'continue' }
-  /** The picture shows what reads of these levels get at each replica, and marks one of them. */
+  /** Shows the read results of these levels at each replica, and highlights one of them. */
   | { readonly type: 'read'; readonly levels: readonly Level[]; readonly member: number; readonly level: Level };
 
 export interface Frame {
@@ -19,50 +19,50 @@ export interface Frame {
 
 const MEMBERS = 5;
 let world: RegisterWorld | null = null;
-/** What was played last. A question and its answer often show the same. */
-let played: { readonly name: string; readonly moments: readonly Moment[] } | null = null;
+/** Caches the last result, because a question and its answer often replay the same actions. */
+let cached: { readonly name: string; readonly moments: readonly Moment[] } | null = null;
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
   const acts = past.filter(isAct);
-  let shown = momentsOf(
+  let shownCount = countShownMoments(
     past.findLast(({ type }) => type !== 'read'),
     acts,
   );
-  const frame = (part: Part | undefined): Frame => ({ moment: play(acts)[shown - 1] as Moment, ...readIn(part) });
+  const frame = (part: Part | undefined): Frame => ({ moment: play(acts)[shownCount - 1] as Moment, ...readFields(part) });
   if (next.length === 0) return [frame(past.at(-1))];
   return next.flatMap((part) => {
     if (part.type === 'read') return [frame(part)];
     if (isAct(part)) {
       acts.push(part);
-      shown = 0;
+      shownCount = 0;
     }
-    return Array.from({ length: momentsOf(part, acts) - shown }, () => {
-      shown++;
+    return Array.from({ length: countShownMoments(part, acts) - shownCount }, () => {
+      shownCount++;
       return frame(part);
     });
   });
 }
 
-/** Returns how many moments after the last act have been seen after this part. */
-function momentsOf(part: Part | undefined, acts: readonly Act[]): number {
+/** Returns how many of the last action's moments have been shown after this part. */
+function countShownMoments(part: Part | undefined, acts: readonly Action[]): number {
   return part !== undefined && 'moments' in part && part.moments !== undefined ? part.moments : play(acts).length;
 }
 
-/** Returns the moments after the last act. */
-function play(acts: readonly Act[]): readonly Moment[] {
+/** Returns the moments after the last action. */
+function play(acts: readonly Action[]): readonly Moment[] {
   const name = JSON.stringify(acts);
-  if (played?.name !== name) {
+  if (cached?.name !== name) {
     world ??= new RegisterWorld(MEMBERS);
-    played = { name, moments: [...world.play(acts)] };
+    cached = { name, moments: [...world.play(acts)] };
   }
-  return played.moments;
+  return cached.moments;
 }
 
-function isAct(part: Part): part is Extract<Part, Act> {
+function isAct(part: Part): part is Extract<Part, Action> {
   return part.type === 'write' || part.type === 'cut';
 }
 
-/** Answers are shown until something else happens. */
-function readIn(part: Part | undefined): Pick<Frame, 'levels' | 'read'> {
+/** Read results are shown only until the next part. */
+function readFields(part: Part | undefined): Pick<Frame, 'levels' | 'read'> {
   return part?.type === 'read' ? { levels: part.levels, read: part } : { levels: [], read: null };
 }

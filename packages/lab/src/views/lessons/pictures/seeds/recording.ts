@@ -1,4 +1,4 @@
-/** Tests of Polder's Raft in the simulator, seed by seed, with and without a mistake of the zoo. */
+/** Simulator tests of Polder's Raft, seed by seed, with and without an injected bug. */
 import {
   BUGS,
   noSabotage,
@@ -15,101 +15,101 @@ import type { LogEntry } from '../../../../run/recording.ts';
 import { nameOf } from '../../../../run/scene.ts';
 import { FAULT_MIXES } from '../../../zoo/scenarios/faults.ts';
 import { SLOW_DISKS, WRITES } from '../../../zoo/scenarios/store.ts';
-import { type Band, type Call, passing, type State, type Timeline, type World } from '../timeline/timeline.ts';
+import { type Band, type Call, framesUntil, type State, type Timeline, type World } from '../timeline/timeline.ts';
 
 export interface Test {
   readonly title: string;
-  /** The mistake's ID in the zoo, or null for the correct code. */
+  /** The bug's ID in the zoo, or null for the correct code. */
   readonly bug: string | null;
   readonly trouble: 'none' | 'cuts' | 'power';
 }
 
 export type Part =
-  /** The picture shows these searches, the last of which has not begun, and nothing else. */
+  /** Resets the picture to these searches. The last one has not started yet. */
   | { readonly type: 'searches'; readonly tests: readonly Test[] }
-  /** The last search runs its seeds. */
+  /** Runs the seeds of the last search. */
   | { readonly type: 'search' }
-  /** The picture shows these runs below the searches, from their beginning. */
+  /** Shows these runs below the searches, from their start. */
   | { readonly type: 'runs'; readonly runs: readonly (Test & { readonly seed: number })[] }
   | { readonly type: 'run' };
 
 export interface Search {
   readonly test: Test;
   readonly seeds: number;
-  /** For each seed that has run, from 1: whether the run broke a guarantee. */
+  /** Whether each completed run violated a guarantee, in seed order from seed 1. */
   readonly failed: readonly boolean[];
 }
 
 export interface Frame {
   readonly searches: readonly Search[];
   readonly timeline: Timeline | null;
-  /** For each run, a hash of all that happened in it. */
+  /** The hash of each run. */
   readonly hashes: readonly string[];
 }
 
 const SEEDS = 20;
 const CLIENTS = 2;
 const UNTIL_MS = 4_000;
-const NOTHING: Frame = { searches: [], timeline: null, hashes: [] };
+const EMPTY_FRAME: Frame = { searches: [], timeline: null, hashes: [] };
 
 export function recording(past: readonly Part[], next: readonly Part[]): Frame[] {
-  // What came before the last `searches` is not in the picture, and would take long to run.
+  // Skips the parts before the last `searches`: they are no longer shown, and are slow to run.
   const first = next[0]?.type === 'searches' ? past.length : past.findLastIndex(({ type }) => type === 'searches');
-  let frame = past.slice(first).reduce((before, part) => framesOf(before, part).at(-1) ?? before, NOTHING);
+  let frame = past.slice(first).reduce((before, part) => applyPart(before, part).at(-1) ?? before, EMPTY_FRAME);
   if (next.length === 0) return [frame];
   return next.flatMap((part) => {
-    const frames = framesOf(frame, part);
+    const frames = applyPart(frame, part);
     frame = frames.at(-1) ?? frame;
     return frames;
   });
 }
 
-function framesOf(frame: Frame, part: Part): Frame[] {
+function applyPart(frame: Frame, part: Part): Frame[] {
   const { searches, timeline } = frame;
   switch (part.type) {
     case 'searches': {
-      const failedIn = (test: Test): readonly boolean[] => (test === part.tests.at(-1) ? [] : failuresOf(test));
-      return [{ ...NOTHING, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: failedIn(test) })) }];
+      const failedIn = (test: Test): readonly boolean[] => (test === part.tests.at(-1) ? [] : findFailures(test));
+      return [{ ...EMPTY_FRAME, searches: part.tests.map((test) => ({ test, seeds: SEEDS, failed: failedIn(test) })) }];
     }
     case 'search': {
       const last = searches.at(-1);
       if (last === undefined) return [frame];
-      return failuresOf(last.test).flatMap((_, i, failed) => {
-        const further = { ...frame, searches: searches.with(-1, { ...last, failed: failed.slice(0, i + 1) }) };
-        return [further, further];
+      return findFailures(last.test).flatMap((_, i, failed) => {
+        const advanced = { ...frame, searches: searches.with(-1, { ...last, failed: failed.slice(0, i + 1) }) };
+        return [advanced, advanced];
       });
     }
     case 'runs': {
-      const runs = part.runs.map((run) => watched(run, run.seed));
+      const runs = part.runs.map((run) => traceSeed(run, run.seed));
       const worlds = runs.map(({ world }) => world);
       return [{ searches, timeline: { worlds, untilMs: UNTIL_MS, atMs: 0 }, hashes: runs.map(({ hash }) => hash) }];
     }
     case 'run': {
       if (timeline === null) return [frame];
       const endMs = Math.max(...timeline.worlds.map(({ verdict }) => verdict?.atMs ?? 0));
-      return passing(timeline, endMs).map((each) => ({ ...frame, timeline: each }));
+      return framesUntil(timeline, endMs).map((each) => ({ ...frame, timeline: each }));
     }
   }
 }
 
-const known = new Map<string, readonly boolean[]>();
+const cache = new Map<string, readonly boolean[]>();
 
-function failuresOf(test: Test): readonly boolean[] {
+function findFailures(test: Test): readonly boolean[] {
   const name = `${test.bug} ${test.trouble}`;
-  const failed = known.get(name) ?? Array.from({ length: SEEDS }, (_, i) => played(test, i + 1).violation !== null);
-  known.set(name, failed);
+  const failed = cache.get(name) ?? Array.from({ length: SEEDS }, (_, i) => runSeed(test, i + 1).violation !== null);
+  cache.set(name, failed);
   return failed;
 }
 
 type Sabotage = NonNullable<RaftSimulationOptions['sabotage']>;
 type Tracer = StoreTracer & { readonly onStep: (run: Run<RaftTypes>) => void };
 
-/** Runs a seed until the end of the picture, or until a leader lacks a saved entry of the log. */
-function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
+/** Runs a seed until the end of the timeline, or until a leader lacks a committed entry. */
+function runSeed({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<RaftTypes> {
   const caughtBy = BUGS.find(({ id }) => id === bug)?.caughtBy;
-  const mistake = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
-  if (bug !== null && mistake === undefined) throw new Error(`The zoo has no mistake "${bug}" of Raft.`);
-  const sabotage: Sabotage = { ...noSabotage(), ...mistake };
+  const injectedBug = caughtBy !== undefined && 'raft' in caughtBy ? caughtBy.raft : undefined;
+  if (bug !== null && injectedBug === undefined) throw new Error(`The zoo has no mistake "${bug}" of Raft.`);
+  const sabotage: Sabotage = { ...noSabotage(), ...injectedBug };
   const options = tapOptions(
     () => tracer ?? null,
     () => false,
@@ -130,22 +130,22 @@ function played({ bug, trouble }: Test, seed: number, tracer?: Tracer): Run<Raft
     .faults(...(trouble === 'none' ? [] : FAULT_MIXES[trouble]))
     .always(raft.leaderCompleteness);
   const run = new Run(spec, seed);
-  for (let goesOn = true; goesOn && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run)) goesOn = run.step();
+  for (let isRunning = true; isRunning && run.simulation.nowUs < UNTIL_MS * 1_000; tracer?.onStep(run)) isRunning = run.step();
   return run;
 }
 
-function watched(test: Test, seed: number): { readonly world: World; readonly hash: string } {
+function traceSeed(test: Test, seed: number): { readonly world: World; readonly hash: string } {
   const states = new Map<number, Band['states'][number][]>();
   const logs = new Map<number, readonly LogEntry[]>();
   const onStep = (running: Run<RaftTypes>): void => {
     for (const id of running.simulation.ids) {
       const own = states.get(id) ?? [];
-      const state = stateOf(running, id);
+      const state = memberState(running, id);
       if (own.at(-1)?.state !== state) own.push({ fromMs: running.simulation.nowUs / 1_000, state });
       states.set(id, own);
     }
   };
-  const run = played(test, seed, {
+  const run = runSeed(test, seed, {
     onStep,
     onVote: () => {},
     onRecovered: (id, entries) => logs.set(id, entries),
@@ -170,10 +170,10 @@ function watched(test: Test, seed: number): { readonly world: World; readonly ha
     { kind: 'call', outcome: 'answered', text: 'writes saved' },
     { kind: 'call', outcome: 'failed', text: 'not confirmed' },
   ] as const;
-  return { world: { title: test.title, bands, groups, calls: writesOf(history, isLost), counts, verdict }, hash };
+  return { world: { title: test.title, bands, groups, calls: extractWrites(history, isLost), counts, verdict }, hash };
 }
 
-function writesOf(history: RunReport['history'], isLost: (value: unknown) => boolean): Call[] {
+function extractWrites(history: RunReport['history'], isLost: (value: unknown) => boolean): Call[] {
   const calls: Call[] = [];
   for (const { type, index, process, time, value } of history) {
     if (type !== 'invoke') continue;
@@ -187,7 +187,7 @@ function writesOf(history: RunReport['history'], isLost: (value: unknown) => boo
   return calls;
 }
 
-function stateOf({ simulation, faultTimes }: Run<RaftTypes>, id: number): State {
+function memberState({ simulation, faultTimes }: Run<RaftTypes>, id: number): State {
   const member = simulation.member(id);
   if (!member.alive) return 'down';
   const cut = faultTimes.findLast(({ fault }) => fault.type === 'heal' || fault.type === 'partition')?.fault;

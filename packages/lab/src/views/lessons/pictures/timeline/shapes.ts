@@ -1,4 +1,4 @@
-/** From a world to shapes: bands of states above, rows of calls below, and time from left to right. */
+/** Converts a world to shapes: bands of states above, rows of calls below, and time from left to right. */
 import type { Size } from '../../../../page/size.ts';
 import { callsAt, lostAt, type State, statesAt, type Timeline, type World } from './timeline.ts';
 
@@ -20,7 +20,7 @@ export interface WorldShapes {
   readonly names: readonly Label[];
   readonly spans: readonly (Box & { readonly state: State; readonly label: Label | null })[];
   readonly grounds: readonly Box[];
-  /** A refused call is a cross in its box. */
+  /** A rejected call is drawn as a cross. */
   readonly calls: readonly (Box & { readonly look: string; readonly isCross: boolean })[];
   /** A ring around each lost write, and one label for all of them. */
   readonly losses: readonly { readonly cx: number; readonly cy: number; readonly rx: number }[];
@@ -31,29 +31,29 @@ export interface WorldShapes {
 }
 
 const AXIS = 20;
-/** Space above a breaker's band for "half-open", which is too short to hold its name. */
-const ABOVE = 15;
-const LETTER = 6.6;
+/** Space above a breaker's band for the label "half-open", which does not fit into that short state. */
+const HALF_OPEN_SPACE = 15;
+const CHAR_WIDTH = 6.6;
 const SINGLE_ROW = 17;
-const WIDEST_ROW = 26;
+const MAX_ROW_HEIGHT = 26;
 
 export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { width, height }: Size): WorldShapes {
   const atMs = Math.min(nowMs, world.verdict?.atMs ?? nowMs);
-  const left = Math.max(...[...world.bands, ...world.groups].map(({ name }) => name.length)) * LETTER + 12;
+  const left = Math.max(...[...world.bands, ...world.groups].map(({ name }) => name.length)) * CHAR_WIDTH + 12;
   const x = (ms: number): number => left + (ms / untilMs) * (width - left - 4);
   const names: Label[] = [];
   const pitch = Math.min(28, (height - AXIS) / Math.max(6, world.bands.length + 1.5));
   let top = 0;
   const spans = world.bands.flatMap(({ name }) => {
-    const y = top + (name === 'breaker' ? ABOVE : 0);
+    const y = top + (name === 'breaker' ? HALF_OPEN_SPACE : 0);
     top = y + pitch;
     names.push({ x: 0, y: y + pitch / 2 + 2, text: name });
     return statesAt(world, name, atMs).map(({ fromMs, state }, i, all) => {
       const box = { x: x(fromMs), y, width: Math.max(3, x(all[i + 1]?.fromMs ?? atMs) - x(fromMs)), height: pitch - 4 };
-      return { ...box, state, label: labelOf(state, box) };
+      return { ...box, state, label: stateLabel(state, box) };
     });
   });
-  // A run that breaks a guarantee ends in the moment of its last change, which has no space for its name.
+  // A violation ends the run just as the new leader's span starts, so its label goes beside the span.
   const last = spans.findLast((span) => span.state === 'leads' && span.x === x(atMs));
   if (last !== undefined) names.push({ x: last.x + 8, y: last.y + last.height / 2 + 4, text: 'new leader' });
   const singles = world.groups.filter(({ rows }) => rows === 1).length;
@@ -61,7 +61,7 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   const free = height - AXIS - top - singles * SINGLE_ROW - world.groups.length * 3;
   const grounds: Box[] = [];
   const rows = world.groups.flatMap(({ name, rows: length }) => {
-    const each = length === 1 ? SINGLE_ROW : Math.min(WIDEST_ROW, free / others);
+    const each = length === 1 ? SINGLE_ROW : Math.min(MAX_ROW_HEIGHT, free / others);
     const y = top;
     top += length * each + 3;
     names.push({ x: 0, y: y + (length * each) / 2 + 4, text: name });
@@ -91,8 +91,8 @@ export function worldShapes(world: World, { atMs: nowMs, untilMs }: Timeline, { 
   return { names, spans, grounds, calls, losses, lossLabel, ticks, nowX: x(atMs), bottom: top };
 }
 
-function labelOf(state: State, { x, y, width, height }: Box): Label | null {
-  if (state === 'half-open') return { x: x + width / 2 - (state.length * LETTER) / 2, y: y - 4, text: state };
-  const text = [state, state.split(', ')[1] ?? state].find((each) => each.length * LETTER + 8 <= width);
+function stateLabel(state: State, { x, y, width, height }: Box): Label | null {
+  if (state === 'half-open') return { x: x + width / 2 - (state.length * CHAR_WIDTH) / 2, y: y - 4, text: state };
+  const text = [state, state.split(', ')[1] ?? state].find((each) => each.length * CHAR_WIDTH + 8 <= width);
   return text === undefined || state === 'follows' ? null : { x: x + 5, y: y + height / 2 + 4, text };
 }

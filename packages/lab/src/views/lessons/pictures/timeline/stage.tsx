@@ -15,7 +15,7 @@ function Picture({ frame }: { readonly frame: Timeline }): JSX.Element {
   );
 }
 
-/** The worlds stand one above the other, so that the same moment is at the same place in each. */
+/** Stacks the worlds vertically, so that their time axes align. */
 export function Timelines({ timeline }: { readonly timeline: Timeline }): JSX.Element {
   return (
     <>

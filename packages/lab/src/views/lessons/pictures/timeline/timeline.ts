@@ -1,4 +1,4 @@
-/** Worlds on one axis of time: what state each part is in, and what becomes of each call. */
+/** Worlds on one time axis: the state of each component, and the outcome of each call. */
 
 export type State =
   | 'runs'
@@ -12,19 +12,19 @@ export type State =
   | 'cut off'
   | 'leads, cut off';
 
-/** The states of one part, such as a service. Each lasts until the next one begins. */
+/** The states of one component, such as a service. Each lasts until the next one begins. */
 export interface Band {
   readonly name: string;
   readonly states: readonly { readonly fromMs: number; readonly state: State }[];
 }
 
-/** `refused`: a policy did not let the call begin. */
+/** `refused` means that a policy rejected the call before it started. */
 export type Outcome = 'answered' | 'failed' | 'refused';
 
 export interface Call {
-  /** Its row, counted through all groups. */
+  /** The call's row index, counted across all groups. */
   readonly row: number;
-  /** What it asks for, in worlds with several services. */
+  /** The service that is called, in worlds with several services. */
   readonly kind: 'call' | 'payment' | 'review';
   readonly fromMs: number;
   readonly toMs: number;
@@ -46,7 +46,7 @@ export interface World {
   readonly groups: readonly { readonly name: string; readonly rows: number }[];
   readonly calls: readonly Call[];
   readonly counts: readonly Count[];
-  /** How a run of a test has ended. */
+  /** The result of a test run. */
   readonly verdict?: { readonly atMs: number; readonly text: string; readonly isBroken: boolean };
 }
 
@@ -74,7 +74,7 @@ export function countAt(world: World, atMs: number, kind: Call['kind'], outcome:
   return callsAt(world, atMs).filter((call) => call.kind === kind && call.outcome === outcome).length;
 }
 
-/** Returns the states that a part has had until this moment. */
+/** Returns a band's states up to this moment. */
 export function statesAt({ bands }: World, name: string, atMs: number): Band['states'] {
   return bands.find((band) => band.name === name)?.states.filter(({ fromMs }) => fromMs <= atMs) ?? [];
 }
@@ -82,8 +82,8 @@ export function statesAt({ bands }: World, name: string, atMs: number): Band['st
 /** The whole axis takes this many frames. */
 const FRAMES = 150;
 
-/** Returns the moments from the present one until `toMs`. */
-export function passing(timeline: Timeline, toMs: number): Timeline[] {
+/** Returns the animation frames from the timeline's current moment until `toMs`. */
+export function framesUntil(timeline: Timeline, toMs: number): Timeline[] {
   const stepMs = timeline.untilMs / FRAMES;
   const length = Math.max(1, Math.ceil((toMs - timeline.atMs) / stepMs));
   return Array.from({ length }, (_, i) => ({ ...timeline, atMs: Math.min(toMs, timeline.atMs + (i + 1) * stepMs) }));
