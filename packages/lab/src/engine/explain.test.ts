@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { withNames } from '../run/scene.ts';
 import { newRun } from './session.test-support.ts';
 
-test('members have the names of the picture', () => {
+test('member numbers are replaced by the letters shown in the picture', () => {
   expect(withNames('Member 2 sends vote {term: 2} to members 1, 3 and 4.')).toBe(
     'B sends vote {term: 2} to A, C and D.',
   );

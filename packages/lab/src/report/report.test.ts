@@ -18,29 +18,29 @@ describe('a saved run', () => {
     told = { ...replayed, name: 'a run', broken: null };
   });
 
-  const looksAt = (content: ReplayedRun, atUs: number) => {
+  const viewAt = (content: ReplayedRun, atUs: number) => {
     const { run, files, story } = loadReport({ shown: { told: content }, hints: [], link: '' });
     if (run?.recording == null) expect.fail('it is a run');
     const leaders = sceneAt(run.recording, atUs, 0).members.filter(({ role }) => role === 'leader');
     return { leaders: leaders.map(({ name, term }) => `${name} ${term}`), finding: files.opened.value?.finding, story };
   };
 
-  test('shows who led at each time, the verdict and the story', () => {
-    const end = looksAt(told, told.violation?.atUs ?? 0);
+  test('shows the leaders over time, the verdict and the story', () => {
+    const end = viewAt(told, told.violation?.atUs ?? 0);
     expect(end.leaders).toEqual(['B 2', 'C 1']);
     expect(end.finding?.title.replaceAll('\u00a0', ' ')).toBe('Client 3 read x = 1, but x = 2 was already written.');
     expect(end.story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
-    expect(looksAt(told, 130_000).leaders).toEqual(['C 1']);
-    expect(looksAt(told, 1_000).leaders).toEqual([]);
+    expect(viewAt(told, 130_000).leaders).toEqual(['C 1']);
+    expect(viewAt(told, 1_000).leaders).toEqual([]);
   });
 
-  test('is understood if only its end was kept', () => {
-    const { finding, story } = looksAt({ ...told, steps: told.steps.slice(-40) }, 0);
+  test('still shows the violation if only its last steps were saved', () => {
+    const { finding, story } = viewAt({ ...told, steps: told.steps.slice(-40) }, 0);
     expect(finding?.result).toBe('broken');
     expect(story.at(-1)?.text).toBe('This violates the invariant "Linearizability".');
   });
 
-  test('is packed into the page, whatever text it contains', async () => {
+  test('round-trips through the page, even if it contains markup', async () => {
     const name = '</script><b>$&\u202e';
     const content = { shown: { told: { ...told, name } }, hints: [], link: '' };
     const page = await renderReport('<script id="run">NOTHING</script>', content);

@@ -30,7 +30,7 @@ function scene(changes: Partial<Scene> = {}, members = 5): Scene {
 }
 
 function flight(changes: Partial<SceneFlight>): SceneFlight {
-  const usual = {
+  const defaults = {
     id: 1,
     from: 2,
     to: 5,
@@ -41,7 +41,7 @@ function flight(changes: Partial<SceneFlight>): SceneFlight {
     kind: 'append',
     facts: [],
   };
-  return { ...usual, word: 'x=1', tone: 'entry' as const, copy: 0, isLost: false, share: 0.5, ...changes };
+  return { ...defaults, word: 'x=1', tone: 'entry' as const, copy: 0, isLost: false, share: 0.5, ...changes };
 }
 
 describe('the ring', () => {
@@ -57,7 +57,7 @@ describe('the ring', () => {
     }
   });
 
-  test('a replica says in words what its shape says', () => {
+  test('a replica’s look, label and votes reflect its state', () => {
     const members = [
       member(1, { role: 'leader', hasQuorum: true }),
       member(2, { role: 'leader', hasQuorum: false }),
@@ -71,7 +71,7 @@ describe('the ring', () => {
     expect(replicas[2]?.votes?.map(({ isGot }) => isGot)).toEqual([false, false, true, true, false]);
   });
 
-  test('only links of leaders and candidates are drawn, and cut ones', () => {
+  test('draws only the links of leaders and candidates, and cut links', () => {
     const members = scene().members.map((each) => (each.id === 2 ? { ...each, role: 'leader' as const } : each));
     const links = (cuts: Link[]) =>
       ringShapes(scene({ members, cuts }), computeLayout(5, WIDE)).chords.map(
@@ -93,7 +93,7 @@ describe('a client that reads', () => {
     return ringShapes(scene({ members }), computeLayout(5, size)).replicas[id - 1] ?? expect.fail('the replica is missing');
   };
 
-  test('asks in a bubble, and hears the answer there', () => {
+  test('shows its request, then the response, in a bubble', () => {
     expect(readAt(3, null)).toMatchObject({ read: { text: 'x?', isAnswered: false } });
     expect(readAt(3, null).label).toContain('A client asks it for x.');
     expect(readAt(3, 'x=1')).toMatchObject({ read: { text: 'x=1', isAnswered: true } });
@@ -109,7 +109,7 @@ describe('a client that reads', () => {
   });
 });
 
-test('a leader is linked only to those that belong to its cluster', () => {
+test('a leader has links only to the members in its configuration', () => {
   const membership = { voters: [[1, 2, 3]], learners: [4] };
   const members = scene().members.map((each) =>
     each.id === 3 ? { ...each, role: 'leader' as const, membership } : each,
@@ -120,15 +120,15 @@ test('a leader is linked only to those that belong to its cluster', () => {
 
 describe('messages', () => {
   test('lose their labels when more than eight are in flight', () => {
-    const wordsOf = (count: number) => {
+    const labelsFor = (count: number) => {
       const flights = Array.from({ length: count }, (_, id) => flight({ id }));
       return ringShapes(scene({ flights }), computeLayout(5, WIDE)).messages.map(({ word }) => word);
     };
-    expect(new Set(wordsOf(8))).toEqual(new Set(['x=1']));
-    expect(new Set(wordsOf(9))).toEqual(new Set(['']));
+    expect(new Set(labelsFor(8))).toEqual(new Set(['x=1']));
+    expect(new Set(labelsFor(9))).toEqual(new Set(['']));
   });
 
-  test('that are lost stop at the bank', () => {
+  test('stop at the river bank when a partition drops them', () => {
     const cuts = cutBetween([1, 2], 5);
     const lost = flight({ arrivesUs: [], lost: { atUs: 4, share: 0.4 }, share: 0.4, isLost: true });
     const { messages, river } = ringShapes(scene({ flights: [lost], cuts }), computeLayout(5, WIDE));
@@ -141,7 +141,7 @@ describe('messages', () => {
 });
 
 describe('the river', () => {
-  test('separates two groups of neighbours, whichever they are', () => {
+  test('separates any two groups of adjacent replicas without covering one', () => {
     for (let first = 1; first <= 5; first++) {
       for (const size of [1, 2]) {
         const group = Array.from({ length: size }, (_, i) => ((first - 1 + i) % 5) + 1);
@@ -158,7 +158,7 @@ describe('the river', () => {
     }
   });
 
-  test('is absent while both sides still hear each other somehow', () => {
+  test('is absent while any link still connects the two sides', () => {
     const cuts = cutBetween([1, 2], 5).filter(([from, to]) => from !== 1 || to !== 3);
     expect(partitionGroups(5, cuts)).toEqual([[1, 2, 3, 4, 5]]);
     expect(getRiver(computeLayout(5, WIDE), cuts)).toBeNull();
@@ -166,7 +166,7 @@ describe('the river', () => {
 });
 
 test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }])(
-  'in a picture $width pixels wide, the label of a side covers no replica, wherever the river flows',
+  'at a width of $width pixels, the labels of a partition’s sides never cover a replica',
   (size) => {
     for (const clients of [undefined, []]) {
       const layout = computeLayout(5, size, clients !== undefined);
@@ -175,8 +175,8 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
         const cuts = cutBetween(group, 5);
         const river = getRiver(layout, cuts) ?? expect.fail('there is no river');
         for (const { x, y } of sideLabelShapes(scene({ cuts, ...(clients && { clients }) }), layout, river)) {
-          const gap = (place: { x: number; y: number }): number =>
-            Math.hypot(Math.max(0, Math.abs(place.x - x) - halfX), Math.max(0, Math.abs(place.y - y) - halfY));
+          const gap = (position: { x: number; y: number }): number =>
+            Math.hypot(Math.max(0, Math.abs(position.x - x) - halfX), Math.max(0, Math.abs(position.y - y) - halfY));
           expect(Math.min(...layout.positions.map(gap)), `cut off: ${group.join()}`).toBeGreaterThanOrEqual(
             layout.halo,
           );
@@ -186,7 +186,7 @@ test.each([WIDE, { width: 628, height: 592 }, PHONE, { width: 366, height: 350 }
   },
 );
 
-test('the description of the first replica moves to the side on which no river flows', () => {
+test('the first replica’s description moves away from the river', () => {
   const sideWith = (group: number[]) =>
     ringShapes(scene({ cuts: cutBetween(group, 5) }), computeLayout(5, PHONE)).replicas[0]?.side;
   expect([[2, 3], [4, 5], [1]].map(sideWith)).toEqual(['left', 'right', 'right']);

@@ -36,7 +36,7 @@ const FULL: Address = {
 };
 
 describe('an address', () => {
-  test('contains everything that is shown', () => {
+  test('round-trips all of its fields', () => {
     expect(parseAddress(formatAddress(FULL))).toEqual(FULL);
   });
 
@@ -52,12 +52,12 @@ describe('an address', () => {
     expect(formatAddress({ ...own, code: 'scenario-1.js' })).toBe(address);
   });
 
-  test('is optional in all its parts', () => {
+  test('has a default for every field', () => {
     const { plan, atUs, view } = parseAddress('#lessons');
     expect({ view, atUs, changes: plan.changes }).toEqual({ view: 'lessons', atUs: null, changes: [] });
   });
 
-  test('may say in its path what a view shows', () => {
+  test('can carry the view state in its path', () => {
     const { view, viewState, atUs } = parseAddress('#lessons/quorums/2');
     expect({ view, viewState, atUs }).toEqual({ view: 'lessons', viewState: 'quorums/2', atUs: null });
   });

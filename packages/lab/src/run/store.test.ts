@@ -11,28 +11,28 @@ import { setupOfTrace } from './trace-link.ts';
 
 const CALM = { protocol: 'raft', members: 5, seed: 1, course: 'calm' } as const;
 
-async function opened(setup: Setup = FIRST_SETUP) {
+async function openRun(setup: Setup = FIRST_SETUP) {
   const { run, settle } = newRun();
   run.begin(setup);
   await settle();
   return { run, settle };
 }
 
-function sceneOf(run: RunStore): Scene {
+function currentScene(run: RunStore): Scene {
   if (run.scene.value === null) expect.fail(run.notice.value || 'nothing is shown');
   return run.scene.value;
 }
 
-/** Plays until something is true, or fails after a minute of what people see. */
+/** Plays until the predicate holds, or fails after a minute of playback. */
 async function playUntil(
   run: RunStore,
   settle: () => Promise<void>,
-  isTrue: (scene: Scene) => boolean,
+  predicate: (scene: Scene) => boolean,
 ): Promise<Scene> {
   run.play();
   for (let frames = 0; frames < 60 * 60; frames++) {
-    const scene = sceneOf(run);
-    if (isTrue(scene)) return scene;
+    const scene = currentScene(run);
+    if (predicate(scene)) return scene;
     run.tick(1 / 60);
     await settle();
   }
@@ -41,15 +41,15 @@ async function playUntil(
 
 const leader = ({ members }: Scene): number => members.find(({ hasQuorum }) => hasQuorum)?.id ?? 0;
 
-describe('the first run', () => {
-  test('opens at an election in which one replica asks', async () => {
-    const { run } = await opened();
-    const { members } = sceneOf(run);
+describe('the default run', () => {
+  test('opens at an election with a single pre-candidate', async () => {
+    const { run } = await openRun();
+    const { members } = currentScene(run);
     expect(run.isPlaying.value).toBe(true);
     expect(members.map(({ role }) => role)).toEqual(['follower', 'precandidate', 'follower', 'follower', 'follower']);
   });
 
-  test('is opened where looking for an opening would lead, too', async () => {
+  test('has a precomputed opening that matches the result of findOpening', async () => {
     const { run, settle } = newRun();
     run.open({ setup: FIRST_SETUP, changes: [], first: null }, null, '');
     await settle();
@@ -58,28 +58,28 @@ describe('the first run', () => {
   });
 
   test('shows an election, a majority and a new leader within a minute', async () => {
-    const { run, settle } = await opened();
+    const { run, settle } = await openRun();
     const first = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.stop(first);
     await settle();
-    expect(sceneOf(run).members[first - 1]?.up).toBe(false);
+    expect(currentScene(run).members[first - 1]?.up).toBe(false);
     await playUntil(run, settle, (scene) => ![0, first].includes(leader(scene)));
   });
 });
 
 describe('changes by the user', () => {
-  test('a write is waiting until a majority has it, then saved', async () => {
-    const { run, settle } = await opened(CALM);
+  test('a write is shown as pending, then as committed', async () => {
+    const { run, settle } = await openRun(CALM);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
-    const logOf = ({ members }: Scene) => members[member - 1]?.log[0];
-    const waiting = await playUntil(run, settle, (scene) => logOf(scene) !== undefined);
-    expect(logOf(waiting)).toMatchObject({ text: 'x=1', isSaved: false });
-    await playUntil(run, settle, (scene) => logOf(scene)?.isSaved === true);
+    const firstEntry = ({ members }: Scene) => members[member - 1]?.log[0];
+    const waiting = await playUntil(run, settle, (scene) => firstEntry(scene) !== undefined);
+    expect(firstEntry(waiting)).toMatchObject({ text: 'x=1', isSaved: false });
+    await playUntil(run, settle, (scene) => firstEntry(scene)?.isSaved === true);
   });
 
-  test('a leader behind a cut is no longer heard, and steps down after healing', async () => {
-    const { run, settle } = await opened(CALM);
+  test('a partitioned leader loses its quorum, and steps down after healing', async () => {
+    const { run, settle } = await openRun(CALM);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     const others = [1, 2, 3, 4, 5].filter((id) => id !== member);
     run.cut(
@@ -92,14 +92,14 @@ describe('changes by the user', () => {
       ),
     );
     await settle();
-    expect(sceneOf(run).members[member - 1]).toMatchObject({ role: 'leader', hasQuorum: false, reaches: [member] });
+    expect(currentScene(run).members[member - 1]).toMatchObject({ role: 'leader', hasQuorum: false, reaches: [member] });
     const next = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.cut([]);
     await playUntil(run, settle, ({ members }) => members[member - 1]?.leader === next);
   });
 
-  test('a message that is dropped stops, and one that is delivered now is gone', async () => {
-    const { run, settle } = await opened(CALM);
+  test('a dropped message is shown as lost, and a delivered one disappears', async () => {
+    const { run, settle } = await openRun(CALM);
     const { flights } = await playUntil(run, settle, (scene) => scene.flights.length > 2);
     const [dropped, delivered] = flights;
     if (dropped === undefined || delivered === undefined) expect.fail('nothing is in flight');
@@ -111,32 +111,32 @@ describe('changes by the user', () => {
     run.change({ type: 'message', from, to, dueUs: arrivesUs[0] ?? 0, arrivesUs: [atUs + 1] });
     await settle();
     run.seek(atUs + 2);
-    const after = sceneOf(run).flights;
+    const after = currentScene(run).flights;
     expect(after.find(({ id }) => id === dropped.id)?.isLost).toBe(true);
     expect(after.some(({ id }) => id === delivered.id)).toBe(false);
   });
 });
 
 describe('time', () => {
-  test('going back shows the same moment again', async () => {
-    const { run, settle } = await opened(CALM);
+  test('seeking back restores the same scene', async () => {
+    const { run, settle } = await openRun(CALM);
     run.pause();
-    const before = sceneOf(run);
+    const before = currentScene(run);
     run.seek(before.atUs + 300_000);
     await settle();
-    expect(sceneOf(run)).not.toEqual(before);
+    expect(currentScene(run)).not.toEqual(before);
     run.seek(before.atUs);
-    expect(sceneOf(run)).toEqual(before);
+    expect(currentScene(run)).toEqual(before);
   });
 
-  test('a fork keeps the first run, and knows where the two begin to differ', async () => {
-    const { run, settle } = await opened(CALM);
+  test('a fork keeps the original run, and reports where the two diverge', async () => {
+    const { run, settle } = await openRun(CALM);
     await playUntil(run, settle, (scene) => leader(scene) !== 0);
     run.fork();
     await settle();
     expect(run.divergedUs.value).toBeNull();
     const atUs = run.atUs.value;
-    run.stop(leader(sceneOf(run)));
+    run.stop(leader(currentScene(run)));
     run.seek(atUs);
     await settle();
     expect(run.divergedUs.value).toBeGreaterThanOrEqual(atUs);
@@ -145,7 +145,7 @@ describe('time', () => {
 });
 
 test('a change in the past keeps the run that the user has seen', async () => {
-  const { run, settle } = await opened(CALM);
+  const { run, settle } = await openRun(CALM);
   const beganUs = run.atUs.value;
   run.stop(1);
   await settle();
@@ -161,7 +161,7 @@ test('a change in the past keeps the run that the user has seen', async () => {
 
 describe('a link', () => {
   test('shows the same moment of the same changed and forked run', async () => {
-    const { run, settle } = await opened(CALM);
+    const { run, settle } = await openRun(CALM);
     const member = leader(await playUntil(run, settle, (scene) => leader(scene) !== 0));
     run.change({ type: 'write', member, value: 1 });
     await settle();
@@ -178,14 +178,14 @@ describe('a link', () => {
     other.run.open(plan, atUs, engine);
     await other.settle();
     expect(other.run.notice.value).toBe('');
-    expect(sceneOf(other.run)).toEqual(sceneOf(run));
+    expect(currentScene(other.run)).toEqual(currentScene(run));
     expect(other.run.address('cluster')).toBe(address);
     expect(other.run.divergedUs.value).toBe(run.divergedUs.value);
     expect(other.run.first?.moments.slice(0, 12)).toEqual(run.first?.moments.slice(0, 12));
   });
 
-  test('of an engine that behaved differently says so', async () => {
-    const { run, settle } = await opened(CALM);
+  test('shows a warning if the hash of the run no longer matches', async () => {
+    const { run, settle } = await openRun(CALM);
     const { plan, atUs } = parseAddress(run.address('cluster'));
     run.open(plan, atUs, 'other');
     await settle();
@@ -193,8 +193,8 @@ describe('a link', () => {
   });
 });
 
-test('a bug of the zoo causes a violation in the page: half of the members is enough to elect a leader', async () => {
-  const { run, settle } = await opened({ ...CALM, members: 4, seed: 63, bug: 's1-half-elects' });
+test('the injected bug s1-half-elects violates Election Safety during a partition', async () => {
+  const { run, settle } = await openRun({ ...CALM, members: 4, seed: 63, bug: 's1-half-elects' });
   run.cut(cutBetween([1, 2], 4));
   await settle();
   while (run.recording?.ending === null && run.recording.endUs < 5e6) {
@@ -204,33 +204,33 @@ test('a bug of the zoo causes a violation in the page: half of the members is en
   expect(run.recording?.ending?.violation?.rule).toBe('Election Safety');
 });
 
-test('of runs that are opened in quick succession, the last one is shown', async () => {
+test('when runs are opened in quick succession, the last one is shown', async () => {
   const { run, settle } = newRun();
   for (const seed of [1, 2, 3]) run.begin({ ...CALM, seed });
   await settle();
-  const { run: alone } = await opened({ ...CALM, seed: 3 });
+  const { run: alone } = await openRun({ ...CALM, seed: 3 });
   expect(run.address('cluster')).toBe(alone.address('cluster'));
 });
 
-test('a run that cannot be opened is replaced by the first one, with the reason', async () => {
-  const { run } = await opened({ ...CALM, bug: 'unheard-of' });
+test('a run that cannot be opened falls back to the default run, with a notice', async () => {
+  const { run } = await openRun({ ...CALM, bug: 'unheard-of' });
   expect(run.notice.value).toMatch(/^The page cannot switch on "unheard-of"/);
-  expect(sceneOf(run).members).toHaveLength(5);
+  expect(currentScene(run).members).toHaveLength(5);
 });
 
-test('a link that names a replica which its run lacks is replaced, too', async () => {
+test('a link that names a nonexistent replica falls back to the default run', async () => {
   const { run, settle } = newRun();
   const setup = { protocol: 'raft', members: 3, seed: 4, course: 'hunt' } as const;
   run.open({ setup, changes: [{ atUs: 100, change: { type: 'stop', member: 9 } }], first: null }, 200, '');
   await settle();
   expect(run.notice.value).not.toBe('');
-  expect(sceneOf(run).members).toHaveLength(5);
+  expect(currentScene(run).members).toHaveLength(5);
 });
 
 test('a trace is played, and its link contains it', async () => {
   const text = readFileSync('test/traces/a-peer-that-started-anew.trace.json', 'utf8');
   const setup = await setupOfTrace(text, null);
-  const { run } = await opened(setup);
+  const { run } = await openRun(setup);
   expect(run.notice.value).toBe('');
   expect(run.recording?.size).toBe(JSON.parse(text).members);
   expect(run.atUs.value).toBe(run.recording?.endUs);
@@ -238,7 +238,7 @@ test('a trace is played, and its link contains it', async () => {
 });
 
 test.each(['raft', 'paxos', 'pbft', 'registers'] as const)(
-  'a hunted run of %s is a recording to its end',
+  'a hunted run of %s is recorded to its end',
   async (protocol) => {
     const { run, settle } = newRun();
     run.begin({ protocol, members: 3, seed: 4, course: 'hunt' });

@@ -5,13 +5,13 @@ const HERE = 'http://127.0.0.1:7653/';
 const PUBLISHED = 'https://owner.example/name/';
 const RUN = '#cluster?raft=5&seed=7&do=400000:stop2&at=512000';
 
-test('a link leads to the public page if there is one, and else to this one', () => {
+test('a link points to the published lab if there is one, otherwise to the current page', () => {
   expect(linkTo(RUN, HERE, PUBLISHED)).toBe(PUBLISHED + RUN);
   expect(linkTo(RUN, HERE, null)).toBe(HERE + RUN);
   expect([HERE, PUBLISHED].map(isLocal)).toEqual([true, false]);
 });
 
-test('a scenario of one’s own stays where its code is', () => {
+test('a link to a custom scenario points to the local server, which has its code', () => {
   const own = '#cluster?own=3&seed=1&scenario=tickets';
   expect(linkTo(own, HERE, PUBLISHED)).toBe(HERE + own);
 });
@@ -27,6 +27,6 @@ test.each([
   expect(linkTo(address, HERE, PUBLISHED)).toBe(PUBLISHED + shared);
 });
 
-test('a lesson’s page is found beside an index.html, too', () => {
+test('a lesson link resolves correctly from a URL that ends in index.html', () => {
   expect(linkTo('#lessons/reads/1', `${HERE}a/index.html`, null)).toBe(`${HERE}a/lessons/reads.html#1`);
 });

@@ -12,7 +12,7 @@ function override(target: object, fields: Readonly<Record<string, unknown>>): vo
   onTestFinished(() => void Object.assign(target, before));
 }
 
-test('markup in the words of a lesson stays text on every page', () => {
+test('markup in a lesson’s text is escaped on every page', () => {
   const [lesson] = LESSONS;
   const step = lesson?.steps[0];
   if (lesson === undefined || step === undefined) throw new Error('The catalogue has no lesson with a step.');

@@ -7,10 +7,10 @@ const read = (path: string): string => readFileSync(new URL(path, import.meta.ur
 const TEMPLATES = { lab: read('../../index.html'), lesson: read('../../lessons/index.html') };
 const HOME = 'https://owner.example/name/';
 
-const textOf = (html = ''): string =>
+const stripTags = (html = ''): string =>
   html.replace(/<[^>]*>/g, '').replace(/&#(\d+);/g, (_, code) => String.fromCharCode(Number(code)));
 
-test('the public address follows from the repository, and without one there is none', () => {
+test('the public address is derived from the repository, and omitted without one', () => {
   expect(publicAddressOf('Owner/Name')).toBe('https://owner.github.io/Name/');
   expect(publicAddressOf('Owner/Owner.github.io')).toBe('https://owner.github.io/');
   expect(publicAddressOf(undefined)).toBeNull();
@@ -23,7 +23,7 @@ test('the public address follows from the repository, and without one there is n
 test.each(LESSONS)('the lesson $id has a page with its title and all its text', ({ id, name, about, ...lesson }) => {
   const pages = renderPages(TEMPLATES, HOME);
   const html = pages.get(`lessons/${id}.html`) ?? '';
-  expect(textOf(/<title>.*<\/title>/.exec(html)?.[0])).toBe(`${name}: ${lesson.term} – ${about} · Polder lab`);
+  expect(stripTags(/<title>.*<\/title>/.exec(html)?.[0])).toBe(`${name}: ${lesson.term} – ${about} · Polder lab`);
   const texts = lesson.steps.flatMap(({ says, question, because }) => [
     ...says,
     question.asks,
@@ -31,13 +31,13 @@ test.each(LESSONS)('the lesson $id has a page with its title and all its text', 
     ...question.options.map(([, , whyNot]) => whyNot),
   ]);
   for (const text of [...texts, ...lesson.learned, ...Object.values(lesson.source)])
-    if (typeof text === 'string') expect(textOf(html)).toContain(text);
+    if (typeof text === 'string') expect(stripTags(html)).toContain(text);
   expect(html).toContain(`<link rel="canonical" href="${HOME}lessons/${id}.html">`);
   expect(pages.get('sitemap.xml')).toContain(`<loc>${HOME}lessons/${id}.html</loc>`);
   expect(pages.get('lessons/index.html')).toContain(`href="./${id}.html"`);
 });
 
-test('the lab knows its public address, and replicas have their names in the text', () => {
+test('the lab’s page has a canonical link, and lesson pages name replicas by letter', () => {
   const pages = renderPages(TEMPLATES, HOME);
   expect(pages.get('index.html')).toContain(`<link rel="canonical" href="${HOME}">`);
   expect(pages.get('lessons/elections.html')).toMatch(/<p>[A-E] leads\./);

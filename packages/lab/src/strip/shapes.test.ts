@@ -6,8 +6,8 @@ import { computeBands } from './bands.ts';
 import { stripShapes, timeText, windowEnd } from './shapes.ts';
 import { nextStep } from './steps.ts';
 
-/** A leader that is cut off from the others, who elect another one. */
-async function split() {
+/** Returns a forked run in which the leader is partitioned off, and the majority elects another one. */
+async function runPartition() {
   const { run, settle } = newRun();
   run.begin(FIRST_SETUP);
   await settle();
@@ -25,15 +25,15 @@ async function split() {
 
 describe('the strip', () => {
   test('shows two simultaneous leaders, and which of them has no quorum', async () => {
-    const { recording } = await split();
+    const { recording } = await runPartition();
     const late = computeBands(recording).filter(({ toUs }) => toUs > 650_000);
     expect(late.map(({ type }) => type)).toEqual(expect.arrayContaining(['leads', 'alone']));
     const ends = new Map(late.map((band) => [band.type, band.toUs]));
     expect(ends.get('alone')).toBeLessThan(recording.endUs);
   });
 
-  test('shows the first run above the fork, from which the present one comes', async () => {
-    const { run, recording, first } = await split();
+  test('shows the original run above the forked one', async () => {
+    const { run, recording, first } = await runPartition();
     const { forkUs, partedUs } = { forkUs: run.forkUs.value, partedUs: run.divergedUs.value };
     const shapes = stripShapes({ recording, first, forkUs, partedUs, fromUs: 0, toUs: 1_300_000, width: 1_300 });
     expect(shapes.fork).toEqual({ x: 650, partedX: 650 });
@@ -42,7 +42,7 @@ describe('the strip', () => {
     expect(shapes.pools).toHaveLength(1);
   });
 
-  test('has round times, and twice the length when the run reaches its end', () => {
+  test('has round tick labels, and doubles its span when the run nears its end', () => {
     expect([0, 300_000, 1_200_000].map((atUs) => timeText(atUs, 300_000))).toEqual(['0', '0.3', '1.2']);
     expect(windowEnd(0, 13_000)).toBe(1_200_000);
     expect(windowEnd(1_100_000, 13_000)).toBe(2_400_000);
@@ -50,16 +50,16 @@ describe('the strip', () => {
 });
 
 describe('a step', () => {
-  test('goes to what one can see next, and back again', async () => {
-    const { recording } = await split();
+  test('moves to the next visible event, and back again', async () => {
+    const { recording } = await runPartition();
     const times = [700_000];
     for (let i = 0; i < 20; i++) times.push(nextStep(recording, times[i] ?? 0, 1, false));
     expect(times).toEqual([...new Set(times)].sort((a, b) => a - b));
     for (let i = 20; i > 1; i--) expect(nextStep(recording, times[i] ?? 0, -1, false)).toBe(times[i - 1]);
   });
 
-  test('goes to elections, faults and saved writes if only these matter', async () => {
-    const { recording } = await split();
+  test('skips to the next election, fault or commit with isImportant', async () => {
+    const { recording } = await runPartition();
     const next = nextStep(recording, 640_000, 1, true);
     expect(recording.moments.find(({ atUs }) => atUs === next)).toMatchObject({ type: 'fault', text: 'partition' });
   });

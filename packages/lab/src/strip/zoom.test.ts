@@ -9,7 +9,7 @@ test('zooming keeps the moment under the pointer fixed, until the whole run is v
   expect(zoomSpan(near, 400_000, 0.0001, 1_000_000, 13_000)).toEqual({ fromUs: 379_200, toUs: 431_200 });
 });
 
-test('the strip follows a moment that leaves it', () => {
+test('the strip scrolls when the playhead leaves the visible span', () => {
   const span = { fromUs: 200, toUs: 700 };
   expect(scrollSpanTo(span, 700)).toBe(span);
   expect(scrollSpanTo(span, 701)).toEqual({ fromUs: 651, toUs: 1_151 });

@@ -12,7 +12,7 @@ import type { RunStore } from '../../run/store.ts';
 import { listActions } from './actions.ts';
 import { buildCaption, buildNarration, withWaitingWrites } from './caption.ts';
 
-async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
+async function collectCaptions(act: (run: RunStore, scene: Scene) => void, setup = FIRST_SETUP): Promise<string[]> {
   const { run, settle } = newRun();
   run.begin(setup);
   await settle();
@@ -35,7 +35,7 @@ async function story(act: (run: RunStore, scene: Scene) => void, setup = FIRST_S
 
 describe('the caption', () => {
   test('describes an election, a stopped leader and the next election', async () => {
-    const told = await story((run) => run.stop(2));
+    const told = await collectCaptions((run) => run.stop(2));
     expect(told.slice(0, 5)).toEqual([
       'Nobody leads. B is the first to lose patience. It asks who would vote for it.',
       'Nobody leads yet. B asks the others for their vote.',
@@ -50,12 +50,12 @@ describe('the caption', () => {
   });
 
   test('speaks of promises in Paxos, never of votes', async () => {
-    const told = (await story(() => {}, { ...FIRST_SETUP, protocol: 'paxos' })).join(' ');
+    const told = (await collectCaptions(() => {}, { ...FIRST_SETUP, protocol: 'paxos' })).join(' ');
     expect(told).toMatch(/has three promises, a majority/);
     expect(told).not.toMatch(/vote/);
   });
 
-  test('says that seven replicas of PBFT decide with five', async () => {
+  test('says that seven PBFT replicas need a quorum of five', async () => {
     const { run, settle } = newRun();
     const changes = [5, 6, 7].map((member) => ({ atUs: 50_000, change: { type: 'stop', member } as const }));
     run.open({ setup: { ...FIRST_SETUP, protocol: 'pbft', members: 7 }, changes, first: null }, 60_000, '');
@@ -68,24 +68,24 @@ describe('the caption', () => {
   });
 
   test('describes how a write is saved', async () => {
-    const told = await story((run) => run.change({ type: 'write', member: 2, value: 1 }));
+    const told = await collectCaptions((run) => run.change({ type: 'write', member: 2, value: 1 }));
     expect(told.slice(-2)).toEqual(['B copies x = 1 to the others.', 'x = 1 is saved. B leads.']);
   });
 
-  test('says that a cut leader only thinks it leads', async () => {
-    const told = await story((run) => run.cut(cutBetween([1, 2], 5)));
+  test('says that a partitioned leader only thinks it leads', async () => {
+    const told = await collectCaptions((run) => run.cut(cutBetween([1, 2], 5)));
     expect(told).toContain('The network is cut. B still thinks it leads, but only A can hear it.');
   });
 });
 
-/** The first run, with a function that plays it until its caption matches. */
-async function watching() {
+/** Opens the default run, with a function that plays it until its caption matches. */
+async function watchRun() {
   const { run, settle } = newRun();
   run.begin(FIRST_SETUP);
   await settle();
   const scene = (): Scene => withWaitingWrites(run.scene.value ?? expect.fail('nothing is shown'), run.recording);
   const told = (): string => text([...buildCaption(scene()).main, ' ', ...buildCaption(scene()).more]);
-  /** Returns how many seconds it took. */
+  /** Plays until the caption matches, and returns the playback time in seconds. */
   const until = async (sentence: RegExp): Promise<number> => {
     let frames = 0;
     for (; !sentence.test(told()); frames++) {
@@ -99,7 +99,7 @@ async function watching() {
 }
 
 test('playback pauses while the user reads who has won the election', async () => {
-  const { run, until } = await watching();
+  const { run, until } = await watchRun();
   run.narrate(buildNarration);
   await until(/^B has three votes/);
   const wonUs = run.atUs.value;
@@ -108,8 +108,8 @@ test('playback pauses while the user reads who has won the election', async () =
   await until(/^B leads/);
 });
 
-test('a cut has its story: one side goes on, and the write of the other travels when the network heals', async () => {
-  const { run, settle, scene, told, until } = await watching();
+test('captions follow a partition: the majority commits, and the minority’s write commits after healing', async () => {
+  const { run, settle, scene, told, until } = await watchRun();
   const press = async (key: string): Promise<void> => {
     const action = listActions(
       scene(),
@@ -134,13 +134,13 @@ test('a cut has its story: one side goes on, and the write of the other travels 
   await until(/^x = 1 is saved/);
 });
 
-test('quick writes stay in one run and in order, although the engine answers late', async () => {
-  const { run, settle, scene, until } = await watching();
+test('rapid writes stay in order and do not fork the run, even if the engine lags', async () => {
+  const { run, settle, scene, until } = await watchRun();
   await until(/^B leads/);
   for (let value = 1; value <= 6; value++) {
     run.change({ type: 'write', member: 2, value });
     run.tick(0.05);
-    // The page has heard that the run is another one from here, and not yet how it goes on.
+    // Simulates the state in which the page has truncated its recording, but has not received the new events.
     run.recording?.truncate(run.changes.value.at(-1)?.atUs ?? 0);
     run.tick(0.05);
     if (value % 2 === 0) await settle();
@@ -150,8 +150,8 @@ test('quick writes stay in one run and in order, although the engine answers lat
   expect(findLeader(scene())?.log.map((entry) => entry.text)).toEqual(['x=1', 'x=2', 'x=3', 'x=4', 'x=5', 'x=6']);
 });
 
-describe('who enters the cluster', () => {
-  test('from a lesson does not see the rest of the lesson happen', async () => {
+describe('entering the Cluster view', () => {
+  test('from a lesson drops the lesson’s remaining changes', async () => {
     const { run, settle } = newRun();
     const changes = [200_000, 500_000].map((atUs, i) => ({ atUs, change: { type: 'stop', member: i + 2 } as const }));
     run.open({ setup: FIRST_SETUP, changes, first: null }, 300_000, '');
@@ -163,7 +163,7 @@ describe('who enters the cluster', () => {
     expect(run.scene.value?.members.map(({ up }) => up)).toEqual([true, false, true, true, true]);
   });
 
-  test('from the dare leaves Ann and Ben behind', async () => {
+  test('from the Dare switches to a run without its clients', async () => {
     const { run, settle } = newRun();
     enterView(run, 'dare', FIRST_SETUP);
     await settle();
@@ -174,7 +174,7 @@ describe('who enters the cluster', () => {
 });
 
 describe('the buttons', () => {
-  test('name their target, and offer what makes sense now', async () => {
+  test('name their target, and adapt to crashes and partitions', async () => {
     const { run, settle } = newRun();
     run.begin(FIRST_SETUP);
     await settle();

@@ -5,7 +5,7 @@ import { plainCaption } from './plain-caption.ts';
 const event = (time: number, type: HistoryEvent['type'], f: string, value: unknown): HistoryEvent =>
   ({ index: time, process: 2, type, f, key: 'k', value, time }) as HistoryEvent;
 
-test('describes the last thing that a client did or heard', () => {
+test('describes the latest client request or response', () => {
   const history = [
     event(1, 'invoke', 'take', null),
     event(5, 'ok', 'take', 7),

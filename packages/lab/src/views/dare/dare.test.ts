@@ -11,13 +11,13 @@ import { listMoves, stop } from './moves.ts';
 import { scoreAt, countStoppedLeaders } from './score.ts';
 import { captionAt, dareScene, formatResult } from './story.ts';
 
-/** How many seeds the searches try. */
+/** The number of seeds that the randomized tests try. */
 const SEEDS = 8;
 /** Random walks have 1 to this many moves. */
-const LONGEST_WALK = 8;
+const MAX_WALK_LENGTH = 8;
 const seeds = Array.from({ length: SEEDS }, (_, i) => i + 1);
 
-function viewOf(run: RunStore) {
+function observe(run: RunStore) {
   const recording = run.recording ?? expect.fail('there is no recording');
   const scene = run.scene.value ?? expect.fail('nothing is shown');
   expect(run.notice.value).toBe('');
@@ -36,7 +36,7 @@ async function visit(seed: number, hasBug = false) {
   const { run, settle } = newRun();
   run.begin({ ...DARE_SETUP, seed, ...(hasBug ? { bug: DARE_BUG } : {}) });
   await settle();
-  const view = () => viewOf(run);
+  const view = () => observe(run);
   const moves = () => listMoves(run, view().scene);
   const wait = async (us: number): Promise<void> => {
     await settle();
@@ -69,28 +69,28 @@ describe('without the bug', () => {
     expect(writes.map(({ writer }) => writer).join('')).toMatch(/^(0101|1010)$/);
   });
 
-  test.each(seeds)('no stops and cuts lose a confirmed write: seed %i', async (seed) => {
+  test.each(seeds)('random crashes and partitions never lose a confirmed write: seed %i', async (seed) => {
     const { run, view, wait, recover } = await visit(seed);
     let draws = 0;
-    const below = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
+    const randomBelow = (bound: number): number => scaled(draw(seed, 0, 0, draws++), bound);
     const startAll = () => view().scene.members.forEach(({ id, up }) => void (up || run.start(id)));
     for (let move = 0; move < 14; move++) {
-      const any = 1 + below(5);
-      const deeds = [
+      const any = 1 + randomBelow(5);
+      const faults = [
         () => run.stop(findLeader(view().scene)?.id ?? any),
         () => run.stop(any),
         () =>
           run.cut(
             cutBetween(
-              [any, 1 + below(5)].filter((id, i) => i === 0 || id !== any),
+              [any, 1 + randomBelow(5)].filter((id, i) => i === 0 || id !== any),
               5,
             ),
           ),
         () => run.cut([]),
         startAll,
       ];
-      deeds[below(deeds.length)]?.();
-      await wait(1 + below(500_000));
+      faults[randomBelow(faults.length)]?.();
+      await wait(1 + randomBelow(500_000));
     }
     run.cut([]);
     startAll();
@@ -103,7 +103,7 @@ describe('without the bug', () => {
     expect(new Set(values).size).toBe(values.length);
   });
 
-  test('a cut lets one client wait while the other goes on, and both write after it', async () => {
+  test('a partition blocks one client but not the other, and the blocked one resumes after healing', async () => {
     const { view, wait, press } = await visit(DARE_SETUP.seed);
     await wait(200_000);
     await press(/^Cut the network/);
@@ -118,7 +118,7 @@ describe('without the bug', () => {
     expect(writers().slice(-3)).toContain(waiting);
   });
 
-  test('with too few computers the main button brings back the stopped ones, also when none runs', async () => {
+  test('without a quorum the main button restarts the stopped members, even if all are down', async () => {
     const { run, view, moves, wait, press, recover } = await visit(DARE_SETUP.seed);
     for (let stopped = 0; stopped < 3; stopped++) {
       await recover();
@@ -187,24 +187,24 @@ describe.each([false, true])('the main button leads to a confirmed write (bug: %
 
   test.each(seeds)('after random buttons, clicks, cuts and rewinds: seed %i', async (seed) => {
     let draws = 0;
-    const below = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
-    for (let length = 1; length <= LONGEST_WALK; length++) {
+    const randomBelow = (bound: number): number => scaled(draw(seed, 1, 0, draws++), bound);
+    for (let length = 1; length <= MAX_WALK_LENGTH; length++) {
       const visitor = await visit(seed * 100 + length, hasBug);
       const { run, view, wait } = visitor;
       for (let count = 1; count <= length; count++) {
-        if (below(6) === 0) run.seek(run.atUs.value - below(200_000));
-        const member = view().scene.members[below(5)] ?? expect.fail('there are five members');
-        const side = [...new Set([member.id, 1 + below(5)])];
+        if (randomBelow(6) === 0) run.seek(run.atUs.value - randomBelow(200_000));
+        const member = view().scene.members[randomBelow(5)] ?? expect.fail('there are five members');
+        const side = [...new Set([member.id, 1 + randomBelow(5)])];
         const buttons = faultButtons(visitor);
         // The bug has ended the run.
         if (buttons.length === 0) break;
-        const kind = below(7);
-        if (kind < 3) buttons[below(buttons.length)]?.onClick();
+        const kind = randomBelow(7);
+        if (kind < 3) buttons[randomBelow(buttons.length)]?.onClick();
         else if (kind === 3) run.cut(cutBetween(side, 5));
-        else if (kind === 4) run.cut(cutBetween(side, 5).filter(() => below(3) > 0));
+        else if (kind === 4) run.cut(cutBetween(side, 5).filter(() => randomBelow(3) > 0));
         else if (member.up) stop(run, member.id);
         else run.start(member.id);
-        await wait(below(2) * below(500_000));
+        await wait(randomBelow(2) * randomBelow(500_000));
         expect(hasBugButton(visitor), run.address('dare')).toBe(hasBug || count >= 2);
       }
       await followMainButton(visitor, `seed ${seed}, ${length} moves`);
@@ -223,7 +223,7 @@ test.each([
   await followMainButton(visitor, name);
 });
 
-test('a move in the past drops a later one, also if no event lies between them', async () => {
+test('a move in the past drops a later one, even if no event lies between them', async () => {
   const { run, view, wait } = await visit(DARE_SETUP.seed);
   const { events } = view().recording;
   const quietUs = events.find((atUs, i) => atUs > run.atUs.value && (events[i + 1] ?? 0) > atUs + 10) ?? 0;
@@ -274,7 +274,7 @@ describe('with the bug', () => {
   });
 });
 
-test.each([false, true])('a link gives the same counts, and names no write (bug: %s)', async (hasBug) => {
+test.each([false, true])('a link reproduces the score without encoding the writes (bug: %s)', async (hasBug) => {
   const { run, view, wait, press, recover } = await visit(3, hasBug);
   for (const label of [/^Stop/, /^Bring back/, /^Stop/, /^Bring back/, /^Cut/, /^Heal/]) {
     await press(label);
@@ -287,12 +287,12 @@ test.each([false, true])('a link gives the same counts, and names no write (bug:
   const { plan, atUs, engine } = parseAddress(address);
   other.run.open(plan, atUs, engine);
   await other.settle();
-  expect(viewOf(other.run).score).toEqual(view().score);
+  expect(observe(other.run).score).toEqual(view().score);
   expect(other.run.linkedUs.value).toBe(atUs);
   const { lost, confirmed } = view().score;
   expect(lost.length > 0).toBe(hasBug);
   const did = hasBug ? 'gave them a bug, stopped' : 'stopped';
-  expect(viewOf(other.run).result('Somebody')).toBe(
+  expect(observe(other.run).result('Somebody')).toBe(
     `Somebody ${did} 2 leaders and lost ${lost.length} of ${confirmed.length} writes. Can you?`,
   );
 });

@@ -3,14 +3,14 @@ import { paxos } from './lessons/paxos.ts';
 
 let visits = 0;
 
-/** Returns the module as a newly opened page has it. */
+/** Imports a fresh instance of the module, as a newly opened page would. */
 function visit(): Promise<typeof import('./finished.ts')> {
   return import(new URL(`finished.ts?visit=${++visits}`, import.meta.url).href);
 }
 
 afterEach(() => vi.unstubAllGlobals());
 
-test('a lesson is finished when all its answers were seen, also in several tabs and visits', async () => {
+test('a lesson is finished when all its answers were seen, even across tabs and visits', async () => {
   const stored = new Map<string, string>();
   vi.stubGlobal('localStorage', { getItem: stored.get.bind(stored), setItem: stored.set.bind(stored) });
   const [one, other] = [await visit(), await visit()];

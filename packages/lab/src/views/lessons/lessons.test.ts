@@ -1,4 +1,4 @@
-/** Runs each lesson, and checks that it says what the run does. */
+/** Runs each lesson, and checks its text against what the run does. */
 import { existsSync, readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { newRun } from '../../engine/session.test-support.ts';
@@ -18,19 +18,19 @@ import { decorateScene, findRun } from './position.ts';
 import { rehearse } from './rehearse.ts';
 import { decorateWorlds, planOtherWorld } from './worlds.ts';
 
-async function project(plan: Plan, untilUs: number): Promise<Recording> {
+async function recordRun(plan: Plan, untilUs: number): Promise<Recording> {
   const { run, settle } = newRun();
   run.open(plan, untilUs, '');
   await settle();
   return run.recording ?? expect.fail(run.notice.value);
 }
 
-async function shown(lesson: Lesson) {
-  const schedule = await rehearse(lesson, project);
+async function rehearseLesson(lesson: Lesson) {
+  const schedule = await rehearse(lesson, recordRun);
   const recordings: Recording[] = [];
   for (const { first } of schedule.runs) {
     const { plan, last } = findRun(lesson, schedule, first);
-    recordings.push(await project(plan, schedule.steps[last]?.[1] ?? 0));
+    recordings.push(await recordRun(plan, schedule.steps[last]?.[1] ?? 0));
   }
   return {
     schedule,
@@ -38,19 +38,19 @@ async function shown(lesson: Lesson) {
   };
 }
 
-/** Those with a picture of their own have tests beside it. */
-const inRing = LESSONS.filter((lesson) => 'setup' in lesson);
-const rehearsals = new Map(inRing.map((lesson) => [lesson, shown(lesson)]));
+/** Lessons with their own picture are tested in pictures/. */
+const ringLessons = LESSONS.filter((lesson) => 'setup' in lesson);
+const rehearsals = new Map(ringLessons.map((lesson) => [lesson, rehearseLesson(lesson)]));
 
-/** How long it takes to watch this part of a run. */
-function seconds(recording: Recording, fromUs: number, toUs: number): number {
+/** Returns the playback time of this part of a run, in seconds. */
+function playbackSeconds(recording: Recording, fromUs: number, toUs: number): number {
   let watched = 0;
   for (let atUs = fromUs; atUs < toUs; atUs += paceAt(recording, atUs) / 30) watched += 1 / 30;
   return watched;
 }
 
 const text = (words: Words): string => words.map((part) => (typeof part === 'number' ? nameOf(part) : part)).join('');
-const sentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
+const countSentences = (words: string): number => words.split(/[.?!](?: |$)/).filter((each) => each !== '').length;
 
 /** The size of the picture in windows that are 1440, 1024 and 390 pixels wide. */
 const STAGES = [
@@ -59,7 +59,9 @@ const STAGES = [
   { width: 358, height: 400 },
 ] as const;
 
-/** Checks that each replica shows its log, or says that it leaves something out. Returns all boxes and bubbles. */
+/**
+ * Checks that each replica shows its log, with an ellipsis if truncated. Returns the texts of all cells and bubbles.
+ */
 function expectDrawn(scene: Scene, size: Size): string[] {
   const { replicas, clients } = ringShapes(scene, computeLayout(scene.members.length, size, scene.clients !== undefined));
   for (const { id, name, cells } of replicas) {
@@ -80,9 +82,9 @@ function expectDrawn(scene: Scene, size: Size): string[] {
   return [...replicas.flatMap(({ cells }) => cells), ...bubbles].flatMap((each) => each?.text ?? []);
 }
 
-describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
+describe.each(ringLessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
-    '"%s" is what the run does',
+    'the claims and the answer of step "%s" match the run',
     async (_, step, i) => {
       const rehearsal = rehearsals.get(lesson);
       if (rehearsal === undefined) expect.fail('it is not rehearsed');
@@ -90,7 +92,7 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
       const recording = recordingOf(i) ?? expect.fail('each step has a recording');
       const [startUs, endUs] = schedule.steps[i] as readonly [number, number];
       const seen = { recording, start: sceneAt(recording, startUs, 0), end: sceneAt(recording, endUs, 0) };
-      const wrong = Object.entries(step.claims).filter(([, isSo]) => !isSo(seen));
+      const wrong = Object.entries(step.claims).filter(([, check]) => !check(seen));
       const advice = `In seed ${lesson.setup.seed} this is not so. Correct the step, or choose another seed`;
       expect(
         wrong.map(([claim]) => claim),
@@ -105,18 +107,18 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
         step.question.options.filter(([, , whyNot]) => whyNot === undefined),
         'Each wrong answer says why',
       ).toEqual(right);
-      expect(seconds(recording, startUs, endUs), 'Nobody watches longer').toBeLessThan(12);
+      expect(playbackSeconds(recording, startUs, endUs), 'Nobody watches longer').toBeLessThan(12);
     },
   );
 
   test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))(
-    '"%s" is what the picture shows',
+    'the picture of step "%s" matches its text',
     async (_, step, index) => {
       const { recordingOf, schedule } = await (rehearsals.get(lesson) ?? expect.fail('it is not rehearsed'));
       const recording = recordingOf(index) ?? expect.fail('each step has a recording');
-      const place = { lesson, schedule, index, step, number: 0 };
+      const position = { lesson, schedule, index, step, number: 0 };
       const [start, end] = (schedule.steps[index] ?? []).map((atUs) =>
-        decorateScene(place, recording, sceneAt(recording, atUs, 0)),
+        decorateScene(position, recording, sceneAt(recording, atUs, 0)),
       );
       if (start === undefined || end === undefined) expect.fail('each step has two moments');
       for (const size of STAGES) {
@@ -126,10 +128,10 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
           const isInLog = end.members.some(({ log }) => log.some((entry) => entry.text === value));
           if (isInLog) expect(after, `The answer speaks of ${value}`).toContain(value);
         }
-        const heard = end.members
+        const readResult = end.members
           .map(({ id }) => readResultAt(sceneAt(recording, end.atUs, 0), id))
           .find((each) => each !== null);
-        if (heard !== undefined) expect(after).toContain(`I get ${heard.replace('=', ' = ')}`);
+        if (readResult !== undefined) expect(after).toContain(`I get ${readResult.replace('=', ' = ')}`);
       }
       for (const { clients = [], cuts, members } of [start, end]) {
         // Ann stands beside the last replica, and Ben beside the second one.
@@ -148,7 +150,7 @@ describe.each(inRing.map((lesson) => [lesson.id, lesson] as const))('the lesson 
   );
 });
 
-/** The size of one of two worlds in the same windows. */
+/** The size of each of two worlds, at the same window widths as `STAGES`. */
 const WORLDS = [
   { width: 444, height: 450 },
   { width: 306, height: 450 },
@@ -156,33 +158,33 @@ const WORLDS = [
 ] as const;
 
 test('steps with two worlds stop at the first difference, and name it', async () => {
-  const told: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
+  const summaries: Record<string, { difference: string; withRule: string; withoutRule: string }> = {};
   for (const [lesson, rehearsal] of rehearsals) {
     const { recordingOf, schedule } = await rehearsal;
     for (const [index, step] of lesson.steps.entries()) {
       if (step.worlds === undefined) continue;
-      const place = { lesson, schedule, index, step, number: 0 };
+      const position = { lesson, schedule, index, step, number: 0 };
       const [startUs, endUs] = schedule.steps[index] as readonly [number, number];
-      const { plan, recordingsOf } = planOtherWorld(place, step.worlds);
+      const { plan, recordingsOf } = planOtherWorld(position, step.worlds);
       const recordings = recordingsOf(
         recordingOf(index) ?? expect.fail('each step has a recording'),
-        await project(plan, endUs),
+        await recordRun(plan, endUs),
       );
       const { atUs, words } = firstDifference(recordings, endUs) ?? expect.fail(`"${step.name}" has no difference`);
-      // A later step may show what has come of a difference that people have seen.
-      const isSeen = Object.values(told).some(({ difference }) => difference === text(words));
+      // A later step may show the consequences of a difference that an earlier step showed.
+      const isSeen = Object.values(summaries).some(({ difference }) => difference === text(words));
       if (!isSeen) expect([startUs, endUs], step.name).toContain(atUs);
       expect(recordings.withRule.ending, step.name).toBe(null);
-      const { withRule, withoutRule } = decorateWorlds(place, recordings, endUs);
+      const { withRule, withoutRule } = decorateWorlds(position, recordings, endUs);
       for (const size of WORLDS) for (const scene of [withRule, withoutRule]) expectDrawn(scene, size);
-      told[`${lesson.id}/${index + 1}`] = {
+      summaries[`${lesson.id}/${index + 1}`] = {
         difference: text(words),
-        withRule: summaryOf(withRule),
-        withoutRule: summaryOf(withoutRule),
+        withRule: summarize(withRule),
+        withoutRule: summarize(withoutRule),
       };
     }
   }
-  expect(told).toMatchInlineSnapshot(`
+  expect(summaries).toMatchInlineSnapshot(`
     {
       "elections/4": {
         "difference": "Without the rule, D votes for E; with the rule, it does not.",
@@ -224,7 +226,7 @@ test('steps with two worlds stop at the first difference, and name it', async ()
 });
 
 /** Says who leads in a picture, which writes it shows as saved or lost, and what its clients say. */
-function summaryOf({ members, clients = [] }: Scene): string {
+function summarize({ members, clients = [] }: Scene): string {
   const entries = members.flatMap(({ log }) => log).filter(({ isSaved, isLost }) => isSaved || isLost === true);
   return [
     ...members.filter(({ role }) => role === 'leader').map(({ name }) => `${name} leads`),
@@ -237,9 +239,9 @@ test.each(LESSONS.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s
   expect(lesson.steps.length).toBeGreaterThanOrEqual(3);
   expect(lesson.steps.length).toBeLessThanOrEqual(6);
   for (const { says, question, because } of lesson.steps) {
-    for (const [, , whyNot = ''] of question.options) expect(sentences(whyNot), whyNot).toBeLessThanOrEqual(1);
-    expect(sentences(text(says)), text(says)).toBeLessThanOrEqual(2);
-    expect(sentences(text(because)), text(because)).toBeLessThanOrEqual(2);
+    for (const [, , whyNot = ''] of question.options) expect(countSentences(whyNot), whyNot).toBeLessThanOrEqual(1);
+    expect(countSentences(text(says)), text(says)).toBeLessThanOrEqual(2);
+    expect(countSentences(text(because)), text(because)).toBeLessThanOrEqual(2);
   }
 });
 
@@ -253,7 +255,7 @@ test('docs/LEARN.md lists the lessons, in their order', () => {
   expect([...table.matchAll(/`(\w+)`/g)].map(([, id]) => id)).toEqual(LESSONS.map(({ id }) => id));
 });
 
-test('the page knows when everything happens in the lessons', async () => {
+test('schedules.ts is up to date', async () => {
   const schedules: string[] = [];
   for (const [{ id }, rehearsal] of rehearsals) {
     const { runs, steps } = (await rehearsal).schedule;

@@ -13,7 +13,7 @@ const write = (member: number, level: (typeof LEVELS)[number], afterUs = 50_000)
   afterUs,
 });
 
-describe('a register at five replicas', () => {
+describe('a register on five replicas', () => {
   let world: RegisterWorld;
   beforeAll(() => {
     world = new RegisterWorld(5);
@@ -21,17 +21,17 @@ describe('a register at five replicas', () => {
 
   const play = (...acts: Action[]): Moment[] => [...world.play(acts)];
   const last = (...acts: Action[]): Moment => play(...acts).at(-1) as Moment;
-  /** For each replica `n` (newest), `o` (old) or `r` (refused). */
+  /** Returns one string per level, with a letter per replica: `n` (newest), `o` (old) or `r` (refused). */
   const answers = (moment: Moment): string[] =>
     LEVELS.map((level) => moment.answers[level].map(({ type }) => type.charAt(0)).join(''));
 
-  test('answers the same at every level while nothing happens', () => {
+  test('returns the same value at every level when idle', () => {
     const moment = last();
     expect(answers(moment)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
     expect(describeMoment(moment, undefined).main).toBe('All replicas have x = 1, so all levels answer the same.');
   });
 
-  test('behind a cut, weak reads are old and strong reads rejected', () => {
+  test('in the minority of a partition, weak reads are stale and strong reads are rejected', () => {
     const moment = last(cut, write(4, 'strong'));
     expect(answers(moment)).toEqual(['oonnn', 'oonnn', 'rrnnn', 'rrnnn']);
     expect(describeMoment(moment, write(4, 'strong'))).toEqual({
@@ -40,7 +40,7 @@ describe('a register at five replicas', () => {
     });
   });
 
-  test('names the replicas if a level does not answer the same at all that lack the write', () => {
+  test('the caption names the lagging replicas if their results at one level differ', () => {
     const moment = play(cut, write(4, 'strong')).find(
       ({ held }) => held.filter(({ isNewest }) => isNewest).length === 2,
     );
@@ -51,7 +51,7 @@ describe('a register at five replicas', () => {
     );
   });
 
-  test('a strong read of the majority misses an eventual write of the minority', () => {
+  test('a strong read in the majority misses an eventual write in the minority', () => {
     const moment = last(cut, write(1, 'eventual'));
     expect(answers(moment)).toEqual(['nnooo', 'nnooo', 'nnrrr', 'rrooo']);
     expect(describeMoment(moment, write(1, 'eventual')).more).toContain('Strong reads promise only to find strong writes.');
@@ -66,7 +66,7 @@ describe('a register at five replicas', () => {
     });
   });
 
-  test('spreads a write replica by replica, and catches up after a cut', () => {
+  test('propagates a write replica by replica, and converges after a partition heals', () => {
     const held = play(write(3, 'eventual')).map((moment) => moment.held.filter(({ value }) => value === '2').length);
     expect(held[0]).toBe(1);
     expect(held).toEqual(held.toSorted());
@@ -75,7 +75,7 @@ describe('a register at five replicas', () => {
     expect(answers(healed)).toEqual(['nnnnn', 'nnnnn', 'nnnnn', 'nnnnn']);
   });
 
-  test('plays the same again, whatever was played in between', () => {
+  test('replays a plan identically after playing another one', () => {
     const acts = [cut, write(4, 'strong'), write(1, 'weak')];
     const first = play(...acts);
     play(write(2, 'causal'));
@@ -84,19 +84,19 @@ describe('a register at five replicas', () => {
 });
 
 describe('quorums', () => {
-  test('are sure exactly if R + W is more than N', () => {
+  test('overlap if and only if R + W > N', () => {
     for (const { reads, writes, isSure, missed } of quorumCells(5).flat()) {
       expect(isSure).toBe(reads + writes > 5);
       expect(missed === 0).toBe(isSure);
     }
   });
 
-  test('say how many reads miss a write', () => {
+  test('are described by how many reads can miss a write', () => {
     expect(describeQuorums(5, 1, 3).main).toBe('40 of 100 reads can miss the newest write.');
     expect(describeQuorums(5, 3, 3).main).toBe('Every read finds the newest write.');
   });
 
-  test('wait longer for more replicas', () => {
+  test('have a latency that grows with their size', () => {
     const { readUs, writeUs } = measureLatencies(5);
     expect(readUs[0]).toBe(0);
     for (const times of [readUs, writeUs]) expect(times).toEqual(times.toSorted((a, b) => a - b));
@@ -104,18 +104,18 @@ describe('quorums', () => {
 });
 
 describe('a plan in an address', () => {
-  test('is read as it was written', () => {
+  test('round-trips', () => {
     expect(parsePlan(formatPlan(DEFAULT_PLAN))).toEqual(DEFAULT_PLAN);
   });
 
   test.each(['', '5', '4.1.1', '5.6.1', '5.1.1~0c5', '5.1.1~0w6weak', '5.1.1~0w1best', '5.1.1~99999999c1', '5.1.1~'])(
-    'is the first story if it is damaged: "%s"',
+    'falls back to the default plan if malformed: "%s"',
     (text) => {
       expect(parsePlan(text)).toBe(DEFAULT_PLAN);
     },
   );
 
-  test('never grows too long to be read again', () => {
+  test('never grows too long to be parsed', () => {
     let plan = DEFAULT_PLAN;
     for (let i = 0; i < 250; i++) plan = withAction(plan, cut);
     expect(parsePlan(formatPlan(plan))).toEqual(plan);

@@ -38,9 +38,9 @@ function stateWith(
   return { atMs: NOW_MS, members, cuts: [], majority: 3, may: { cut: false, stop: false }, load: null, past, ...rest };
 }
 
-const SILENT = { role: null, reaches: [] } as const;
+const UNREACHABLE = { role: null, reaches: [] } as const;
 
-describe('the sentence on health', () => {
+describe('the health summary', () => {
   const health = (state: LiveState): string[] => {
     const { main, more } = describeHealth(state, toScene(state));
     return [main.join(''), more.join('')];
@@ -49,22 +49,22 @@ describe('the sentence on health', () => {
   test.each<[string, LiveState, RegExp, RegExp]>([
     ['all is well', stateWith(), /^All five members are up\. 3 leads/, /^3 has led for at least 2 minutes\.$/],
     ['one is behind', stateWith({ 5: { applied: 4 } }), /^All five/, /^5 is 1,200 entries behind\.$/],
-    ['one is silent', stateWith({ 5: SILENT }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
+    ['one is silent', stateWith({ 5: UNREACHABLE }), /^5 does not answer\. 3 leads\.$/, /even if one more fails\.$/],
     [
       'two are silent',
-      stateWith({ 4: SILENT, 5: SILENT }),
+      stateWith({ 4: UNREACHABLE, 5: UNREACHABLE }),
       /^4 and 5 do not answer/,
       /If one more fails, they stop\.$/,
     ],
     [
       'the leader is silent',
-      stateWith({ 3: SILENT }),
+      stateWith({ 3: UNREACHABLE }),
       /^Nobody leads at the moment\.$/,
       /^The others notice within seconds/,
     ],
     [
       'a majority is silent',
-      stateWith({ 1: SILENT, 2: SILENT, 3: SILENT }),
+      stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE }),
       /^Nobody leads, so nothing can be written\.$/,
       /^2 members answer, and a decision needs 3\.$/,
     ],
@@ -80,7 +80,7 @@ describe('the sentence on health', () => {
       /^2 has no space left/,
       /disk is full/,
     ],
-    ['nobody answers', stateWith({ 1: SILENT, 2: SILENT, 3: SILENT, 4: SILENT, 5: SILENT }), /^No member answers/, /./],
+    ['nobody answers', stateWith({ 1: UNREACHABLE, 2: UNREACHABLE, 3: UNREACHABLE, 4: UNREACHABLE, 5: UNREACHABLE }), /^No member answers/, /./],
   ])('%s', (_, state, main, more) => {
     const [first, second] = health(state);
     expect(first).toMatch(main);
@@ -89,36 +89,36 @@ describe('the sentence on health', () => {
 });
 
 describe('the scene', () => {
-  const shapesOf = (state: LiveState) => ringShapes(toScene(state), computeLayout(5, { width: 904, height: 700 }));
+  const drawShapes = (state: LiveState) => ringShapes(toScene(state), computeLayout(5, { width: 904, height: 700 }));
 
-  test('shows roles and positions in the log with the shapes of the simulated cluster', () => {
+  test('shows roles and log indexes with the same shapes as a simulated cluster', () => {
     const changes = {
-      1: { ...SILENT, isRunning: true },
-      2: { ...SILENT, isRunning: false },
+      1: { ...UNREACHABLE, isRunning: true },
+      2: { ...UNREACHABLE, isRunning: false },
       5: { role: 'learner' },
     } as const;
-    const { replicas } = shapesOf(stateWith({ ...changes, 3: { lastIndex: 1_205 } }));
+    const { replicas } = drawShapes(stateWith({ ...changes, 3: { lastIndex: 1_205 } }));
     expect(replicas.map(({ role }) => role)).toEqual(['no answer', 'stopped', 'leader', 'follower', 'learner']);
     expect(replicas[2]?.cells).toMatchObject([{ text: '#1,205', look: 'waiting' }]);
     expect(replicas[3]?.cells).toMatchObject([{ text: '#1,204', look: 'saved' }]);
   });
 
-  test('shows a leader hollow when no majority hears it', () => {
-    const { replicas } = shapesOf(stateWith({ 3: { reaches: [3, 4] } }));
+  test('draws a leader hollow when it reaches no majority', () => {
+    const { replicas } = drawShapes(stateWith({ 3: { reaches: [3, 4] } }));
     expect(replicas[2]?.look).toBe('alone');
   });
 });
 
 describe('the strip', () => {
-  const timeOf = (atMs: number): string => String(atMs / 60_000);
+  const formatTime = (atMs: number): string => String(atMs / 60_000);
 
-  test('is an hour long at most, and shows who led', () => {
+  test('spans at most an hour, and shows the leaders', () => {
     const minutes = (from: number, to: number, leader: string, term: number) => {
       return { fromMs: NOW_MS + from * 60_000, toMs: NOW_MS + to * 60_000, leader, term };
     };
     const reigns = [minutes(-70, -20, 'm1', 1), minutes(-20, -19.9, '', 0), minutes(-19.9, 0, 'm3', 2)];
     const slowness = [-3, -2, -1].map((at) => ({ atMs: NOW_MS + at * 60_000, slowestMs: -at * 10, slow: 0 }));
-    const shapes = hourShapes(stateWith({}, { past: { reigns, slowness } }), 900, timeOf);
+    const shapes = hourShapes(stateWith({}, { past: { reigns, slowness } }), 900, formatTime);
     expect(shapes.bands.map(({ text }) => text)).toEqual(['A leads', '', 'C leads']);
     expect(shapes.bands[0]).toMatchObject({ x: 0, type: 'leads' });
     expect(shapes.notes).toMatchObject([{ text: '6 s without a leader' }]);
@@ -126,51 +126,51 @@ describe('the strip', () => {
     expect(shapes.lineText).toBe('slowest 1 %, up to 30 ms');
   });
 
-  test('begins with a short time', () => {
-    expect(hourShapes(stateWith(), 900, timeOf).ticks[0]?.text).toBe('98');
+  test('spans only a few minutes while there is little data', () => {
+    expect(hourShapes(stateWith(), 900, formatTime).ticks[0]?.text).toBe('98');
   });
 });
 
-test('goes up by one name in a prefix', () => {
+test('parentPrefix removes the last path segment', () => {
   expect(['a/b/c', 'a/b/', 'a/', 'a'].map(parentPrefix)).toEqual(['a/b/', 'a/', '', '']);
 });
 
 describe('the connection', () => {
-  /** Answers one request after the other, then never again. */
-  function connectionWith(...answers: readonly Response[]) {
-    const left = [...answers];
+  /** Returns a connection that gets these responses in order. Further requests hang. */
+  function connectionWith(...responses: readonly Response[]) {
+    const left = [...responses];
     const asked: RequestInit[] = [];
     const connection = new Connection((_, options) => {
       asked.push(options ?? {});
-      const answer = left.shift();
-      return answer === undefined ? new Promise(() => undefined) : Promise.resolve(answer);
+      const response = left.shift();
+      return response === undefined ? new Promise(() => undefined) : Promise.resolve(response);
     }, 'secret');
     return { connection, asked };
   }
 
-  test('says so when the page comes from a server of files', async () => {
+  test('enters the phase "absent" behind a static file server', async () => {
     const { connection } = connectionWith(new Response('not found', { status: 404 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('absent');
   });
 
-  test('sends the secret in its address, and says so when it is the wrong one', async () => {
+  test('sends the secret in a header, and enters the phase "closed" if it is wrong', async () => {
     const { connection, asked } = connectionWith(new Response('{}', { status: 403 }));
     connection.open();
     await expect.poll(() => connection.phase.value).toBe('closed');
     expect(asked[0]?.headers).toEqual({ 'x-polder-lab': 'secret' });
   });
 
-  test('shows the latest state, also when it comes in pieces, and nothing of it after a rejection', async () => {
+  test('reassembles a chunked state event, and clears the state after a 401', async () => {
     const text = `data: ${JSON.stringify(stateWith())}\n\n`;
-    const pieces = new ReadableStream<Uint8Array>({
+    const chunks = new ReadableStream<Uint8Array>({
       start: (stream) => {
-        for (const piece of [text.slice(0, 50), text.slice(50) + text.slice(0, 9)]) stream.enqueue(Buffer.from(piece));
+        for (const chunk of [text.slice(0, 50), text.slice(50) + text.slice(0, 9)]) stream.enqueue(Buffer.from(chunk));
       },
     });
     const { connection, asked } = connectionWith(
       new Response('{"error":"This cluster requires a login."}', { status: 401 }),
-      new Response(pieces, { headers: { 'content-type': 'text/event-stream' } }),
+      new Response(chunks, { headers: { 'content-type': 'text/event-stream' } }),
       new Response('{"error":"The user or the password is wrong."}', { status: 401 }),
     );
     connection.open();

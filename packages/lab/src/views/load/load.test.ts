@@ -7,7 +7,7 @@ import { describeOutage } from './story.ts';
 
 const run = (settings: Settings) => simulateFleet(toFleetOptions(settings));
 
-describe('the story of an outage', () => {
+describe('the caption of an outage', () => {
   test.each([
     [{}, 'never comes back', true],
     [{ budget: true }, 'is back 10 seconds later', false],
@@ -24,7 +24,7 @@ describe('the story of an outage', () => {
 });
 
 describe('the experiments on jitter and bulkheads', () => {
-  const parsed = (viewState: string) => parseExperiment(viewState) ?? expect.fail(`${viewState} names no experiment`);
+  const parse = (viewState: string) => parseExperiment(viewState) ?? expect.fail(`${viewState} names no experiment`);
 
   test.each([
     ['herd', 'breaks down again and again. Without jitter'],
@@ -38,24 +38,24 @@ describe('the experiments on jitter and bulkheads', () => {
     ['shop.bulkhead.rush.3', 'in demand, and payments go on. The bulkhead keeps'],
     ['shop.bulkhead.rush.5', 'in demand, and payments go on. There are enough workers'],
   ])('%s says "%s"', (viewState, words) => {
-    const { main, more } = runExperiment(parsed(viewState)).story;
+    const { main, more } = runExperiment(parse(viewState)).story;
     expect(`${main} ${more}`).toContain(words);
-    expect(formatExperiment(parsed(viewState))).toBe(viewState);
+    expect(formatExperiment(parse(viewState))).toBe(viewState);
   });
 
-  test('keep the limit within its slider, and leave other addresses to the outage', () => {
-    expect(['shop', 'shop.0', 'shop.99'].map(parsed)).toMatchObject([{ limit: 3 }, { limit: 1 }, { limit: 8 }]);
+  test('clamp the limit to its slider’s range, and ignore unrelated addresses', () => {
+    expect(['shop', 'shop.0', 'shop.99'].map(parse)).toMatchObject([{ limit: 3 }, { limit: 1 }, { limit: 8 }]);
     for (const viewState of ['', 'retries.800.5', '<b>']) expect(parseExperiment(viewState)).toBeNull();
   });
 });
 
 describe('settings in an address', () => {
-  test('are read as they were written', () => {
+  test('round-trip', () => {
     const settings = { retries: false, budget: true, breaker: true, load: 450, outageS: 3 };
     expect(parseSettings(formatSettings(settings))).toEqual(settings);
   });
 
-  test('stay within the sliders, and a damaged text is the first story', () => {
+  test('are clamped to the sliders’ ranges, and fall back to the defaults if malformed', () => {
     expect(parseSettings('retries.9999.9999')).toEqual({ ...DEFAULT_SETTINGS, load: 1_000, outageS: 20 });
     for (const text of ['', 'retries', '<b>', '800', '-1.5e9']) expect(parseSettings(text)).toEqual(DEFAULT_SETTINGS);
   });
@@ -63,10 +63,10 @@ describe('settings in an address', () => {
 
 describe('the curves', () => {
   const samples = run({ ...DEFAULT_SETTINGS, breaker: true });
-  const shapesOf = (width: number) => chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
+  const drawShapes = (width: number) => chartShapes({ samples, before: null, settings: DEFAULT_SETTINGS, width, height: 800 });
 
   test.each([358, 904])('stay within %i pixels and their panels', (width) => {
-    const { panels } = shapesOf(width);
+    const { panels } = drawShapes(width);
     for (const { top, bottom, areas, lines } of panels) {
       for (const { path } of [...areas, ...lines].filter(({ path }) => path.includes('L'))) {
         const points = path
@@ -81,11 +81,11 @@ describe('the curves', () => {
     }
   });
 
-  test('show the outage where it is on the axis', () => {
-    expect(shapesOf(600).outage).toEqual({ x: 100, width: 50 });
+  test('mark the outage at its position on the time axis', () => {
+    expect(drawShapes(600).outage).toEqual({ x: 100, width: 50 });
   });
 
-  test('have short numbers', () => {
+  test('have rounded labels', () => {
     expect([countText(2_356.4), secondsText(49.7), secondsText(2_040)]).toEqual(['2,356', '50 ms', '2 s']);
   });
 });

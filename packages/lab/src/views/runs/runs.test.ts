@@ -15,12 +15,12 @@ import { currentRun } from './open-files.ts';
 import type { Finding, OpenedFile, ToWorker } from './opened.ts';
 import { replay } from './replay.ts';
 
-/** The mistake that the members of the example make. */
+/** The bug that is injected in the example trace. */
 const BUG = 'r9-leader-reads-unconfirmed';
 
 const example = (file: string): string => readFileSync(new URL(`./examples/${file}`, import.meta.url), 'utf8');
 
-/** Returns what the view shows in the end. */
+/** Opens a file, and returns the view's final state. */
 async function opened(content: string | Uint8Array, bug: string | null = null): Promise<OpenedFile> {
   let shown: OpenedFile | null = null;
   const source = typeof content === 'string' ? new TextEncoder().encode(content) : content;
@@ -51,31 +51,31 @@ const history = (events: readonly Partial<HistoryEvent>[]): string =>
     })),
   );
 
-const chartOf = (file: OpenedFile, view = 0): Chart => file.views[view]?.chart as Chart;
+const getChart = (file: OpenedFile, view = 0): Chart => file.views[view]?.chart as Chart;
 const frame = (chart: Chart) => ({ width: 900, height: 600, top: 0, window: { from: 0, to: chart.length } });
 
 describe('a saved page', () => {
   const TEMPLATE = readFileSync(new URL('../../../report.html', import.meta.url), 'utf8');
-  const pageOf = (shown: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
+  const renderPage = (shown: ReportContent['shown'], link = '', hints: string[] = []): Promise<string> =>
     renderReport(TEMPLATE, { shown, hints, link });
 
   test('shows its run again, and can play it only if it has a link', async () => {
     const { told, finding } = await opened(example('stale-read.trace.json'), BUG);
     if (told === null) expect.fail('it is a run');
-    const linked = await opened(await pageOf({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
+    const linked = await opened(await renderPage({ told }, 'https://example.org/lab/#cluster?raft=3&seed=9&at=5'));
     expect(linked.finding).toEqual(finding);
     expect(linked.plan?.setup).toMatchObject({ protocol: 'raft', members: 3, seed: 9 });
-    const end = await opened(await pageOf({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']));
+    const end = await opened(await renderPage({ told: { ...told, steps: told.steps.slice(-40) } }, '', ['Replay it.']));
     expect(end).toMatchObject({ plan: null, finding: { title: finding.title, notes: ['Replay it.'] } });
   });
 
   test('shows a log again', async () => {
     const log = await opened(example('orders.shiviz'));
-    expect(await opened(await pageOf({ opened: log }))).toEqual(log);
+    expect(await opened(await renderPage({ opened: log }))).toEqual(log);
   });
 
-  test('says so if it is cut off, or is another page or a picture', async () => {
-    const page = await pageOf({ opened: await opened(example('orders.shiviz')) });
+  test('is rejected if it is truncated or contains no run', async () => {
+    const page = await renderPage({ opened: await opened(example('orders.shiviz')) });
     await expect(opened(page.slice(0, page.indexOf('id="run"') + 200))).rejects.toThrow('is damaged');
     for (const other of [TEMPLATE, '<!DOCTYPE html><p>Hello', '<svg xmlns="http://www.w3.org/2000/svg"/>'])
       await expect(opened(other)).rejects.toThrow('contains no run');
@@ -96,16 +96,16 @@ describe('a trace', () => {
       'write x = 2: x is 2',
       'read x → 1: must give 2',
     ]);
-    const ids = new Set(chartOf(file).marks.map(({ id }) => id));
+    const ids = new Set(getChart(file).marks.map(({ id }) => id));
     expect(order?.steps.filter(({ id }) => !ids.has(id))).toEqual([]);
   });
 
-  test('that the present protocols handle says so', async () => {
+  test('that no longer fails is reported as passing', async () => {
     const { result, title } = (await opened(example('stale-read.trace.json'))).finding;
     expect({ result, title }).toEqual({ result: 'kept', title: 'This run no longer breaks "Linearizability".' });
   });
 
-  test('of another violation begins at its cause, in each view', async () => {
+  test('with an Election Safety violation focuses on the second election, in every chart', async () => {
     let shown: OpenedFile | null = null;
     const setup = { protocol: 'raft', members: 5, seed: 6, course: 'hunt', bug: 's1-half-elects' } as const;
     const source = { setup, code: null, changes: [], untilUs: null };
@@ -143,13 +143,13 @@ describe('a trace', () => {
     const { history, steps } = await replay(source, () => {});
     const past = (run.recording?.history ?? []).filter(({ time }) => time <= run.atUs.value);
     expect(past.length).toBeGreaterThan(2);
-    // The recording also notes which member each client asked.
+    // The recording also has the member that received each request.
     expect(past).toMatchObject(history.slice(0, past.length));
     const faults = steps.flatMap(({ atUs, event }) => (event.type === 'fault' ? [{ atUs, fault: event.fault }] : []));
     expect(faults).toEqual(run.recording?.faults);
   });
 
-  test('of an unknown scenario is rejected with what to do', async () => {
+  test('of an unknown scenario is rejected with advice', async () => {
     const text = example('stale-read.trace.json').replace('"raft-steady"', '"constructor"');
     await expect(opened(text)).rejects.toThrow(/scenario "constructor", which the page does not have. .*--scenario/);
   });
@@ -161,14 +161,14 @@ describe('a history', () => {
     const write = ['invoke', 'ok'].map((type) => JSON.stringify({ process: 'bob', type, f: 'write', value: 1 }));
     const file = await opened([...write, event('invoke', null), event('ok', 2)].join('\n'));
     expect(file.finding.title).toMatch(/^Process alice read 2/);
-    expect(chartOf(file).lanes.map(({ name }) => name)).toEqual(['process bob', 'process alice']);
+    expect(getChart(file).lanes.map(({ name }) => name)).toEqual(['process bob', 'process alice']);
   });
 
-  test('that no order explains names the read, and shows only its key at first', async () => {
+  test('that is not linearizable names the offending read, and shows its key first', async () => {
     const file = await opened(example('register.edn'));
     expect(file.finding.title.replaceAll('\u00a0', ' ')).toBe('Process 2 read x = 2, which no order explains.');
     expect(file.views.map(({ name }) => name)).toEqual(['Only x', 'All keys']);
-    const bad = chartOf(file).marks.find(({ id }) => id === file.finding.focus);
+    const bad = getChart(file).marks.find(({ id }) => id === file.finding.focus);
     expect(bad?.text).toBe('Process 2: read x → 2.');
   });
 
@@ -198,10 +198,10 @@ describe('a history', () => {
     expect(finding.notes[0]).toContain('not strictly serializable');
   });
 
-  test('of transactions tells the cycle', async () => {
-    const txn = (process: number, asked: unknown, answered: unknown) => [
-      { process, f: 'txn', key: '', type: 'invoke', value: asked } as const,
-      { process, f: 'txn', key: '', value: answered } as const,
+  test('of transactions reports the dependency cycle', async () => {
+    const txn = (process: number, request: unknown, response: unknown) => [
+      { process, f: 'txn', key: '', type: 'invoke', value: request } as const,
+      { process, f: 'txn', key: '', value: response } as const,
     ];
     const [a, b] = [
       txn(
@@ -245,7 +245,7 @@ describe('a history', () => {
     expect(finding.order?.steps).toHaveLength(2);
   });
 
-  test('says what was assumed about the first value, also in the words of a store', async () => {
+  test('reports the assumed initial value, even if its reads are named "get"', async () => {
     const { title, notes } = (
       await opened(
         history([
@@ -260,13 +260,13 @@ describe('a history', () => {
     ]);
   });
 
-  test('that cannot be read says why, with the line', async () => {
+  test('that cannot be parsed is rejected with the reason and the line number', async () => {
     await expect(opened('{:process 0 :type :invoke :value 1}')).rejects.toThrow(/^line 1 has no :f/);
     await expect(opened('  ')).rejects.toThrow('This file is empty.');
   });
 });
 
-describe('a file that is no run', () => {
+describe('a file that is not a run', () => {
   const latin1 = (text: string): Uint8Array => Uint8Array.from(text, (character) => character.charCodeAt(0));
   const noise = (seed: number) => Uint8Array.from({ length: 2_000 }, (_, i) => scaled(draw(seed, 0, 0, i), 256));
 
@@ -284,11 +284,11 @@ describe('a file that is no run', () => {
     ['a binary file', latin1('\x7fELF\x02\x01\x01\0\0\0\0\0')],
     ['a binary file', new Uint8Array(10_000)],
     ...[1, 2, 3].map((seed) => ['a binary file', noise(seed)] as const),
-  ])('is called %s (%#)', async (kind, bytes) => {
+  ])('is identified as %s (%#)', async (kind, bytes) => {
     await expect(opened(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
   });
 
-  test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is called so if it is %j', async (text) => {
+  test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is rejected if its text is %j', async (text) => {
     await expect(opened(text)).rejects.toThrow('file is not a run. Open a saved run,');
   });
 
@@ -316,7 +316,7 @@ describe('a file that is no run', () => {
 
 describe('a log with vector clocks', () => {
   test('puts each event right of its causes', async () => {
-    const chart = chartOf(await opened(example('orders.shiviz')));
+    const chart = getChart(await opened(example('orders.shiviz')));
     expect(chart.lanes.map(({ name }) => name)).toEqual(['shop', 'stock', 'payments', 'mail']);
     expect(chart.arrows.length).toBeGreaterThan(5);
     for (const { x, endX } of chart.arrows) expect(endX).toBeGreaterThan(x);
@@ -339,7 +339,7 @@ describe('a log with vector clocks', () => {
 });
 
 test.each(['stale-read.trace.json', 'register.edn', 'orders.shiviz'])(
-  '%s is shown as well in UTF-16 with the line ends of Windows, as PowerShell writes it',
+  '%s gives the same result in UTF-16 with CRLF, as PowerShell writes it',
   async (name) => {
     const text = example(name);
     const saved = new Uint8Array(Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'));
@@ -356,7 +356,7 @@ test('many clients share lanes, but never at the same time', () => {
   expect(laneOf.size).toBe(21);
 });
 
-test('the past of an event is what its process knew, through other processes too', () => {
+test('an event’s causal past and future are transitive across processes', () => {
   const builder = new ChartBuilder();
   for (const name of ['a', 'b', 'c']) builder.lanes.push({ name, type: 'process' });
   const at = (lane: number, x: number): number => builder.mark({ id: x, lane, x, text: '', label: '', tone: 'plain' });
@@ -377,7 +377,7 @@ describe('the diagram', () => {
   ]).flat();
 
   test('of many events draws no more than the pixels can show', async () => {
-    const chart = chartOf(await opened(history(events)));
+    const chart = getChart(await opened(history(events)));
     expect(chart.marks).toHaveLength(20_000);
     const whole = layOut(chart, frame(chart), null);
     expect(whole.bars.length).toBeLessThan(20 * 900);
@@ -386,7 +386,7 @@ describe('the diagram', () => {
   });
 
   test('finds what the user clicks', async () => {
-    const chart = chartOf(await opened(example('orders.shiviz')));
+    const chart = getChart(await opened(example('orders.shiviz')));
     const shapes = layOut(chart, frame(chart), null);
     for (const { mark, x, y } of shapes.dots) expect(markAt(shapes, x + 2, y - 3)).toBe(mark);
     expect(markAt(shapes, -100, -100)).toBe(-1);
@@ -394,8 +394,8 @@ describe('the diagram', () => {
 });
 
 describe('the open file', () => {
-  /** Reads files at once, in the same thread. */
-  function filesOf(): Files {
+  /** Returns a `Files` whose worker runs in the test's thread. */
+  function createFiles(): Files {
     return new Files(() => {
       const worker: ReaderWorker = {
         onmessage: null,
@@ -409,7 +409,7 @@ describe('the open file', () => {
       return worker;
     });
   }
-  const isRead = (files: Files): Promise<void> =>
+  const waitUntilRead = (files: Files): Promise<void> =>
     vi.waitUntil(() => files.progress.value === null).then(() => undefined);
   const file = (name: string, bug: string | null = null): ToWorker => ({
     name,
@@ -418,10 +418,10 @@ describe('the open file', () => {
     own: null,
   });
 
-  test('begins at the violation, and returns to it from everywhere', async () => {
-    const files = filesOf();
+  test('selects the violation at first, and keeps it selected in another chart', async () => {
+    const files = createFiles();
     files.open(file('stale-read.trace.json', BUG));
-    await isRead(files);
+    await waitUntilRead(files);
     expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
     files.showView(1);
     expect(files.mark.value?.text).toBe('Client 3: read x → 1.');
@@ -430,10 +430,10 @@ describe('the open file', () => {
     expect(files.mark.value?.x).toBeLessThan(to);
   });
 
-  test('is searched from hit to hit', async () => {
-    const files = filesOf();
+  test('steps through the matches of a search', async () => {
+    const files = createFiles();
     files.open(file('orders.shiviz'));
-    await isRead(files);
+    await waitUntilRead(files);
     files.search.value = 'REFUSED';
     const hits: string[] = [];
     for (let i = 0; i < 3; i++) {
@@ -444,12 +444,12 @@ describe('the open file', () => {
     expect(hits.every((text) => text.includes('refused'))).toBe(true);
   });
 
-  test('stays when the next one cannot be read', async () => {
-    const files = filesOf();
+  test('stays open if the next file cannot be read', async () => {
+    const files = createFiles();
     files.open(file('orders.shiviz'));
-    await isRead(files);
+    await waitUntilRead(files);
     files.open({ name: 'x', source: new Uint8Array(), bug: null, own: null });
-    await isRead(files);
+    await waitUntilRead(files);
     expect(files.problem.value).toBe('This file is empty.');
     expect(files.opened.value?.name).toBe('orders.shiviz');
   });

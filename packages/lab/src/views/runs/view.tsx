@@ -30,7 +30,7 @@ function Words({ run }: ViewProps): JSX.Element {
     run.pause();
     void openInitial(run).catch((error: Error) => (files.problem.value = error.message));
   }, []);
-  return <FileWords files={files} onWatch={() => void watch()} />;
+  return <FileWords files={files} onWatch={() => void showInCluster()} />;
 }
 
 function Stage(): JSX.Element {
@@ -80,7 +80,7 @@ async function openServed(path: string, name: string): Promise<void> {
 }
 
 /** Shows the selected moment in the Cluster view. */
-async function watch(): Promise<void> {
+async function showInCluster(): Promise<void> {
   const current = await currentPlan();
   if (current === null) return;
   lastHandled = JSON.stringify(current.plan);

@@ -7,10 +7,13 @@ import { ZOO_BUGS } from './bugs.ts';
 import { findFailingRun } from './failing.test-support.ts';
 import { decorateWorlds } from './scenes.ts';
 
-type Failing = Awaited<ReturnType<typeof findFailingRun>>;
+type FailingRun = Awaited<ReturnType<typeof findFailingRun>>;
 
-/** What was done to a cluster until this time. Restarts are left out: only a bug makes replicas stop by themselves. */
-function doneTo({ history, faults }: Recording, untilUs: number) {
+/**
+ * Returns the requests and faults up to this time. Restarts are omitted, because only the run with the bug has replicas
+ * that stop themselves.
+ */
+function inputsUntil({ history, faults }: Recording, untilUs: number) {
   return {
     requests: history.flatMap(({ type, time, f, key, value, member }) =>
       type === 'invoke' && time <= untilUs ? [{ time, f, key, value, member }] : [],
@@ -19,7 +22,7 @@ function doneTo({ history, faults }: Recording, untilUs: number) {
   };
 }
 
-function expectProtest({ seed, recording, story, drawn, last }: Failing): void {
+function expectProtest({ seed, recording, story, drawn, last }: FailingRun): void {
   const value = last.lost.slice('x='.length);
   const saved = story.find(({ title }) => title === `x = ${value} is saved`) ?? expect.fail(`seed ${seed} never saves`);
   const read = recording.history.at(-1);
@@ -33,17 +36,17 @@ function expectProtest({ seed, recording, story, drawn, last }: Failing): void {
 }
 
 describe.each(ZOO_BUGS)('$id', ({ id, guarantee, protocol }) => {
-  let found: Promise<Failing> | null = null;
-  const first = (): Promise<Failing> => (found ??= findFailingRun(id));
+  let found: Promise<FailingRun> | null = null;
+  const first = (): Promise<FailingRun> => (found ??= findFailingRun(id));
 
-  test('has a world with the rule, which differs where the sentence says, and has no violation', async () => {
+  test('the run without the bug has no violation, and diverges where the caption says', async () => {
     const { seed, recording, story, compare } = await first();
     const compared = await compare();
     const { withRule } = compared.recordings;
     const { atUs, words } = compared.difference ?? expect.fail(`the worlds of seed ${seed} do not differ`);
     expect(recording.size).toBeGreaterThanOrEqual(protocol === 'pbft' ? 4 : 3);
     expect(withRule.ending?.violation ?? null, `seed ${seed}`).toBe(null);
-    expect(doneTo(withRule, atUs), `seed ${seed}`).toEqual(doneTo(recording, atUs));
+    expect(inputsUntil(withRule, atUs), `seed ${seed}`).toEqual(inputsUntil(recording, atUs));
     const drawn = (momentUs: number) => {
       const scenes = { withRule: sceneAt(withRule, momentUs, 0), withoutRule: sceneAt(recording, momentUs, 0) };
       return decorateWorlds(scenes, story, compared);

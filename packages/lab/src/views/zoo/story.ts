@@ -96,9 +96,9 @@ function explainLossUntilRead(recording: Recording, asked: readonly ClientOperat
   const read = { ...last, process: write.process };
   const end = {
     atUs: recording.endUs,
-    title: `${spellOut(lost)} is lost`,
-    main: [`The client that wrote ${spellOut(lost)} asks `, read.member, ` for x, and gets ${valueText(read.value)}.`],
-    more: [`Nobody wrote anything later to replace ${spellOut(lost)}. A saved write is gone.`],
+    title: `${formatWrite(lost)} is lost`,
+    main: [`The client that wrote ${formatWrite(lost)} asks `, read.member, ` for x, and gets ${valueText(read.value)}.`],
+    more: [`Nobody wrote anything later to replace ${formatWrite(lost)}. A saved write is gone.`],
   };
   return [...before, gone, { ...end, isEnd: true, lost, asked: [read] }];
 }
@@ -121,7 +121,7 @@ function explainSelfStop(recording: Recording, lost: string, write: ClientOperat
       title: stopped.length === 1 ? `${nameOf(stopped[0] ?? 0)} stops` : `${stopped.length} replicas stop`,
       main: joinWords(cutText(recording, fromUs, atUs), main),
       more: [
-        `The log of the leader lacks ${spellOut(lost)}, which was saved. A replica that sees this stops rather than go on.`,
+        `The log of the leader lacks ${formatWrite(lost)}, which was saved. A replica that sees this stops rather than go on.`,
       ],
       isEnd: false,
       lost: '',
@@ -139,25 +139,25 @@ function describeCopies(recording: Recording, reader: number, lost: string, from
   const dropped = had.filter((id) => !holders.includes(id));
   const main =
     dropped.length === 0 || leader === 0 || holders.includes(leader)
-      ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${spellOut(lost)}.`]
+      ? [reader, ` ${reader === leader ? 'leads, and goes' : 'goes'} on without ${formatWrite(lost)}.`]
       : [
           ...listNames(dropped),
           dropped.length === 1 ? ' copies' : ' copy',
           ' the log of ',
           leader,
-          `, which has no ${spellOut(lost)}.`,
+          `, which has no ${formatWrite(lost)}.`,
         ];
   const more = copiesText(holders, reader, lost);
   const back = membersOf(recording).filter((id) => !isUp(recording, id, fromUs) && isUp(recording, id, atUs));
   return {
-    title: `${spellOut(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
+    title: `${formatWrite(lost)} is ${holders.length === 0 ? 'replaced' : 'ignored'}`,
     main: joinWords(cutText(recording, fromUs, atUs), phrase(back, 'starts again', 'start again'), main),
     more,
   };
 }
 
 function copiesText(holders: readonly number[], reader: number, lost: string): Words {
-  if (holders.length === 0) return [`Now no replica has ${spellOut(lost)}.`];
+  if (holders.length === 0) return [`Now no replica has ${formatWrite(lost)}.`];
   if (holders.includes(reader)) return [reader, ' has it in its log, but has not carried it out.'];
   return phrase(holders, 'still has it, so the replicas differ', 'still have it, so the replicas differ');
 }
@@ -190,19 +190,19 @@ function leaderStops(
       const lacks =
         savedAt >= 0 && all.indexOf(outcome) > savedAt && !holdersOf(recording, lost, atUs).includes(leader);
       const lead = i === 0 ? ['The leader takes what clients write, and copies it to the others.'] : [];
-      const more = lacks ? [leader, ` does not have ${spellOut(lost)}.`] : lead;
+      const more = lacks ? [leader, ` does not have ${formatWrite(lost)}.`] : lead;
       return { ...stop, title: `${nameOf(leader)} leads`, main: joinWords(before, elected), more };
     }
     if (outcomes.slice(0, i).some((each) => each.saved.includes(text))) {
-      const main = joinWords(before, [`${spellOut(text)} arrives again, and is written a second time.`]);
+      const main = joinWords(before, [`${formatWrite(text)} arrives again, and is written a second time.`]);
       const more = ['Its client had no answer, so it has asked once more.'];
-      return { ...stop, title: `${spellOut(text)} again`, main, more };
+      return { ...stop, title: `${formatWrite(text)} again`, main, more };
     }
     const copies = joinWords(savedBy(recording, text, atUs), [
       answeredUs <= atUs ? 'The client hears that it is saved.' : 'It counts as saved.',
     ]);
     const main = leader === 0 ? joinWords(before, copies) : joinWords(before, elected);
-    return { ...stop, title: `${spellOut(text)} is saved`, main, more: leader === 0 ? [] : copies };
+    return { ...stop, title: `${formatWrite(text)} is saved`, main, more: leader === 0 ? [] : copies };
   });
 }
 
@@ -280,9 +280,9 @@ function lostWrite(recording: Recording, details: Details, before: Words): End {
   const votes = votesOf(recording, leader, recording.endUs).filter((id) => id !== leader);
   return {
     lost: text,
-    title: `${spellOut(text)} is lost`,
-    main: joinWords(before, [...listNames(votes), ' vote for ', leader, `, which does not have ${spellOut(text)}.`]),
-    more: ['The log of ', leader, ` counts now, and is to replace ${spellOut(text)} everywhere. A saved write is gone.`],
+    title: `${formatWrite(text)} is lost`,
+    main: joinWords(before, [...listNames(votes), ' vote for ', leader, `, which does not have ${formatWrite(text)}.`]),
+    more: ['The log of ', leader, ` counts now, and is to replace ${formatWrite(text)} everywhere. A saved write is gone.`],
   };
 }
 
@@ -296,9 +296,9 @@ function replacedWrite(recording: Recording, { index = 0 }: Details, before: Wor
       : [...listNames(votes), votes.length === 1 ? ' promises to follow ' : ' promise to follow ', leader, '.'];
   return {
     lost: text,
-    title: `${spellOut(text)} is lost`,
+    title: `${formatWrite(text)} is lost`,
     main: joinWords(before, elected),
-    more: [leader, ` puts something else in the place of ${spellOut(text)}. A saved write is gone.`],
+    more: [leader, ` puts something else in the place of ${formatWrite(text)}. A saved write is gone.`],
   };
 }
 
@@ -325,7 +325,7 @@ function contradiction(recording: Recording, details: Details, before: Words): E
   const savedBy = (id: number): string =>
     stateOf(recording, id, recording.endUs)
       ?.log.filter(({ index, text }) => index > sequence - 1 && index <= sequence && text !== '')
-      .map(({ text }) => spellOut(text))
+      .map(({ text }) => formatWrite(text))
       .join(' and ') ?? '';
   const own = savedBy(member);
   const other = recording.members.findIndex((_, id) => {
@@ -470,7 +470,7 @@ function electedText(recording: Recording, leader: number, atUs: number): Words 
 
 /** Says which replicas have a write. */
 function savedBy(recording: Recording, text: string, atUs: number): Words {
-  return phrase(holdersOf(recording, text, atUs), `has ${spellOut(text)}`, `have ${spellOut(text)}`);
+  return phrase(holdersOf(recording, text, atUs), `has ${formatWrite(text)}`, `have ${formatWrite(text)}`);
 }
 
 function holdersOf(recording: Recording, text: string, atUs: number): number[] {
@@ -513,6 +513,6 @@ function listNames(members: readonly number[]): Words {
 }
 
 /** Formats `x=1` as `x = 1`, for sentences. */
-function spellOut(text: string): string {
+function formatWrite(text: string): string {
   return text.replace('=', ' = ');
 }

@@ -15,7 +15,7 @@ describe('the list of bugs', () => {
     const inZoo = BUGS.find((each) => each.id === id) ?? expect.fail('the zoo has no such bug');
     if (bug.protocol === 'raft') expect(inZoo.caughtBy).toHaveProperty('raft');
     const [section = ''] = /§[\d.]+|Figure 2/.exec(bug.section) ?? [];
-    // Here the zoo names another paper, which says the same.
+    // For these bugs, the zoo cites another paper with the same rule.
     const elsewhere = ['r9-leader-reads-unconfirmed', 'b11-reads-without-order'];
     if (!elsewhere.includes(id)) expect(inZoo.source).toContain(section);
     expect(new Set([id, ...bug.others]).size).toBe(4);
@@ -33,7 +33,7 @@ describe('the story of a failing run', () => {
     expect(members.filter(({ look }) => look === 'leader' || look === 'alone').length).toBeGreaterThan(1);
   });
 
-  test('goes on until a saved write is replaced, and its client reads and protests', async () => {
+  test('continues until a committed write is overwritten, and its client reads and protests', async () => {
     const { recording, story, drawn, last } = await findFailingRun('s1-half-commits');
     expect(story.map(({ title }) => title).slice(-5)).toEqual([
       'x = 1 is saved',
@@ -44,7 +44,7 @@ describe('the story of a failing run', () => {
     ]);
     const [saved, , , replaced] = story.slice(-5).map(({ atUs }) => drawn(atUs));
     const copies = (scene: Scene | undefined) => scene?.members.filter(({ log }) => log.length > 0);
-    // Too few replicas had it.
+    // The write was committed without a majority.
     expect(copies(saved)).toHaveLength(2);
     expect(saved?.clients).toContainEqual(expect.objectContaining({ says: 'x = 1 is saved', mood: 'saved' }));
     expect(copies(replaced)).toEqual([]);
@@ -56,23 +56,23 @@ describe('the story of a failing run', () => {
     );
   });
 
-  test('describes a write that was confirmed before it was copied', async () => {
+  test('describes a write that was acknowledged before it was replicated', async () => {
     const { story } = await findFailingRun('s1-confirms-before-copying');
     expect(story.map(({ title }) => title).join()).toMatch(/x = (\d+) is saved.*x = \1 is lost/);
   });
 
-  test('leaves the protest to the client of the write, although another one still waits for a read', async () => {
+  test('makes the writing client protest, even while another client has a pending read', async () => {
     const { drawn, last } = await findFailingRun('s1-confirms-before-copying');
     expect(drawn(last.atUs).clients?.map(({ says }) => says)).toContain('You said 1 was saved!');
   });
 
-  test('describes an old answer, and who gave it', async () => {
+  test('describes a stale read, and the replica that served it', async () => {
     const { last } = await findFailingRun('r9-any-member-answers-reads');
     expect(said(last.main)).toMatch(/Now a client asks [A-E] for x and gets (nothing|x = \d+)\.$/);
     expect(said(last.more)).toMatch(/^But (x = \d+ was saved|another client had read x = \d+) before/);
   });
 
-  test('describes registers by what clients heard', async () => {
+  test('describes a run of the registers by the responses to its clients', async () => {
     const { recording, story } = await findFailingRun('g1-counts-only-the-reached');
     expect(story.map(({ title }) => title)).toEqual(['x = 1 is saved', 'An old answer']);
     expect(said(story[0]?.more ?? [])).toMatch(/^[A-E] has x = 1\. The client hears that it is saved\.$/);
@@ -81,7 +81,7 @@ describe('the story of a failing run', () => {
     expect(members.filter(({ cell }) => cell?.text === '1')).not.toHaveLength(0);
   });
 
-  test('moves other writes to y if they would hide that a new leader of Paxos loses x', async () => {
+  test('moves other writes to key y if they would mask a new Paxos leader’s loss of x', async () => {
     const { recording, story, last, drawn } = await findFailingRun('m1-promise-omits-the-chosen');
     expect(recording.history.filter(({ type }) => type === 'invoke').map(({ f, key }) => `${f} ${key}`)).toEqual([
       'write x',
@@ -108,12 +108,12 @@ describe('the story of a failing run', () => {
     ).toEqual(Array(3).fill('stopped'));
   });
 
-  test('describes a lie that a client of PBFT believes', async () => {
+  test('describes a forged reply that a PBFT client accepts', async () => {
     const { last } = await findFailingRun('b9-believes-the-first-reply');
     expect(said(last.main)).toMatch(/A begins to lie\. Now a client asks [A-D] for x and gets x = 0\.$/);
   });
 
-  test('is on its way to the next moment', () => {
+  test('maps a time between two moments to the later one', () => {
     const story = [10, 20, 30].map((atUs) => ({
       atUs,
       title: '',
@@ -127,7 +127,7 @@ describe('the story of a failing run', () => {
   });
 });
 
-test('the members can be asked what they did at the violation', async () => {
+test('explain() describes what the members did at the violation', async () => {
   const { run, settle } = await findFailingRun('s1-half-elects');
   run.explain();
   await settle();
@@ -137,29 +137,29 @@ test('the members can be asked what they did at the violation', async () => {
 
 describe('the search', () => {
   const FAILURES = new Set([4, 6, 120]);
-  const SHORT = { trace: '', asked: [] };
+  const SHRUNK = { trace: '', asked: [] };
 
-  /** Returns a search whose workers answer in any order that the test likes. */
+  /** Returns a search whose fake workers respond out of order. Shrinking the seed `unshown` yields no run. */
   function newSearch(unshown = 0) {
-    const open: (() => void)[] = [];
+    const pending: (() => void)[] = [];
     const found: (number | null)[] = [];
     const newSearcher = (): Searcher => ({
       ask: ({ type, seed }: ToSearcher, onAnswer: (answer: ToSearch) => void) => {
         const trial: Trial = { seed, events: 100, isFailure: FAILURES.has(seed) };
-        const short = seed === unshown ? null : { ...SHORT, seed };
-        open.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', short }));
+        const short = seed === unshown ? null : { ...SHRUNK, seed };
+        pending.push(() => onAnswer(type === 'try' ? { type: 'tried', trial } : { type: 'shortened', short }));
       },
-      end: () => void (open.length = 0),
+      end: () => void (pending.length = 0),
     });
     const search = new Search(newSearcher, 3, (short) => found.push(short?.seed ?? null));
     const settle = (): void => {
-      // Answers overtake each other.
-      for (let turn = 1; open.length > 0; turn++) open.splice((turn * 7) % open.length, 1)[0]?.();
+      // Delivers the responses out of order.
+      for (let round = 1; pending.length > 0; round++) pending.splice((round * 7) % pending.length, 1)[0]?.();
     };
     return { search, settle, found };
   }
 
-  test('finds the first failing seed, whichever worker is quicker, and then the next', () => {
+  test('finds failing seeds in order, even if workers respond out of order', () => {
     const { search, settle, found } = newSearch();
     search.find('a', 0);
     settle();
@@ -176,14 +176,14 @@ describe('the search', () => {
     expect(search.isWaiting.value).toBe(false);
   });
 
-  test('passes over a run whose loss no client can notice', () => {
+  test('skips a run whose lost write no client can observe', () => {
     const { search, settle, found } = newSearch(6);
     search.find('a', 4);
     settle();
     expect(found).toEqual([120]);
   });
 
-  test('begins again with another bug', () => {
+  test('restarts when the bug changes', () => {
     const { search, settle, found } = newSearch();
     search.find('a', 0);
     search.find('b', 0);
@@ -223,13 +223,13 @@ describe('the link', () => {
       expect(parseFailingRun(damaged)).toBe(null);
   });
 
-  test('of former versions still shows who was asked last', () => {
+  test('still parses in the legacy format, which has only the last request’s replica', () => {
     expect(parseFailingRun('s1-half-elects.1.12.3.')).toEqual({ ...FOUND, asked: [3] });
   });
 
   test('the question has four answers, one of them right, at a position that depends on the seed', () => {
-    const places = [1, 2, 3, 4].map((seed) => quizOptions({ ...FOUND, seed }).indexOf(FOUND.bug));
-    expect(places.toSorted()).toEqual([0, 1, 2, 3]);
+    const positions = [1, 2, 3, 4].map((seed) => quizOptions({ ...FOUND, seed }).indexOf(FOUND.bug));
+    expect(positions.toSorted()).toEqual([0, 1, 2, 3]);
     expect(quizOptions(FOUND)).toHaveLength(4);
     expect(formatHeadline(FOUND)).toBe('Run 12 had two leaders at once.');
   });

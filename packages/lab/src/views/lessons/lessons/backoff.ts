@@ -4,11 +4,11 @@ import { countAt, statesAt, type World } from '../pictures/timeline/timeline.ts'
 
 const crowd = { type: 'crowd', seed: 1 } as const;
 const FIXED: Setting = { ...crowd, title: 'Wait one second', growth: 'constant', jitter: 'none' };
-const LONGER: Setting = { ...crowd, title: 'Wait longer each time', growth: 'exponential', jitter: 'none' };
-const SPREAD: Setting = { ...crowd, title: 'Wait longer, and at random', growth: 'exponential', jitter: 'full' };
+const EXPONENTIAL: Setting = { ...crowd, title: 'Wait longer each time', growth: 'exponential', jitter: 'none' };
+const JITTERED: Setting = { ...crowd, title: 'Wait longer, and at random', growth: 'exponential', jitter: 'full' };
 const RANDOM: Setting = { ...crowd, title: 'Wait at random, up to one second', growth: 'constant', jitter: 'full' };
 
-/** The question comes just before the service has started again. */
+/** The question comes just before the service restarts. */
 const begin = (...worlds: readonly Setting[]): readonly Part[] => [
   { type: 'begin', worlds, atS: 0.5 },
   { type: 'run', untilS: 3.3 },
@@ -16,18 +16,18 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 const toTheEnd: Part = { type: 'run', untilS: 18 };
 
 /** The world that the question is about. */
-const asked = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
-const answered = (seen: ShownFrames<Frame>): number => countAt(asked(seen), seen.end.atMs, 'call', 'answered');
-/** How often the service breaks down after it has stopped for the first time. */
-const breakdowns = (world: World | undefined): number =>
+const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const countAnswered = (seen: ShownFrames<Frame>): number => countAt(askedWorld(seen), seen.end.atMs, 'call', 'answered');
+/** Counts the service's crashes after the first one. */
+const countCrashes = (world: World | undefined): number =>
   world === undefined
     ? Number.NaN
     : statesAt(world, 'service', Infinity).filter(({ state }) => state === 'down').length - 1;
-const comesBack = (seen: ShownFrames<Frame>): boolean => breakdowns(asked(seen)) === 0 && answered(seen) === 40;
-const staysDown = (seen: ShownFrames<Frame>): boolean => breakdowns(asked(seen)) > 1 && answered(seen) === 0;
-const helpsSome = (seen: ShownFrames<Frame>): boolean => !comesBack(seen) && answered(seen) > 0;
-/** The seconds at which any client calls. */
-const waves = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
+const comesBack = (seen: ShownFrames<Frame>): boolean => countCrashes(askedWorld(seen)) === 0 && countAnswered(seen) === 40;
+const staysDown = (seen: ShownFrames<Frame>): boolean => countCrashes(askedWorld(seen)) > 1 && countAnswered(seen) === 0;
+const helpsSome = (seen: ShownFrames<Frame>): boolean => !comesBack(seen) && countAnswered(seen) > 0;
+/** The distinct times of all calls in seconds, comma-separated. */
+const callTimes = ({ calls }: World): string => [...new Set(calls.map(({ fromMs }) => fromMs / 1_000))].join();
 
 export const backoff: PictureLesson<'calls'> = {
   id: 'backoff',
@@ -62,12 +62,12 @@ export const backoff: PictureLesson<'calls'> = {
       because: say`All have failed in the same moment and wait equally long, so all return in the same moment. This is called a thundering herd.`,
       claims: {
         'all 40 call in each whole second, and at no other time': (seen) =>
-          waves(asked(seen)).startsWith('1,2,3,4,5,') && asked(seen).calls.length === 40 * 18,
+          callTimes(askedWorld(seen)).startsWith('1,2,3,4,5,') && askedWorld(seen).calls.length === 40 * 18,
       },
     },
     {
       name: 'Wait longer',
-      before: begin(FIXED, LONGER),
+      before: begin(FIXED, EXPONENTIAL),
       says: say`In the lower picture, each client doubles its wait after a failure: 1, 2, 4, then 8 seconds. This is exponential back-off.`,
       question: {
         asks: 'Does the lower service come back, and stay up?',
@@ -88,13 +88,13 @@ export const backoff: PictureLesson<'calls'> = {
       shows: [toTheEnd],
       because: say`There are fewer waves, but each is as high as before. Clients that follow the same rule stay in step.`,
       claims: {
-        'they wait 1, 2, 4 and 8 seconds': (seen) => waves(asked(seen)) === '1,2,4,8,16',
-        'each wave has 40 calls': (seen) => asked(seen).calls.length === 5 * 40,
+        'they wait 1, 2, 4 and 8 seconds': (seen) => callTimes(askedWorld(seen)) === '1,2,4,8,16',
+        'each wave has 40 calls': (seen) => askedWorld(seen).calls.length === 5 * 40,
       },
     },
     {
       name: 'Spread out',
-      before: begin(LONGER, SPREAD),
+      before: begin(EXPONENTIAL, JITTERED),
       says: say`In the lower picture, each client draws its wait at random: up to 1, 2, 4, then 8 seconds. This chance is called jitter.`,
       question: {
         asks: 'The clients now wait less on average. Does the lower service come back?',
@@ -111,14 +111,14 @@ export const backoff: PictureLesson<'calls'> = {
       shows: [toTheEnd],
       because: say`The calls arrive a few at a time, so the service stays up. Each client that has its answer stops calling, and leaves more room for the rest.`,
       claims: {
-        'without jitter it breaks down': ({ end }) => breakdowns(end.worlds[0]) > 1,
+        'without jitter it breaks down': ({ end }) => countCrashes(end.worlds[0]) > 1,
         'no two retries come in the same moment': (seen) =>
-          waves(asked(seen)).split(',').length === asked(seen).calls.length - 39,
+          callTimes(askedWorld(seen)).split(',').length === askedWorld(seen).calls.length - 39,
       },
     },
     {
       name: 'Chance alone',
-      before: begin(SPREAD, RANDOM),
+      before: begin(JITTERED, RANDOM),
       says: say`Perhaps chance is all it takes. In the lower picture, each wait is random, but never grows: it is always less than a second.`,
       question: {
         asks: 'Does the lower service come back?',
@@ -132,8 +132,8 @@ export const backoff: PictureLesson<'calls'> = {
       because: say`The clients send about 80 calls a second, twice what the service can do. Jitter breaks up the waves, and growing waits thin out the calls: it takes both.`,
       claims: {
         'there are about 80 calls a second': (seen) =>
-          Math.abs(asked(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
-        'with growing waits it stays up': ({ end }) => breakdowns(end.worlds[0]) === 0,
+          Math.abs(askedWorld(seen).calls.filter(({ fromMs }) => fromMs >= 8_000).length / 10 - 80) < 8,
+        'with growing waits it stays up': ({ end }) => countCrashes(end.worlds[0]) === 0,
       },
     },
   ],

@@ -9,21 +9,21 @@ const PROBES: Setting = { type: 'caller', title: 'With Polder’s breaker', brea
 const run = (untilS: number): Part => ({ type: 'run', untilS });
 
 const [ABOVE, BELOW] = [0, 1] as const;
-const worldOf = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
+const getWorld = ({ end }: ShownFrames<Frame>, world: number): World => end.worlds[world] as World;
 /** The calls that begin while the answer is shown. */
-const callsOf = (seen: ShownFrames<Frame>, world: number): readonly Call[] =>
-  worldOf(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
-const sent = (seen: ShownFrames<Frame>, world: number): number =>
-  callsOf(seen, world).filter(({ outcome }) => outcome !== 'refused').length;
+const shownCalls = (seen: ShownFrames<Frame>, world: number): readonly Call[] =>
+  getWorld(seen, world).calls.filter(({ fromMs }) => fromMs > seen.start.atMs && fromMs <= seen.end.atMs);
+const countSent = (seen: ShownFrames<Frame>, world: number): number =>
+  shownCalls(seen, world).filter(({ outcome }) => outcome !== 'refused').length;
 const allAre = (seen: ShownFrames<Frame>, world: number, outcome: Call['outcome']): boolean =>
-  callsOf(seen, world).length > 0 && callsOf(seen, world).every((call) => call.outcome === outcome);
-const statesOf = (seen: ShownFrames<Frame>): string =>
-  statesAt(worldOf(seen, BELOW), 'breaker', seen.end.atMs)
+  shownCalls(seen, world).length > 0 && shownCalls(seen, world).every((call) => call.outcome === outcome);
+const breakerStates = (seen: ShownFrames<Frame>): string =>
+  statesAt(getWorld(seen, BELOW), 'breaker', seen.end.atMs)
     .map(({ state }) => state)
     .join();
-/** For how many seconds the breaker is open, each time. */
-const pauses = (seen: ShownFrames<Frame>): number[] =>
-  statesAt(worldOf(seen, BELOW), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
+/** The duration of each of the breaker's open periods, in seconds. */
+const openDurations = (seen: ShownFrames<Frame>): number[] =>
+  statesAt(getWorld(seen, BELOW), 'breaker', Infinity).flatMap(({ state, fromMs }, i, all) =>
     state === 'open' ? Math.round(((all[i + 1]?.fromMs ?? Infinity) - fromMs) / 1_000) : [],
   );
 
@@ -64,11 +64,11 @@ export const breaker: PictureLesson<'calls'> = {
       because: say`The breaker refuses them without asking the service. The caller loses no time, and the service gets a pause.`,
       claims: {
         'the breaker has opened after three failures': (seen) =>
-          statesOf(seen) === 'closed,open' &&
-          worldOf(seen, BELOW).calls.filter(({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs)
+          breakerStates(seen) === 'closed,open' &&
+          getWorld(seen, BELOW).calls.filter(({ outcome, toMs }) => outcome === 'failed' && toMs <= seen.start.atMs)
             .length === 3,
         'without it, each call takes a second and fails': (seen) =>
-          allAre(seen, ABOVE, 'failed') && callsOf(seen, ABOVE).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
+          allAre(seen, ABOVE, 'failed') && shownCalls(seen, ABOVE).every(({ fromMs, toMs }) => toMs - fromMs === 1_000),
       },
     },
     {
@@ -78,11 +78,11 @@ export const breaker: PictureLesson<'calls'> = {
       question: {
         asks: 'How many calls does the half-open breaker let through?',
         options: [
-          ['None', (seen) => sent(seen, BELOW) === 0, 'Without a call, it could never learn that the service is back.'],
-          ['One', (seen) => sent(seen, BELOW) === 1],
+          ['None', (seen) => countSent(seen, BELOW) === 0, 'Without a call, it could never learn that the service is back.'],
+          ['One', (seen) => countSent(seen, BELOW) === 1],
           [
             'Every second one',
-            (seen) => sent(seen, BELOW) > 1,
+            (seen) => countSent(seen, BELOW) > 1,
             'Half-open is a state between open and closed, not a share of the calls.',
           ],
         ],
@@ -90,9 +90,9 @@ export const breaker: PictureLesson<'calls'> = {
       shows: [run(8.6)],
       because: say`One call, the probe, tests the service, and the others are still refused. The upper breaker sends six calls into the time-out to learn the same.`,
       claims: {
-        'the pause takes three seconds': (seen) => pauses(seen)[0] === 3,
-        'the upper breaker sends six calls': (seen) => sent(seen, ABOVE) === 6,
-        'the probe fails': (seen) => statesOf(seen) === 'closed,open,half-open,open',
+        'the pause takes three seconds': (seen) => openDurations(seen)[0] === 3,
+        'the upper breaker sends six calls': (seen) => countSent(seen, ABOVE) === 6,
+        'the probe fails': (seen) => breakerStates(seen) === 'closed,open,half-open,open',
       },
     },
     {
@@ -118,7 +118,7 @@ export const breaker: PictureLesson<'calls'> = {
       shows: [run(13.6)],
       because: say`A breaker knows only the results of its own calls. This is its price: it refuses calls that would have worked, as the upper picture shows.`,
       claims: {
-        'the second pause is twice as long': (seen) => pauses(seen).join() === '3,6',
+        'the second pause is twice as long': (seen) => openDurations(seen).join() === '3,6',
         'without a breaker they are answered': (seen) => allAre(seen, ABOVE, 'answered'),
       },
     },
@@ -131,16 +131,16 @@ export const breaker: PictureLesson<'calls'> = {
         options: [
           [
             'It closes, and all calls pass',
-            (seen) => statesOf(seen).endsWith('half-open,closed') && allAre(seen, BELOW, 'answered'),
+            (seen) => breakerStates(seen).endsWith('half-open,closed') && allAre(seen, BELOW, 'answered'),
           ],
           [
             'It stays half-open',
-            (seen) => statesOf(seen).endsWith('half-open'),
+            (seen) => breakerStates(seen).endsWith('half-open'),
             'Half-open lasts only until the probe has a result.',
           ],
           [
             'It pauses once more, for less',
-            (seen) => statesOf(seen).endsWith(',open'),
+            (seen) => breakerStates(seen).endsWith(',open'),
             'Only a failure opens a breaker.',
           ],
         ],

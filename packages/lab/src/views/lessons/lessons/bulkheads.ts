@@ -4,7 +4,7 @@ import { type Call, countAt, type World } from '../pictures/timeline/timeline.ts
 
 const SHARED: Setting = { type: 'shop', title: '8 workers for everything', workers: 8, trouble: 'hangs' };
 const MORE: Setting = { ...SHARED, title: '16 workers for everything', workers: 16 };
-const WALLED: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', forReviews: 3 };
+const BULKHEAD: Setting = { ...SHARED, title: '8 workers, at most 3 for reviews', forReviews: 3 };
 
 const begin = (...worlds: readonly Setting[]): readonly Part[] => [
   { type: 'begin', worlds, atS: 0 },
@@ -12,9 +12,9 @@ const begin = (...worlds: readonly Setting[]): readonly Part[] => [
 ];
 const toTheEnd: Part = { type: 'run', untilS: 12 };
 
-/** The world that the question is about, and the one above it. */
-const asked = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
-const above = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
+/** The world that the question is about. */
+const askedWorld = ({ end }: ShownFrames<Frame>): World => end.worlds.at(-1) as World;
+const upperWorld = ({ end }: ShownFrames<Frame>): World => end.worlds[0] as World;
 const count = (world: World, kind: Call['kind'], outcome: 'refused' | 'waiting'): number =>
   countAt(world, 12_000, kind, outcome);
 /** The second from which all payments are refused, or Infinity. */
@@ -23,7 +23,7 @@ function stopsAtS({ calls }: World): number {
   const last = payments.findLastIndex(({ outcome }) => outcome === 'answered');
   return (payments[last + 1]?.fromMs ?? Infinity) / 1_000;
 }
-const goOn = (seen: ShownFrames<Frame>): boolean => count(asked(seen), 'payment', 'refused') === 0;
+const paymentsGoOn = (seen: ShownFrames<Frame>): boolean => count(askedWorld(seen), 'payment', 'refused') === 0;
 
 export const bulkheads: PictureLesson<'calls'> = {
   id: 'bulkheads',
@@ -45,19 +45,19 @@ export const bulkheads: PictureLesson<'calls'> = {
       question: {
         asks: 'The service for payments is healthy. What happens to payments?',
         options: [
-          ['They go on', goOn, 'They do not need the reviews, but they need a free worker.'],
+          ['They go on', paymentsGoOn, 'They do not need the reviews, but they need a free worker.'],
           [
             'They stop at once',
-            (seen) => stopsAtS(asked(seen)) < 3,
+            (seen) => stopsAtS(askedWorld(seen)) < 3,
             'At first most workers are free, so the trouble shows only later.',
           ],
-          ['They stop after some seconds', (seen) => stopsAtS(asked(seen)) >= 3 && !goOn(seen)],
+          ['They stop after some seconds', (seen) => stopsAtS(askedWorld(seen)) >= 3 && !paymentsGoOn(seen)],
         ],
       },
       shows: [toTheEnd],
       because: say`Each call for reviews takes a worker and keeps it. Soon all eight wait, and the shop refuses everything: a cascading failure.`,
       claims: {
-        'all eight wait for reviews': (seen) => count(asked(seen), 'review', 'waiting') === 8,
+        'all eight wait for reviews': (seen) => count(askedWorld(seen), 'review', 'waiting') === 8,
       },
     },
     {
@@ -67,11 +67,11 @@ export const bulkheads: PictureLesson<'calls'> = {
       question: {
         asks: 'What happens to payments there?',
         options: [
-          ['They go on', goOn, 'Nothing keeps the new workers free for payments.'],
-          ['They stop a little later', (seen) => !goOn(seen) && stopsAtS(asked(seen)) > stopsAtS(above(seen))],
+          ['They go on', paymentsGoOn, 'Nothing keeps the new workers free for payments.'],
+          ['They stop a little later', (seen) => !paymentsGoOn(seen) && stopsAtS(askedWorld(seen)) > stopsAtS(upperWorld(seen))],
           [
             'They stop at the same time',
-            (seen) => stopsAtS(asked(seen)) === stopsAtS(above(seen)),
+            (seen) => stopsAtS(askedWorld(seen)) === stopsAtS(upperWorld(seen)),
             'Calls for reviews come no faster than before, so they need longer to take 16 workers.',
           ],
         ],
@@ -79,26 +79,26 @@ export const bulkheads: PictureLesson<'calls'> = {
       shows: [toTheEnd],
       because: say`Calls that never end fill any number of workers. Twice as many only buy three more seconds.`,
       claims: {
-        'they stop three seconds later': (seen) => Math.round(stopsAtS(asked(seen)) - stopsAtS(above(seen))) === 3,
-        'all 16 wait for reviews': (seen) => count(asked(seen), 'review', 'waiting') === 16,
+        'they stop three seconds later': (seen) => Math.round(stopsAtS(askedWorld(seen)) - stopsAtS(upperWorld(seen))) === 3,
+        'all 16 wait for reviews': (seen) => count(askedWorld(seen), 'review', 'waiting') === 16,
       },
     },
     {
       name: 'A bulkhead',
-      before: begin(SHARED, WALLED),
+      before: begin(SHARED, BULKHEAD),
       says: say`The lower shop has eight workers again, but at most three may wait for reviews. This limit is a bulkhead, like the walls that keep a leak in one part of a ship.`,
       question: {
         asks: 'What happens to payments there?',
         options: [
-          ['They go on', goOn],
+          ['They go on', paymentsGoOn],
           [
             'They stop sooner',
-            (seen) => stopsAtS(asked(seen)) < stopsAtS(above(seen)),
+            (seen) => stopsAtS(askedWorld(seen)) < stopsAtS(upperWorld(seen)),
             'The limit counts only calls for reviews.',
           ],
           [
             'They stop later',
-            (seen) => !goOn(seen) && stopsAtS(asked(seen)) >= stopsAtS(above(seen)),
+            (seen) => !paymentsGoOn(seen) && stopsAtS(askedWorld(seen)) >= stopsAtS(upperWorld(seen)),
             'The fourth call for reviews is refused at once, so it never takes a worker.',
           ],
         ],
@@ -106,26 +106,26 @@ export const bulkheads: PictureLesson<'calls'> = {
       shows: [toTheEnd],
       because: say`Three workers are stuck, and the other five stay free for payments. The shop can show its pages without reviews, and still sell.`,
       claims: {
-        'three workers are stuck': (seen) => count(asked(seen), 'review', 'waiting') === 3,
-        'further reviews are refused': (seen) => count(asked(seen), 'review', 'refused') > 15,
+        'three workers are stuck': (seen) => count(askedWorld(seen), 'review', 'waiting') === 3,
+        'further reviews are refused': (seen) => count(askedWorld(seen), 'review', 'refused') > 15,
       },
     },
     {
       name: 'The price',
-      before: begin({ ...SHARED, trouble: 'rush' }, { ...WALLED, trouble: 'rush' }),
+      before: begin({ ...SHARED, trouble: 'rush' }, { ...BULKHEAD, trouble: 'rush' }),
       says: say`Another day: nothing hangs, but many people want reviews. About five workers would be enough for them.`,
       question: {
         asks: 'Which shop refuses reviews?',
         options: [
           [
             'Neither',
-            (seen) => !refuses(above(seen)) && !refuses(asked(seen)),
+            (seen) => !rejectsReviews(upperWorld(seen)) && !rejectsReviews(askedWorld(seen)),
             'A bulkhead cannot tell a busy service from one that hangs: it only counts.',
           ],
-          ['The one with the bulkhead', (seen) => !refuses(above(seen)) && refuses(asked(seen))],
+          ['The one with the bulkhead', (seen) => !rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen))],
           [
             'Both',
-            (seen) => refuses(above(seen)) && refuses(asked(seen)),
+            (seen) => rejectsReviews(upperWorld(seen)) && rejectsReviews(askedWorld(seen)),
             'Without one, reviews may use every free worker, and eight are enough.',
           ],
         ],
@@ -134,7 +134,7 @@ export const bulkheads: PictureLesson<'calls'> = {
       because: say`The bulkhead refuses reviews although workers are free. So choose its limit above what a busy day needs, and below the number of all workers.`,
       claims: {
         'reviews need five workers': (seen) =>
-          new Set(above(seen).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
+          new Set(upperWorld(seen).calls.flatMap(({ kind, row }) => (kind === 'review' ? row : []))).size === 5,
         'no payment is refused': ({ end }) => end.worlds.every((world) => count(world, 'payment', 'refused') === 0),
       },
     },
@@ -146,6 +146,6 @@ export const bulkheads: PictureLesson<'calls'> = {
   ],
 };
 
-function refuses(world: World): boolean {
+function rejectsReviews(world: World): boolean {
   return count(world, 'review', 'refused') > 0;
 }

@@ -13,15 +13,15 @@ const AT_C = { type: 'receive', at: C, text: 'customer', minute: 9 } as const;
 
 const sort = (by: NonNullable<Frame['sortedBy']>): Part => ({ type: 'sort', by });
 
-/** The log as it stands in the picture. */
-const logOf = ({ end }: ShownFrames<Frame>) => sortLog(end, end.sortedBy ?? 'computer');
-/** The number of a line in it, from 0, or NaN. */
-function lineOf(seen: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
-  const line = logOf(seen).findIndex(({ event }) => event.at === at && event.text === text);
+/** The log in the order that the picture shows. */
+const shownLog = ({ end }: ShownFrames<Frame>) => sortLog(end, end.sortedBy ?? 'computer');
+/** Returns the index of an event's line in the log, or NaN. */
+function findLine(seen: ShownFrames<Frame>, { at, text }: { readonly at: number; readonly text: string }): number {
+  const line = shownLog(seen).findIndex(({ event }) => event.at === at && event.text === text);
   return line < 0 ? Number.NaN : line;
 }
-const early = (seen: ShownFrames<Frame>): number => logOf(seen).filter(({ isEarly }) => isEarly).length;
-const isOrderFirst = (seen: ShownFrames<Frame>): boolean => lineOf(seen, ORDER_AT_C) < lineOf(seen, AT_C);
+const countEarly = (seen: ShownFrames<Frame>): number => shownLog(seen).filter(({ isEarly }) => isEarly).length;
+const isOrderFirst = (seen: ShownFrames<Frame>): boolean => findLine(seen, ORDER_AT_C) < findLine(seen, AT_C);
 
 export const causality: PictureLesson<'clocks'> = {
   id: 'causality',
@@ -50,7 +50,7 @@ export const causality: PictureLesson<'clocks'> = {
           ],
           [
             'No, C gets both together',
-            (seen) => Number.isNaN(lineOf(seen, AT_C)),
+            (seen) => Number.isNaN(findLine(seen, AT_C)),
             'The network does not know that the two belong together.',
           ],
           ['Yes', isOrderFirst],
@@ -72,13 +72,13 @@ export const causality: PictureLesson<'clocks'> = {
         options: [
           [
             'A sends the customer',
-            (seen) => lineOf(seen, CUSTOMER) === 0,
+            (seen) => findLine(seen, CUSTOMER) === 0,
             'That did happen first, but sorting believes the clocks.',
           ],
-          ['B gets the customer', (seen) => lineOf(seen, AT_B) === 0],
+          ['B gets the customer', (seen) => findLine(seen, AT_B) === 0],
           [
             'C gets the order',
-            (seen) => lineOf(seen, ORDER_AT_C) === 0,
+            (seen) => findLine(seen, ORDER_AT_C) === 0,
             'The order is early only for C, whose clock is even a little fast.',
           ],
         ],
@@ -86,8 +86,8 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [sort('wall')],
       because: say`The clock of ${B} is slow. So this log says that ${B} took the order before the customer existed, and blames the wrong computer.`,
       claims: {
-        'the order stands above the creation of its customer': (seen) => lineOf(seen, ORDER) < lineOf(seen, CUSTOMER),
-        'both lines of B are marked as too early': (seen) => early(seen) === 2,
+        'the order stands above the creation of its customer': (seen) => findLine(seen, ORDER) < findLine(seen, CUSTOMER),
+        'both lines of B are marked as too early': (seen) => countEarly(seen) === 2,
       },
     },
     {
@@ -105,7 +105,7 @@ export const causality: PictureLesson<'clocks'> = {
           ['Still the order', isOrderFirst],
           [
             'Both have the same number',
-            (seen) => logOf(seen).at(-1)?.event.lamport === logOf(seen).at(-2)?.event.lamport,
+            (seen) => shownLog(seen).at(-1)?.event.lamport === shownLog(seen).at(-2)?.event.lamport,
             'Each event of one computer gets a higher number than the one before.',
           ],
         ],
@@ -113,7 +113,7 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [sort('lamport')],
       because: say`Now no line stands above its cause, so the log tells the truth: ${B} did nothing wrong, and ${C} really got the order first.`,
       claims: {
-        'no line stands above its cause': (seen) => early(seen) === 0 && lineOf(seen, CUSTOMER) < lineOf(seen, ORDER),
+        'no line stands above its cause': (seen) => countEarly(seen) === 0 && findLine(seen, CUSTOMER) < findLine(seen, ORDER),
       },
     },
     {
@@ -142,7 +142,7 @@ export const causality: PictureLesson<'clocks'> = {
       shows: [{ type: 'mark', events: [ORDER_AT_C], pasts: true }],
       because: say`The order knows one event of ${A}, and the backup is the second. Only the events that are not faded can have led to it: they are its causal history.`,
       claims: {
-        'the backup stands above the order': (seen) => lineOf(seen, BACKUP) < lineOf(seen, ORDER),
+        'the backup stands above the order': (seen) => findLine(seen, BACKUP) < findLine(seen, ORDER),
         'the backup has 2 0 0, and the order at C 1 2 1': ({ end }) =>
           end.events[3]?.vector.join() === '2,0,0' && end.events[4]?.vector.join() === '1,2,1',
         'its history is the customer at A and B, and the order': ({ end }) => end.known.join() === '0,1,2,4',

@@ -4,35 +4,35 @@ import { type Call, lostAt, statesAt, type World } from '../pictures/timeline/ti
 
 const [A, B, C] = [1, 2, 3] as const;
 
-const HASTY = 's1-half-commits';
-const FORGETFUL = 'r2-acknowledged-before-durable';
+const QUORUM_BUG = 's1-half-commits';
+const DISK_BUG = 'r2-acknowledged-before-durable';
 const SEED = 11;
 
-const CALM: Test = { title: 'With the bug, and nothing breaks', bug: HASTY, trouble: 'none' };
-const CUTS: Test = { title: 'With the bug, and random cuts', bug: HASTY, trouble: 'cuts' };
+const NO_FAULTS: Test = { title: 'With the bug, and nothing breaks', bug: QUORUM_BUG, trouble: 'none' };
+const CUTS: Test = { title: 'With the bug, and random cuts', bug: QUORUM_BUG, trouble: 'cuts' };
 const REPAIRED: Test = { title: 'Repaired, with random cuts', bug: null, trouble: 'cuts' };
-const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: FORGETFUL, trouble: 'cuts' };
-const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: FORGETFUL, trouble: 'power' };
+const DISK_CUTS: Test = { title: 'With the disk bug, and random cuts', bug: DISK_BUG, trouble: 'cuts' };
+const DISK_POWER: Test = { title: 'With the disk bug, and power failures', bug: DISK_BUG, trouble: 'power' };
 const FAILING = { ...CUTS, title: `Seed ${SEED}, with the bug`, seed: SEED };
 
 /** How many runs of this search fail, or NaN if not all 20 have run. */
-function failures({ end }: ShownFrames<Frame>, { title }: Test): number {
+function countFailures({ end }: ShownFrames<Frame>, { title }: Test): number {
   const failed = end.searches.find(({ test }) => test.title === title)?.failed;
   return failed?.length === 20 ? failed.filter(Boolean).length : Number.NaN;
 }
 
-const some = (count: number): boolean => count > 0 && count < 20;
-const verdictOf = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
-const failsAgain = (seen: ShownFrames<Frame>): boolean => verdictOf(seen, 1)?.isBroken === true;
-const isSameMoment = (seen: ShownFrames<Frame>): boolean => verdictOf(seen, 0)?.atMs === verdictOf(seen, 1)?.atMs;
+const isSome = (count: number): boolean => count > 0 && count < 20;
+const getVerdict = ({ end }: ShownFrames<Frame>, run: number): World['verdict'] => end.timeline?.worlds[run]?.verdict;
+const failsAgain = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 1)?.isBroken === true;
+const isSameMoment = (seen: ShownFrames<Frame>): boolean => getVerdict(seen, 0)?.atMs === getVerdict(seen, 1)?.atMs;
 
 function markedLost({ timeline }: Frame, run: number): Call[] {
   const world = timeline?.worlds[run];
   return timeline === null || world === undefined ? [] : lostAt(world, timeline.atMs);
 }
 
-/** Whether a leader gets a write and calls it saved, all while it is cut off. `calls` narrows down which writes count. */
-function savesAlone({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
+/** Whether a leader receives and commits a write while it is partitioned off. `calls` restricts which writes count. */
+function commitsIsolated({ end }: ShownFrames<Frame>, run: number, calls?: readonly Call[]): boolean {
   const world = end.timeline?.worlds[run];
   if (world === undefined) return false;
   const isAlone = (name: string, atMs: number) => statesAt(world, name, atMs).at(-1)?.state === 'leads, cut off';
@@ -58,22 +58,22 @@ export const chaos: PictureLesson<'seeds'> = {
     {
       name: 'A calm test',
       before: [
-        { type: 'searches', tests: [CALM] },
-        { type: 'runs', runs: [{ ...CALM, title: 'The five replicas in run 1', seed: 1 }] },
+        { type: 'searches', tests: [NO_FAULTS] },
+        { type: 'runs', runs: [{ ...NO_FAULTS, title: 'The five replicas in run 1', seed: 1 }] },
       ],
       says: say`This Raft has a bug: a leader calls a write saved when only two of five have it. A test runs it 20 times, and checks that nothing saved is lost.`,
       question: {
         asks: 'No replica stops, and the network works. How many runs fail?',
         options: [
-          ['None', (seen) => failures(seen, CALM) === 0],
+          ['None', (seen) => countFailures(seen, NO_FAULTS) === 0],
           [
             'Some',
-            (seen) => some(failures(seen, CALM)),
+            (seen) => isSome(countFailures(seen, NO_FAULTS)),
             'Luck with delays is not enough: the leader must be replaced.',
           ],
           [
             'All',
-            (seen) => failures(seen, CALM) === 20,
+            (seen) => countFailures(seen, NO_FAULTS) === 20,
             'The bug is in each run, but the other copies follow a moment later.',
           ],
         ],
@@ -89,23 +89,23 @@ export const chaos: PictureLesson<'seeds'> = {
     },
     {
       name: 'At random',
-      before: [{ type: 'searches', tests: [CALM, CUTS] }],
+      before: [{ type: 'searches', tests: [NO_FAULTS, CUTS] }],
       says: say`Now the test cuts the network, at random times and places. This is a chaos test.`,
       question: {
         asks: 'How many of the 20 runs fail now?',
         options: [
-          ['None', (seen) => failures(seen, CUTS) === 0, 'Nobody aims at the bug, but chance tries many moments.'],
-          ['Some', (seen) => some(failures(seen, CUTS))],
-          ['All', (seen) => failures(seen, CUTS) === 20, 'Most cuts miss the leader, or heal before it is replaced.'],
+          ['None', (seen) => countFailures(seen, CUTS) === 0, 'Nobody aims at the bug, but chance tries many moments.'],
+          ['Some', (seen) => isSome(countFailures(seen, CUTS))],
+          ['All', (seen) => countFailures(seen, CUTS) === 20, 'Most cuts miss the leader, or heal before it is replaced.'],
         ],
       },
       shows: [{ type: 'search' }, { type: 'runs', runs: [{ ...FAILING, title: `Run ${SEED}` }] }, { type: 'run' }],
       because: say`In run 11, the leader ${A} is cut off with ${B}, and calls a write saved. The other three elect ${C}, which has never heard of it.`,
       claims: {
         'run 11 fails': (seen) =>
-          seen.end.searches[1]?.failed[SEED - 1] === true && verdictOf(seen, 0)?.isBroken === true,
-        'a leader that is cut off calls a write saved': (seen) => savesAlone(seen, 0),
-        'that write is marked as lost': (seen) => savesAlone(seen, 0, markedLost(seen.end, 0)),
+          seen.end.searches[1]?.failed[SEED - 1] === true && getVerdict(seen, 0)?.isBroken === true,
+        'a leader that is cut off calls a write saved': (seen) => commitsIsolated(seen, 0),
+        'that write is marked as lost': (seen) => commitsIsolated(seen, 0, markedLost(seen.end, 0)),
         'in the end A and B are cut off, and C leads': ({ end }) =>
           end.timeline?.worlds[0]?.bands.map(({ states }) => states.at(-1)?.state).join() ===
           'cut off,cut off,leads,follows,follows',
@@ -168,7 +168,7 @@ export const chaos: PictureLesson<'seeds'> = {
       shows: [{ type: 'run' }],
       because: say`A leader that is cut off now saves nothing. Changed code can take another path with the same seed, so run all seeds again after a repair.`,
       claims: {
-        'no leader that is cut off saves a write': (seen) => savesAlone(seen, 0) && !savesAlone(seen, 1),
+        'no leader that is cut off saves a write': (seen) => commitsIsolated(seen, 0) && !commitsIsolated(seen, 1),
         'the repaired run has cuts, too': ({ end }) =>
           end.timeline?.worlds[1]?.bands.some(({ states }) =>
             states.some(({ state }) => state === 'leads, cut off'),
@@ -186,22 +186,22 @@ export const chaos: PictureLesson<'seeds'> = {
         options: [
           [
             'Yes, in some runs',
-            (seen) => some(failures(seen, DISK_CUTS)),
+            (seen) => isSome(countFailures(seen, DISK_CUTS)),
             'A replica that is cut off keeps its memory, and its disk catches up.',
           ],
           [
             'Yes, in all runs',
-            (seen) => failures(seen, DISK_CUTS) === 20,
+            (seen) => countFailures(seen, DISK_CUTS) === 20,
             'The test sees only lost writes, not the careless code.',
           ],
-          ['No', (seen) => failures(seen, DISK_CUTS) === 0],
+          ['No', (seen) => countFailures(seen, DISK_CUTS) === 0],
         ],
       },
       shows: [{ type: 'search' }, { type: 'searches', tests: [REPAIRED, DISK_CUTS, DISK_POWER] }, { type: 'search' }],
       because: say`This bug shows only when the power fails, as in the third test. A chaos test finds only what its kinds of trouble can reach, so passing it is no proof.`,
       claims: {
-        'the repaired code passes all seeds': (seen) => failures(seen, REPAIRED) === 0,
-        'power failures find the bug': (seen) => some(failures(seen, DISK_POWER)),
+        'the repaired code passes all seeds': (seen) => countFailures(seen, REPAIRED) === 0,
+        'power failures find the bug': (seen) => isSome(countFailures(seen, DISK_POWER)),
       },
     },
   ],

@@ -3,22 +3,22 @@ import type { ClockEvent, Frame, Part } from '../pictures/clocks/recording.ts';
 
 const [A, B, C] = [1, 2, 3] as const;
 
-const types: Part = { type: 'event', at: A, text: 'types', minute: 4 };
-const asks: Part = { type: 'send', at: A, text: 'Lunch?', minute: 5 };
-const hears = { type: 'receive', at: B, text: 'Lunch?', minute: 6 } as const;
-const answers: Part = { type: 'send', at: B, text: 'Yes', minute: 7 };
-const isAnswered: Part = { type: 'receive', at: A, text: 'Yes', minute: 8 };
-const notes = { type: 'event', at: C, text: 'note', minute: 20 } as const;
+const typing: Part = { type: 'event', at: A, text: 'types', minute: 4 };
+const sendLunch: Part = { type: 'send', at: A, text: 'Lunch?', minute: 5 };
+const receiveLunch = { type: 'receive', at: B, text: 'Lunch?', minute: 6 } as const;
+const sendYes: Part = { type: 'send', at: B, text: 'Yes', minute: 7 };
+const receiveYes: Part = { type: 'receive', at: A, text: 'Yes', minute: 8 };
+const noteAtC = { type: 'event', at: C, text: 'note', minute: 20 } as const;
 
-const eventOf = ({ events }: Frame, at: number, text: string): ClockEvent | undefined =>
+const findEvent = ({ events }: Frame, at: number, text: string): ClockEvent | undefined =>
   events.find((event) => event.at === at && event.text === text);
 const last = ({ end }: ShownFrames<Frame>): ClockEvent | undefined => end.events.at(-1);
 const vector = (frame: Frame, at: number, text: string): string | undefined =>
-  eventOf(frame, at, text)?.vector.join(' ');
+  findEvent(frame, at, text)?.vector.join(' ');
 
-/** Which of the two messages comes first for somebody who sorts them by the clocks on the wall. */
+/** Returns which of the two messages comes first when sorted by wall clock. */
 function firstByWall({ end }: ShownFrames<Frame>): string {
-  const [question = '', answer = ''] = [eventOf(end, A, 'Lunch?')?.wall, eventOf(end, B, 'Yes')?.wall];
+  const [question = '', answer = ''] = [findEvent(end, A, 'Lunch?')?.wall, findEvent(end, B, 'Yes')?.wall];
   return question === answer ? 'none' : question < answer ? 'question' : 'answer';
 }
 
@@ -37,7 +37,7 @@ export const clocks: PictureLesson<'clocks'> = {
   steps: [
     {
       name: 'Wrong clocks',
-      before: [{ type: 'begin', clock: 'wall' }, types, asks, hears],
+      before: [{ type: 'begin', clock: 'wall' }, typing, sendLunch, receiveLunch],
       says: say`${A}, ${B} and ${C} are computers. Each dot is an event, with the time on the clock of its computer.`,
       question: {
         asks: 'B answers “Yes”. A sorts both messages by their time. Which one comes first?',
@@ -55,16 +55,16 @@ export const clocks: PictureLesson<'clocks'> = {
           ],
         ],
       },
-      shows: [answers, isAnswered],
+      shows: [sendYes, receiveYes],
       because: say`The clock of ${B} is four minutes slow, so its answer seems older than the question. Clocks always differ, though rarely that much.`,
       claims: {
         'the message reaches B before the time at which it was sent': ({ start }) =>
-          eventOf(start, A, 'Lunch?')?.wall === '12:05' && eventOf(start, B, 'Lunch?')?.wall === '12:02',
+          findEvent(start, A, 'Lunch?')?.wall === '12:05' && findEvent(start, B, 'Lunch?')?.wall === '12:02',
       },
     },
     {
       name: 'Count instead',
-      before: [{ type: 'begin', clock: 'lamport' }, types, asks, { ...hears, isAsked: true }],
+      before: [{ type: 'begin', clock: 'lamport' }, typing, sendLunch, { ...receiveLunch, isAsked: true }],
       says: say`The same again, but now each computer counts its events. A message carries the number of its sender, here 2.`,
       question: {
         asks: 'For B this is the first event. Which number does it get?',
@@ -82,15 +82,15 @@ export const clocks: PictureLesson<'clocks'> = {
           ['3, one more than the message', (seen) => last(seen)?.lamport === 3],
         ],
       },
-      shows: [{ type: 'mark', events: [hears], pasts: false }],
+      shows: [{ type: 'mark', events: [receiveLunch], pasts: false }],
       because: say`${B} takes the higher number, and adds one. This is a Lamport clock: an answer always has a higher number than its question.`,
       claims: {
-        'the message has the number 2': ({ start }) => eventOf(start, A, 'Lunch?')?.lamport === 2,
+        'the message has the number 2': ({ start }) => findEvent(start, A, 'Lunch?')?.lamport === 2,
       },
     },
     {
       name: 'Low numbers',
-      before: [answers, isAnswered, { ...notes, isAsked: true }],
+      before: [sendYes, receiveYes, { ...noteAtC, isAsked: true }],
       says: say`Much later, ${C} makes a note. It has not heard from the others.`,
       question: {
         asks: 'Which number does the note get?',
@@ -108,10 +108,10 @@ export const clocks: PictureLesson<'clocks'> = {
           ['1, because C has heard of nothing', (seen) => last(seen)?.lamport === 1],
         ],
       },
-      shows: [{ type: 'mark', events: [notes], pasts: false }],
+      shows: [{ type: 'mark', events: [noteAtC], pasts: false }],
       because: say`${C} can count only what it knows. So a lower number does not mean that something happened earlier.`,
       claims: {
-        'the last event of A has the number 5': ({ end }) => eventOf(end, A, 'Yes')?.lamport === 5,
+        'the last event of A has the number 5': ({ end }) => findEvent(end, A, 'Yes')?.lamport === 5,
       },
     },
     {
@@ -121,20 +121,20 @@ export const clocks: PictureLesson<'clocks'> = {
       question: {
         asks: 'The last event of A has 3\u00a02\u00a00. What does A know of C?',
         options: [
-          ['Nothing', ({ end }) => eventOf(end, A, 'Yes')?.vector[C - 1] === 0],
+          ['Nothing', ({ end }) => findEvent(end, A, 'Yes')?.vector[C - 1] === 0],
           [
             'Its note',
-            ({ end }) => eventOf(end, A, 'Yes')?.vector[C - 1] === 1,
+            ({ end }) => findEvent(end, A, 'Yes')?.vector[C - 1] === 1,
             'The note has happened, but no message has carried it to A.',
           ],
           [
             'The numbers do not say that',
-            ({ end }) => eventOf(end, A, 'Yes') === undefined,
+            ({ end }) => findEvent(end, A, 'Yes') === undefined,
             'A single number would not, but a vector has a count for each computer.',
           ],
         ],
       },
-      shows: [{ type: 'mark', events: [isAnswered as typeof hears], pasts: true }],
+      shows: [{ type: 'mark', events: [receiveYes as typeof receiveLunch], pasts: true }],
       because: say`The last number is for ${C}, and it is 0. What ${A} does know is framed: two earlier events of its own, and two of ${B}.`,
       claims: {
         'the last event of A has 3 2 0': ({ start }) => vector(start, A, 'Yes') === '3 2 0',
@@ -144,7 +144,7 @@ export const clocks: PictureLesson<'clocks'> = {
     },
     {
       name: 'Neither first',
-      before: [{ type: 'mark', events: [answers as typeof hears, notes], pasts: false }],
+      before: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], pasts: false }],
       says: say`The answer of ${B} has 2\u00a02\u00a00, and the note of ${C} has 0\u00a00\u00a01.`,
       question: {
         asks: 'What do these numbers say about the two?',
@@ -162,7 +162,7 @@ export const clocks: PictureLesson<'clocks'> = {
           ['Neither knew of the other', ({ end }) => end.relation === 'concurrent'],
         ],
       },
-      shows: [{ type: 'mark', events: [answers as typeof hears, notes], pasts: true }],
+      shows: [{ type: 'mark', events: [sendYes as typeof receiveLunch, noteAtC], pasts: true }],
       because: say`Each has a 0 where the other one counts. Such events are called concurrent: neither can have caused the other.`,
       claims: {
         'the answer has 2 2 0, and the note 0 0 1': ({ start }) =>

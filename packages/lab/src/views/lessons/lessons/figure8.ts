@@ -31,8 +31,8 @@ const WORLDS = {
   withoutRule: { setup: COUNTING, note: 'B counts all copies' },
 };
 
-/** A leaves x = 1 on B only. */
-const BEGUN: readonly Cue[] = [
+/** Replica A replicates x = 1 only to B, and crashes. */
+const A_WRITES: readonly Cue[] = [
   allFollow,
   wait(30),
   cutOff([A, B], 5),
@@ -43,14 +43,14 @@ const BEGUN: readonly Cue[] = [
   heal,
   wait(15),
 ];
-const ELECTED: readonly Cue[] = [leads(E), wait(5)];
-/** A replica that stops here takes along what it has sent and what has not arrived. */
-const ANOTHER: readonly Cue[] = [write(E, 2), wait(2), cutOff([E], 5), stop(E), heal, wait(15)];
-const SENT: readonly Cue[] = [leads(B), wait(5), write(B, 3)];
-/** In the end, B has had time to count the copies. */
-const COPIED: readonly Cue[] = [...SENT, confirmed(B, [C, D]), wait(1)];
-const RETURNED: readonly Cue[] = [cutOff([B], 5), stop(B), heal, start(E), leads(E)];
-const REPLACED: readonly Cue[] = [
+const E_LEADS: readonly Cue[] = [leads(E), wait(5)];
+/** E appends x = 2 and crashes. The brief partition drops its messages in flight. */
+const E_WRITES: readonly Cue[] = [write(E, 2), wait(2), cutOff([E], 5), stop(E), heal, wait(15)];
+const B_WRITES: readonly Cue[] = [leads(B), wait(5), write(B, 3)];
+/** Ends after B has processed the acknowledgements of C and D. */
+const B_REPLICATES: readonly Cue[] = [...B_WRITES, confirmed(B, [C, D]), wait(1)];
+const E_RETURNS: readonly Cue[] = [cutOff([B], 5), stop(B), heal, start(E), leads(E)];
+const E_OVERWRITES: readonly Cue[] = [
   until('C and D have x = 2', (scene) => [C, D].every((id) => replicasWith(scene, 2).includes(id))),
   wait(40),
 ];
@@ -70,7 +70,7 @@ export const figure8: Lesson = {
   steps: [
     {
       name: 'Begun',
-      before: BEGUN,
+      before: A_WRITES,
       says: say`${A} led and got x = 1. It could copy that only to ${B}, and then it stopped.`,
       question: {
         asks: 'Can E lead, although it lacks x = 1?',
@@ -88,7 +88,7 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: ELECTED,
+      shows: E_LEADS,
       because: say`${B} refuses, because its log has more. But ${C}, ${D} and ${E} are three of five, and none of them has heard of x = 1.`,
       claims: {
         'only A and B have x = 1': ({ start: before }) => replicasWith(before, 1).join() === '1,2',
@@ -97,7 +97,7 @@ export const figure8: Lesson = {
     },
     {
       name: 'Copied',
-      before: ANOTHER,
+      before: E_WRITES,
       says: say`${E} got x = 2, and stopped before it could copy it. So ${B}, ${C} and ${D} elect ${B}.`,
       question: {
         asks: 'What does B do with x = 1?',
@@ -115,7 +115,7 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: [...SENT, until('C and D have x = 1', (scene) => replicasWith(scene, 1).length === 4)],
+      shows: [...B_WRITES, until('C and D have x = 1', (scene) => replicasWith(scene, 1).length === 4)],
       because: say`A new leader copies its whole log. Next comes x = 3, which has just arrived.`,
       claims: {
         'only E has x = 2': ({ start: before }) => replicasWith(before, 2).join() === '5',
@@ -154,7 +154,7 @@ export const figure8: Lesson = {
     },
     {
       name: 'Replaced',
-      before: RETURNED,
+      before: E_RETURNS,
       says: say`${B} stopped, and ${E} returned. ${C} and ${D} elected it, because its last write is from term 3, and theirs from term 2.`,
       question: {
         asks: 'What happens to x = 1 on C and D?',
@@ -164,7 +164,7 @@ export const figure8: Lesson = {
           ['They keep both writes', haveBoth, 'Each place in the log holds one write, and both want the first place.'],
         ],
       },
-      shows: REPLACED,
+      shows: E_OVERWRITES,
       because: say`Followers copy the log of their leader. No harm is done, because ${B} had not called x = 1 saved.`,
       claims: {
         'C and D have voted for E': ({ start: before }) => votesFor(before, E) === '3,4,5',
@@ -178,7 +178,7 @@ export const figure8: Lesson = {
       name: 'The mistake',
       setup: COUNTING,
       worlds: WORLDS,
-      before: [...BEGUN, ...ELECTED, ...ANOTHER, ...COPIED, ...RETURNED],
+      before: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES, ...E_RETURNS],
       says: say`Both worlds again. Without the rule, ${B} counted the copies and called x = 1 saved, so its boxes are solid.`,
       question: {
         asks: 'E leads again. Is x = 1 safe where B has called it saved?',
@@ -192,7 +192,7 @@ export const figure8: Lesson = {
           ],
         ],
       },
-      shows: REPLACED,
+      shows: E_OVERWRITES,
       loses: 1,
       because: say`Without the rule a saved write is lost, although only two of five replicas have stopped. With it, x = 1 is replaced, too, but nobody has relied on it.`,
       claims: {
@@ -203,7 +203,7 @@ export const figure8: Lesson = {
     {
       name: 'The rule',
       setup: SETUP,
-      before: [...BEGUN, ...ELECTED, ...ANOTHER, ...COPIED],
+      before: [...A_WRITES, ...E_LEADS, ...E_WRITES, ...B_REPLICATES],
       says: say`With the rule again. But this time ${B} does not stop, and sends x = 3, a write from its own term.`,
       question: {
         asks: 'Which write is saved first?',

@@ -4,30 +4,30 @@ import type { Frame, Part } from '../pictures/registers/recording.ts';
 
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
-/** Until then, everything that was sent has arrived. */
-const LATER_US = 200_000;
+/** Long enough for all messages in flight to arrive. */
+const SETTLE_US = 200_000;
 
-const cut: Part = { type: 'cut', left: 2, afterUs: LATER_US };
-const heal: Part = { type: 'cut', left: 0, afterUs: LATER_US };
+const cut: Part = { type: 'cut', left: 2, afterUs: SETTLE_US };
+const heal: Part = { type: 'cut', left: 0, afterUs: SETTLE_US };
 const write = (member: number, level: Level): Extract<Part, { type: 'write' }> => {
-  return { type: 'write', member, level, afterUs: LATER_US };
+  return { type: 'write', member, level, afterUs: SETTLE_US };
 };
 const read = (member: number, level: Level, ...others: readonly Level[]): Part => {
   return { type: 'read', member, level, levels: [...others, level] };
 };
 
-const held = ({ moment }: Frame): string => moment.held.map(({ value }) => value).join('');
+const storedValues = ({ moment }: Frame): string => moment.held.map(({ value }) => value).join('');
 
-/** What a read gets: its value, or null if it is refused. */
-const gets = ({ moment }: Frame, member: number, level: Level): string | null =>
+/** The value that a read returns, or null if it is rejected. */
+const readValue = ({ moment }: Frame, member: number, level: Level): string | null =>
   moment.answers[level][member - 1]?.value ?? null;
 /** How long a read takes, in whole milliseconds, as in the picture. */
-const waitsMs = ({ moment }: Frame, member: number, level: Level): number =>
+const latencyMs = ({ moment }: Frame, member: number, level: Level): number =>
   Math.round((moment.answers[level][member - 1]?.afterUs ?? 0) / 1_000);
 
-/** What the client that reads in this step gets. */
-function answer({ end }: ShownFrames<Frame>): string | null {
-  return end.read === null ? '' : gets(end, end.read.member, end.read.level);
+/** Returns the result of this step's read. */
+function readResult({ end }: ShownFrames<Frame>): string | null {
+  return end.read === null ? '' : readValue(end, end.read.member, end.read.level);
 }
 
 export const levels: PictureLesson<'registers'> = {
@@ -50,20 +50,20 @@ export const levels: PictureLesson<'registers'> = {
       question: {
         asks: 'A client reads x at A, and wants an answer at once. What does it get?',
         options: [
-          ['1, the old value', (seen) => answer(seen) === '1'],
+          ['1, the old value', (seen) => readResult(seen) === '1'],
           [
             '2, the new value',
-            (seen) => answer(seen) === '2',
+            (seen) => readResult(seen) === '2',
             'No message crosses the water, so A has never heard of the 2.',
           ],
-          ['No answer', (seen) => answer(seen) === null, 'This read needs nobody else, so the cut does not stop it.'],
+          ['No answer', (seen) => readResult(seen) === null, 'This read needs nobody else, so the cut does not stop it.'],
         ],
       },
       shows: [read(A, 'eventual')],
       because: say`${A} says what it has, and cannot know that there is something newer. This level is called eventual, because the new value comes in the end.`,
       claims: {
-        'C, D and E have x = 2': ({ start }) => held(start) === '11222',
-        'A answers at once': ({ end }) => waitsMs(end, A, 'eventual') === 0,
+        'C, D and E have x = 2': ({ start }) => storedValues(start) === '11222',
+        'A answers at once': ({ end }) => latencyMs(end, A, 'eventual') === 0,
       },
     },
     {
@@ -75,19 +75,19 @@ export const levels: PictureLesson<'registers'> = {
         options: [
           [
             '1, the old value',
-            (seen) => answer(seen) === '1',
+            (seen) => readResult(seen) === '1',
             'A will not give its own value until a majority has confirmed that none is newer.',
           ],
-          ['2, the new value', (seen) => answer(seen) === '2', 'All three copies of the 2 are behind the water.'],
-          ['No answer', (seen) => answer(seen) === null],
+          ['2, the new value', (seen) => readResult(seen) === '2', 'All three copies of the 2 are behind the water.'],
+          ['No answer', (seen) => readResult(seen) === null],
         ],
       },
       shows: [read(A, 'strong', 'eventual')],
       because: say`${A} reaches only ${B}, and two are no majority. A strong read gets no answer rather than an old one.`,
       claims: {
         'strong reads at A and B are refused': ({ end }) =>
-          gets(end, A, 'strong') === null && gets(end, B, 'strong') === null,
-        'strong reads at C get 2': ({ end }) => gets(end, C, 'strong') === '2',
+          readValue(end, A, 'strong') === null && readValue(end, B, 'strong') === null,
+        'strong reads at C get 2': ({ end }) => readValue(end, C, 'strong') === '2',
       },
     },
     {
@@ -99,18 +99,18 @@ export const levels: PictureLesson<'registers'> = {
         options: [
           [
             '2, because A has nothing newer',
-            (seen) => answer(seen) === '2',
+            (seen) => readResult(seen) === '2',
             'An eventual read gets that, but this client has told A of its write.',
           ],
-          ['3, after a short wait', (seen) => answer(seen) === '3' && waitsMs(seen.end, A, 'causal') > 0],
-          ['No answer', (seen) => answer(seen) === null, 'The network works, so the 3 is already on its way to A.'],
+          ['3, after a short wait', (seen) => readResult(seen) === '3' && latencyMs(seen.end, A, 'causal') > 0],
+          ['No answer', (seen) => readResult(seen) === null, 'The network works, so the 3 is already on its way to A.'],
         ],
       },
       shows: [read(A, 'causal', 'eventual')],
       because: say`With causal, you always find what you have written or read before. The client says what it knows, and ${A} waits until it knows that, too.`,
       claims: {
-        'only D has x = 3': ({ start }) => held(start) === '22232',
-        'an eventual read gets 2': ({ end }) => gets(end, A, 'eventual') === '2',
+        'only D has x = 3': ({ start }) => storedValues(start) === '22232',
+        'an eventual read gets 2': ({ end }) => readValue(end, A, 'eventual') === '2',
       },
     },
     {
@@ -132,9 +132,9 @@ export const levels: PictureLesson<'registers'> = {
       shows: [read(A, 'strong', 'eventual', 'causal')],
       because: say`A strong read asks a majority each time, even if nothing has changed. The others find all they need at ${A}.`,
       claims: {
-        'all have x = 3': ({ start }) => held(start) === '33333',
+        'all have x = 3': ({ start }) => storedValues(start) === '33333',
         'the others are answered at once': ({ end }) =>
-          waitsMs(end, A, 'eventual') === 0 && waitsMs(end, A, 'causal') === 0,
+          latencyMs(end, A, 'eventual') === 0 && latencyMs(end, A, 'causal') === 0,
       },
     },
     {
@@ -144,19 +144,19 @@ export const levels: PictureLesson<'registers'> = {
       question: {
         asks: 'What does a strong read at D get?',
         options: [
-          ['3', (seen) => answer(seen) === '3'],
+          ['3', (seen) => readResult(seen) === '3'],
           [
             '4, the newest value',
-            (seen) => answer(seen) === '4',
+            (seen) => readResult(seen) === '4',
             'The 4 is only on A and B, and a majority can do without both.',
           ],
-          ['No answer', (seen) => answer(seen) === null, 'D reaches C and E, and three are a majority.'],
+          ['No answer', (seen) => readResult(seen) === null, 'D reaches C and E, and three are a majority.'],
         ],
       },
       shows: [read(D, 'strong', 'eventual')],
       because: say`Strong reads are sure to find only strong writes, because both ask a majority. ${D} hears of x = 4 when the network works again.`,
       claims: {
-        'only A and B have x = 4': ({ start }) => held(start) === '44333',
+        'only A and B have x = 4': ({ start }) => storedValues(start) === '44333',
       },
     },
   ],
@@ -169,5 +169,5 @@ export const levels: PictureLesson<'registers'> = {
 };
 
 function slowest(frame: Frame): Level {
-  return frame.levels.reduce((max, level) => (waitsMs(frame, A, level) > waitsMs(frame, A, max) ? level : max));
+  return frame.levels.reduce((max, level) => (latencyMs(frame, A, level) > latencyMs(frame, A, max) ? level : max));
 }

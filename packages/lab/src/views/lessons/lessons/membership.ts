@@ -20,27 +20,27 @@ import { type Check, type Cue, type Lesson, type Question, RAFT_PAPER, say } fro
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 1, course: 'calm', variant: 'joining' } as const;
-const HASTY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
+const BUGGY = { ...SETUP, bug: 'r14-new-voters-decide' } as const;
 
-const follow = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));
-const has = (id: number, value: number): Cue =>
+const untilFollowing = until('A and B follow C', (scene) => [A, B].every((id) => member(scene, id).leader === C));
+const untilHas = (id: number, value: number): Cue =>
   until(`the new replica has x = ${value}`, (scene) => replicasWith(scene, value).includes(id));
-/** The members have changed, and everybody who takes part knows it. */
-const vote = (ids: readonly number[]): Cue =>
+/** Waits until each of these members knows that they are the voters. */
+const untilVoters = (ids: readonly number[]): Cue =>
   until(`${ids.length} replicas vote`, (scene) => ids.every((id) => votersFor(scene, id) === ids.join()));
 
-const FIRST: readonly Cue[] = [follow, wait(20), write(C, 1), saved(1), wait(40)];
+const FIRST_WRITE: readonly Cue[] = [untilFollowing, wait(20), write(C, 1), saved(1), wait(40)];
 const TWO_LEARNERS: readonly Cue[] = [
-  ...FIRST,
+  ...FIRST_WRITE,
   members(C, { add: [D] }),
-  has(D, 1),
+  untilHas(D, 1),
   wait(30),
   members(C, { add: [E] }),
 ];
-/** Only one side hears of the new votes. */
-const PROMOTED: readonly Cue[] = [has(E, 1), wait(40), cutOff([A, B], 5), wait(10), members(C, { promote: [D, E] })];
-/** The other side elects A. */
-const SPLIT: readonly Cue[] = [...PROMOTED, leads(A), wait(25)];
+/** D and E are promoted during a partition, so only C's side learns of it. */
+const PROMOTION: readonly Cue[] = [untilHas(E, 1), wait(40), cutOff([A, B], 5), wait(10), members(C, { promote: [D, E] })];
+/** The side with the old configuration elects A. */
+const SPLIT: readonly Cue[] = [...PROMOTION, leads(A), wait(25)];
 const WRITES: readonly Cue[] = [
   write(A, 2),
   write(C, 3),
@@ -66,7 +66,7 @@ export const membership: Lesson = {
   steps: [
     {
       name: 'A newcomer',
-      before: FIRST,
+      before: FIRST_WRITE,
       says: say`${A}, ${B} and ${C} are a cluster, and ${C} leads. ${D} and ${E} run, too, but do not belong to it and have no data.`,
       question: {
         asks: 'D joins the cluster. What does it get first?',
@@ -84,7 +84,7 @@ export const membership: Lesson = {
           ],
         ],
       },
-      shows: [members(C, { add: [D] }), has(D, 1), wait(40)],
+      shows: [members(C, { add: [D] }), untilHas(D, 1), wait(40)],
       because: say`${D} is a learner now: it copies the log, but has no vote. So an empty replica never decides anything.`,
       claims: {
         'A, B and C vote': ({ start: before }) => votersFor(before, C) === '1,2,3',
@@ -94,7 +94,7 @@ export const membership: Lesson = {
     },
     {
       name: 'Four votes',
-      before: [members(C, { promote: [D] }), vote([A, B, C, D]), wait(30), stop(A), stop(B), wait(10)],
+      before: [members(C, { promote: [D] }), untilVoters([A, B, C, D]), wait(30), stop(A), stop(B), wait(10)],
       says: say`${D} has all data now, and got a vote: the fourth. Then ${A} and ${B} stopped.`,
       question: {
         asks: 'Can C and D save x = 2?',
@@ -121,7 +121,7 @@ export const membership: Lesson = {
     },
     {
       name: 'Two at once',
-      setup: HASTY,
+      setup: BUGGY,
       before: [...TWO_LEARNERS, ...SPLIT],
       says: say`Another start, with a mistake: ${C} gave ${D} and ${E} a vote at once, and counts five votes now. ${A} and ${B} could not hear of it, and know of three.`,
       question: {
@@ -144,9 +144,9 @@ export const membership: Lesson = {
       setup: SETUP,
       worlds: {
         withRule: { setup: SETUP, note: 'old and new votes count' },
-        withoutRule: { setup: HASTY, note: 'only new votes count' },
+        withoutRule: { setup: BUGGY, note: 'only new votes count' },
       },
-      before: [...TWO_LEARNERS, ...PROMOTED, differ],
+      before: [...TWO_LEARNERS, ...PROMOTION, differ],
       says: say`The same again, beside a world with the rule. There, to change the votes, ${C} needed a majority of the old three, and one of the new five.`,
       question: {
         asks: 'Each side gets a write. Who can save it with the rule?',
@@ -164,7 +164,7 @@ export const membership: Lesson = {
     {
       name: 'Replaced',
       setup: SETUP,
-      before: [...FIRST, stop(B), wait(20), members(C, { add: [D] }), has(D, 1), wait(40)],
+      before: [...FIRST_WRITE, stop(B), wait(20), members(C, { add: [D] }), untilHas(D, 1), wait(40)],
       says: say`Again, ${A}, ${B} and ${C} vote. ${B} is broken for good, and ${D} has copied the data to take its place.`,
       question: {
         asks: 'B cannot answer. Can D still replace it?',
@@ -182,7 +182,7 @@ export const membership: Lesson = {
           ],
         ],
       },
-      shows: [members(C, { promote: [D], remove: [B] }), vote([A, C, D]), wait(40)],
+      shows: [members(C, { promote: [D], remove: [B] }), untilVoters([A, C, D]), wait(40)],
       because: say`${A} and ${C} are two of the old three, and also of the new three. ${B} lost its vote when ${D} got one, so there are three again.`,
       claims: {
         'A, C and D run': ({ end }) => running(end).join() === '1,3,4,5',

@@ -37,8 +37,8 @@ const savedBy = (scene: Scene, id: number): string =>
     .map(({ text }) => text)
     .join();
 
-/** The answers that have arrived at this replica for its client, in the order of time. */
-function answersFor(at: number, { recording, start, end }: Observation): { from: number; word: string; atUs: number }[] {
+/** Returns the replies that have reached this replica's client, in time order. */
+function repliesTo(at: number, { recording, start, end }: Observation): { from: number; word: string; atUs: number }[] {
   return recording.flights
     .filter(({ kind, to, sentUs }) => kind === 'reply' && to === at && sentUs >= start.atUs)
     .flatMap(({ from, word, arrivesUs }) => arrivesUs.map((atUs) => ({ from, word, atUs })))
@@ -46,15 +46,15 @@ function answersFor(at: number, { recording, start, end }: Observation): { from:
     .sort((a, b) => a.atUs - b.atUs);
 }
 
-/** How many replicas had given the answer that the client of D believes. The one of D itself does not travel. */
-function supporters(seen: Observation): number {
-  const believedUs = believedAtUs(seen.recording, seen);
+/** Counts the replicas behind the reply that D's client accepted. D's own reply is local, so it adds one. */
+function countReplies(seen: Observation): number {
+  const acceptedUs = acceptedAtUs(seen.recording, seen);
   const answer = readResultAt(seen.end, D);
-  const others = answersFor(D, seen).filter(({ word, atUs }) => word === answer && atUs <= believedUs);
+  const others = repliesTo(D, seen).filter(({ word, atUs }) => word === answer && atUs <= acceptedUs);
   return 1 + new Set(others.map(({ from }) => from)).size;
 }
 
-function believedAtUs({ history }: Recording, { start, end }: Observation): number {
+function acceptedAtUs({ history }: Recording, { start, end }: Observation): number {
   return (
     history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs && time <= end.atUs)?.time ??
     0
@@ -73,7 +73,7 @@ export const pbft: Lesson = {
   },
   setup: THREE,
   hasClients: true,
-  // The run of the last step is over.
+  // The last step's run has ended, so the link opens a fresh one.
   view: { link: '#cluster?pbft=4&seed=12&at=90000', text: 'Break a cluster of PBFT yourself' },
   steps: [
     {
@@ -174,11 +174,11 @@ export const pbft: Lesson = {
       question: {
         asks: 'A says that x is 0. Which answer does the client believe?',
         options: [
-          ['The first', (seen) => supporters(seen) === 1, 'The liar can be the quickest, and here it is.'],
-          ['One that two replicas give', (seen) => supporters(seen) === 2],
+          ['The first', (seen) => countReplies(seen) === 1, 'The liar can be the quickest, and here it is.'],
+          ['One that two replicas give', (seen) => countReplies(seen) === 2],
           [
             'One that all four give',
-            (seen) => supporters(seen) === 4,
+            (seen) => countReplies(seen) === 4,
             'The liar would never agree, so the client would wait for ever.',
           ],
         ],
@@ -186,8 +186,8 @@ export const pbft: Lesson = {
       shows: [read(D), until('the client has its answer', (scene) => readResultAt(scene, D) !== null), wait(20)],
       because: say`Only one replica lies, so one of two that say the same is honest. Nobody confirms the 0 of ${A}.`,
       claims: {
-        'A says 0': (seen) => answersFor(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
-        'it is the first to answer': (seen) => answersFor(D, seen)[0]?.from === A,
+        'A says 0': (seen) => repliesTo(D, seen).some(({ from, word }) => from === A && word === 'x=0'),
+        'it is the first to answer': (seen) => repliesTo(D, seen)[0]?.from === A,
       },
     },
     {

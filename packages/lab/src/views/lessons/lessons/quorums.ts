@@ -22,8 +22,8 @@ import { type Lesson, RAFT_PAPER, say } from '../lesson.ts';
 const [A, B, C, D, E] = [1, 2, 3, 4, 5] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 74, course: 'calm' } as const;
-const CAREFUL = { ...SETUP, seed: 22 } as const;
-const HASTY = { ...CAREFUL, bug: 's1-half-commits' } as const;
+const CORRECT = { ...SETUP, seed: 22 } as const;
+const BUGGY = { ...CORRECT, bug: 's1-half-commits' } as const;
 
 export const quorums: Lesson = {
   id: 'quorums',
@@ -32,7 +32,7 @@ export const quorums: Lesson = {
   about: 'When is a write safe?',
   source: { paper: RAFT_PAPER, section: '§5.3 and §5.4.1', file: 'packages/core/src/consensus/raft/rules.ts' },
   setup: SETUP,
-  // The run of the last step is over.
+  // The last step's run has ended, so the link opens a fresh one.
   view: { link: '#cluster?raft=5&seed=74&at=130000', text: 'Break this cluster yourself' },
   hasClients: true,
   steps: [
@@ -176,10 +176,10 @@ export const quorums: Lesson = {
     },
     {
       name: 'Why three',
-      setup: HASTY,
+      setup: BUGGY,
       worlds: {
-        withRule: { setup: CAREFUL, note: 'it takes three copies' },
-        withoutRule: { setup: HASTY, note: 'two copies are enough' },
+        withRule: { setup: CORRECT, note: 'it takes three copies' },
+        withoutRule: { setup: BUGGY, note: 'two copies are enough' },
       },
       before: [allFollow, wait(30), cutOff([B, C], 5), wait(15), write(C, 1), differ],
       says: say`Two worlds begin anew, and water cuts ${B} and ${C} off. In one of them, ${C} is content with two copies of x = 1.`,

@@ -20,30 +20,30 @@ import { type Check, type Cue, type Lesson, type Question, say } from '../lesson
 const [A, B, C] = [1, 2, 3] as const;
 
 const SETUP = { protocol: 'raft', members: 5, seed: 8, course: 'calm' } as const;
-const CAREFUL = { ...SETUP, seed: 19 } as const;
-const CARELESS = { ...CAREFUL, bug: 'r9-any-member-answers-reads' } as const;
+const CORRECT = { ...SETUP, seed: 19 } as const;
+const BUGGY = { ...CORRECT, bug: 'r9-any-member-answers-reads' } as const;
 const LEASES = { ...SETUP, seed: 43, variant: 'leases' } as const;
 
-const SAVED: readonly Cue[] = [allFollow, wait(30), write(C, 1), saved(1), wait(45)];
+const FIRST_WRITE: readonly Cue[] = [allFollow, wait(30), write(C, 1), saved(1), wait(45)];
 /** C is cut off, and the others elect A and save x = 2. */
-const OUTDATED: readonly Cue[] = [cutOff([B, C], 5), leads(A), wait(5), write(A, 2), saved(2), wait(15)];
-const ASKED: readonly Cue[] = [read(C), wait(50)];
-const answered = until('C answers', (scene) => readResultAt(scene, C) !== null);
+const DEPOSE_C: readonly Cue[] = [cutOff([B, C], 5), leads(A), wait(5), write(A, 2), saved(2), wait(15)];
+const READ_AT_C: readonly Cue[] = [read(C), wait(50)];
+const untilAnswered = until('C answers', (scene) => readResultAt(scene, C) !== null);
 
-const hears =
+const readReturns =
   (answer: string | null): Check =>
   ({ recording, start, end }) => {
     const heard = recording.history.find(({ f, type, time }) => f === 'read' && type === 'ok' && time > start.atUs);
     return (heard !== undefined && heard.time <= end.atUs ? `x=${String(heard.value)}` : null) === answer;
   };
 const whatCSays = (whyNot: { old?: string; fresh?: string; nothing?: string }): Question['options'] => [
-  ['x = 1', hears('x=1'), whyNot.old],
-  ['x = 2', hears('x=2'), whyNot.fresh],
-  ['Nothing yet', hears(null), whyNot.nothing],
+  ['x = 1', readReturns('x=1'), whyNot.old],
+  ['x = 2', readReturns('x=2'), whyNot.fresh],
+  ['Nothing yet', readReturns(null), whyNot.nothing],
 ];
 
 const leadsAtFirst: Check = ({ start }) => leaderIds(start).join() === '3' && isSaved(start, 1);
-const isLateToC: Check = ({ start }) =>
+const isCStale: Check = ({ start }) =>
   leaderIds(start).join() === '1' && isSaved(start, 2) && member(start, C).log.length === 1;
 
 export const reads: Lesson = {
@@ -61,7 +61,7 @@ export const reads: Lesson = {
   steps: [
     {
       name: 'A read',
-      before: SAVED,
+      before: FIRST_WRITE,
       says: say`${C} leads and has x = 1, which is saved. Now a client wants to read x.`,
       question: {
         asks: 'The client asks C. What does C do first?',
@@ -82,11 +82,11 @@ export const reads: Lesson = {
           ],
         ],
       },
-      shows: [read(C), answered, wait(25)],
+      shows: [read(C), untilAnswered, wait(25)],
       because: say`${C} asks whether it still leads, and waits for a majority to say yes. Next, you will see why.`,
       claims: {
         'C leads and x = 1 is saved': leadsAtFirst,
-        'the client hears x = 1': hears('x=1'),
+        'the client hears x = 1': readReturns('x=1'),
         'two others say yes': (seen) => messagesLabelled(seen, 'yes').length >= 2,
       },
     },
@@ -101,7 +101,7 @@ export const reads: Lesson = {
           fresh: 'Nobody has written x = 2, and no news would cross the water.',
         }),
       },
-      shows: ASKED,
+      shows: READ_AT_C,
       because: say`Only ${B} says yes, and two of five are no majority. Perhaps the others have a new leader by now, and newer data.`,
       claims: {
         'C thinks that it leads': ({ start, end }) => [start, end].every((scene) => member(scene, C).role === 'leader'),
@@ -111,12 +111,12 @@ export const reads: Lesson = {
     },
     {
       name: 'The mistake',
-      setup: CARELESS,
+      setup: BUGGY,
       worlds: {
-        withRule: { setup: CAREFUL, note: 'no answer without a majority' },
-        withoutRule: { setup: CARELESS, note: 'C answers by itself' },
+        withRule: { setup: CORRECT, note: 'no answer without a majority' },
+        withoutRule: { setup: BUGGY, note: 'C answers by itself' },
       },
-      before: [...SAVED, ...OUTDATED],
+      before: [...FIRST_WRITE, ...DEPOSE_C],
       says: say`The others soon elected ${A} and saved x = 2. Here, ${C} breaks the rule: it asks nobody, and answers from its own copy.`,
       question: {
         asks: 'A client asks C for x. What does it hear?',
@@ -129,13 +129,13 @@ export const reads: Lesson = {
       because: say`${C} has not heard of x = 2, and gives an old answer. The client cannot tell.`,
       claims: {
         'C asks nobody': (seen) => messagesLabelled(seen, 'do I lead?').length === 0,
-        'A leads, and C has not heard of x = 2, which is saved': isLateToC,
+        'A leads, and C has not heard of x = 2, which is saved': isCStale,
       },
     },
     {
       name: 'A lease',
       setup: LEASES,
-      before: SAVED,
+      before: FIRST_WRITE,
       says: say`Asking every time is slow. So here ${C} has a lease: a replica that has just heard ${C} elects nobody else for a while.`,
       question: {
         asks: 'A client asks C for x. How many replicas does C ask?',
@@ -153,16 +153,16 @@ export const reads: Lesson = {
           ['None', (seen) => messagesLabelled(seen, 'do I lead?').length === 0],
         ],
       },
-      shows: [read(C), answered, wait(30)],
+      shows: [read(C), untilAnswered, wait(30)],
       because: say`Until the lease ends, nobody else can lead, so the copy of ${C} is up to date. Each majority that hears ${C} renews it.`,
       claims: {
         'C leads and x = 1 is saved': leadsAtFirst,
-        'the client hears x = 1': hears('x=1'),
+        'the client hears x = 1': readReturns('x=1'),
       },
     },
     {
       name: 'A slow clock',
-      before: [slowClock(C, 20), ...OUTDATED],
+      before: [slowClock(C, 20), ...DEPOSE_C],
       says: say`The clock of ${C} breaks: it runs five times too slowly. Then the network is cut, and the others elect ${A} and save x = 2.`,
       question: {
         asks: 'A client asks C for x. What does it hear?',
@@ -171,11 +171,11 @@ export const reads: Lesson = {
           nothing: 'With a correct clock, the lease would have ended and C would wait.',
         }),
       },
-      shows: ASKED,
+      shows: READ_AT_C,
       because: say`By its own clock, the lease of ${C} has not ended, so it gives an old answer. Leases are safe only if all clocks run about equally fast.`,
       claims: {
         'C thinks that it leads': ({ end }) => member(end, C).role === 'leader',
-        'A leads, and C has not heard of x = 2, which is saved': isLateToC,
+        'A leads, and C has not heard of x = 2, which is saved': isCStale,
       },
     },
   ],

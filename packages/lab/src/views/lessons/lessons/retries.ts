@@ -12,16 +12,16 @@ const toTheEnd: Part = { type: 'run', untilS: END_S };
 
 type Sample = Frame['samples'][number];
 
-const at = ({ samples }: Frame, second: number): Sample =>
+const sampleAt = ({ samples }: Frame, second: number): Sample =>
   samples.findLast(({ atMs }) => atMs <= second * 1_000) as Sample;
 
-/** How many seconds after the outage nearly all new calls are answered in time, and then until the end. */
-function backAfterS({ end: { samples } }: ShownFrames<Frame>): number {
+/** Returns the seconds from the end of the outage until goodput stays at 85 % of the offered load or more. */
+function recoveryS({ end: { samples } }: ShownFrames<Frame>): number {
   const last = samples.findLast(({ goodput, offered }) => goodput < 0.85 * offered);
   return last === undefined ? 0 : last.atMs / 1_000 - OUTAGE_ENDS_S;
 }
 
-const never = (seen: ShownFrames<Frame>): boolean => backAfterS(seen) > 40;
+const neverBack = (seen: ShownFrames<Frame>): boolean => recoveryS(seen) > 40;
 
 export const retries: PictureLesson<'fleet'> = {
   id: 'retries',
@@ -43,18 +43,18 @@ export const retries: PictureLesson<'fleet'> = {
       question: {
         asks: 'The outage is over. When are calls answered in time again?',
         options: [
-          ['At once', (seen) => backAfterS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
-          ['After some seconds', (seen) => backAfterS(seen) >= 1 && !never(seen)],
-          ['Never', never, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
+          ['At once', (seen) => recoveryS(seen) < 1, 'New calls stand in line behind all those that have piled up.'],
+          ['After some seconds', (seen) => recoveryS(seen) >= 1 && !neverBack(seen)],
+          ['Never', neverBack, 'The service can do 200 calls a second more than arrive, so the line shrinks.'],
         ],
       },
       shows: [toTheEnd],
       because: say`First the service answers the calls that have piled up. Their callers gave up after a second, so these answers come too late: they are striped.`,
       claims: {
-        'there are about 800 calls a second': ({ end }) => Math.abs(at(end, 5).offered - 800) < 40,
+        'there are about 800 calls a second': ({ end }) => Math.abs(sampleAt(end, 5).offered - 800) < 40,
         'the service answers 300 during the outage, and 1,000 after it': ({ end }) =>
-          Math.abs(at(end, 12).served - 300) < 30 && Math.abs(at(end, 17).served - 1_000) < 40,
-        'these answers are useless': ({ end }) => at(end, 17).goodput < 10,
+          Math.abs(sampleAt(end, 12).served - 300) < 30 && Math.abs(sampleAt(end, 17).served - 1_000) < 40,
+        'these answers are useless': ({ end }) => sampleAt(end, 17).goodput < 10,
       },
     },
     {
@@ -66,23 +66,23 @@ export const retries: PictureLesson<'fleet'> = {
         options: [
           [
             'Sooner than without retries',
-            (seen) => backAfterS(seen) < 6,
+            (seen) => recoveryS(seen) < 6,
             'A retry helps when one call was unlucky, but here all fail because the line is too long.',
           ],
           [
             'A little later',
-            (seen) => backAfterS(seen) >= 6 && !never(seen),
+            (seen) => recoveryS(seen) >= 6 && !neverBack(seen),
             'The line shrinks only while fewer than 1,000 calls a second arrive.',
           ],
-          ['Never', never],
+          ['Never', neverBack],
         ],
       },
       shows: [toTheEnd],
       because: say`Each call now comes four times, which is more than the service can do. So all of them wait too long, fail, and are repeated.`,
       claims: {
-        'there are four times as many calls': ({ end }) => Math.abs(at(end, 50).load / at(end, 50).offered - 4) < 0.3,
+        'there are four times as many calls': ({ end }) => Math.abs(sampleAt(end, 50).load / sampleAt(end, 50).offered - 4) < 0.3,
         'the service is busy, but nobody is answered in time': ({ end }) =>
-          at(end, 50).served > 950 && at(end, 50).goodput < 10,
+          sampleAt(end, 50).served > 950 && sampleAt(end, 50).goodput < 10,
       },
     },
     {
@@ -94,18 +94,18 @@ export const retries: PictureLesson<'fleet'> = {
         options: [
           [
             'Yes, at once',
-            (seen) => backAfterS(seen) < 1,
+            (seen) => recoveryS(seen) < 1,
             'A budget stops the line from growing, but the calls in it must still be answered.',
           ],
-          ['Yes, after some seconds', (seen) => backAfterS(seen) >= 1 && !never(seen)],
-          ['No', never, 'Callers still retry, but too seldom to use up what the service has to spare.'],
+          ['Yes, after some seconds', (seen) => recoveryS(seen) >= 1 && !neverBack(seen)],
+          ['No', neverBack, 'Callers still retry, but too seldom to use up what the service has to spare.'],
         ],
       },
       shows: [toTheEnd],
       because: say`With at most 880 calls a second, the service has time to work off what has piled up. In good times, the budget changes nothing.`,
       claims: {
-        'there are hardly more than 880 calls a second': ({ end }) => at(end, 17).load < 930,
-        'there are no retries in good times': ({ end }) => at(end, 50).retries < 10,
+        'there are hardly more than 880 calls a second': ({ end }) => sampleAt(end, 17).load < 930,
+        'there are no retries in good times': ({ end }) => sampleAt(end, 50).retries < 10,
       },
     },
     {
@@ -115,15 +115,15 @@ export const retries: PictureLesson<'fleet'> = {
       question: {
         asks: 'With the budget, it took about ten seconds. And now?',
         options: [
-          ['Less', (seen) => backAfterS(seen) < 8],
+          ['Less', (seen) => recoveryS(seen) < 8],
           [
             'More',
-            (seen) => backAfterS(seen) > 12 && !never(seen),
+            (seen) => recoveryS(seen) > 12 && !neverBack(seen),
             'The pause is short, and during it the service works only on the old calls.',
           ],
           [
             'The service never comes back',
-            never,
+            neverBack,
             'A breaker tries again after its pause, and lets calls through if that works.',
           ],
         ],
@@ -131,7 +131,7 @@ export const retries: PictureLesson<'fleet'> = {
       shows: [toTheEnd],
       because: say`The breakers hold back all calls, so the service quickly works off the old ones. The price: the calls that were held back have failed.`,
       claims: {
-        'breakers hold back calls after the outage': ({ end }) => at(end, 16).refused > 700,
+        'breakers hold back calls after the outage': ({ end }) => sampleAt(end, 16).refused > 700,
       },
     },
   ],

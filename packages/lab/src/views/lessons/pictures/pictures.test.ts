@@ -1,4 +1,4 @@
-/** Runs each lesson that has a picture of its own, and checks that it says what Polder's code does. */
+/** Runs each lesson that has its own picture, and checks its text against what Polder's code does. */
 import { describe, expect, test } from 'vitest';
 import { LESSONS } from '../catalog.ts';
 import type { ShownFrames } from '../lesson.ts';
@@ -9,10 +9,10 @@ import { STAGES } from './stages.ts';
 const lessons = LESSONS.filter((lesson) => 'picture' in lesson);
 
 describe.each(lessons.map((lesson) => [lesson.id, lesson] as const))('the lesson "%s"', (_, lesson) => {
-  test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))('"%s" is so', async (_, step, i) => {
+  test.each(lesson.steps.map((step, i) => [step.name, step, i] as const))('"%s" is accurate', async (_, step, i) => {
     const { frames, asked } = await computeFrames(buildScript(lesson, i));
     const seen: ShownFrames<unknown> = { start: frames[asked], frames: frames.slice(asked), end: frames.at(-1) };
-    const wrong = Object.entries(step.claims).filter(([, isSo]) => !isSo(seen as never));
+    const wrong = Object.entries(step.claims).filter(([, check]) => !check(seen as never));
     expect(wrong.map(([claim]) => claim)).toEqual([]);
     const right = step.question.options.filter(([, isRight]) => isRight(seen as never));
     expect(

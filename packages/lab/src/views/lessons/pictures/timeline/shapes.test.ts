@@ -1,4 +1,4 @@
-/** Checks that the picture draws what happened in the lessons with time lines, and nothing that is still to come. */
+/** Checks that timeline pictures draw everything up to the current moment, and nothing after it. */
 import { describe, expect, test } from 'vitest';
 import { backoff } from '../../lessons/backoff.ts';
 import { breaker } from '../../lessons/breaker.ts';
@@ -28,19 +28,19 @@ describe.each([backoff, breaker, bulkheads])('the lesson $id', ({ steps }) => {
         const states = world.bands.flatMap(({ name }) => statesAt(world, name, frame.atMs));
         expect(spans.map(({ state }) => state)).toEqual(states.map(({ state }) => state));
         expect(spans.filter(({ state, label }) => state === 'half-open' && label === null)).toEqual([]);
-        const isAstray = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
+        const isOutOfBounds = ({ x, y, width, height }: (typeof calls)[number] | (typeof spans)[number]): boolean =>
           x + width > nowX + 4 || height < 2 || y + height > bottom;
-        expect([...calls, ...spans].filter(isAstray), 'Nothing is drawn ahead of time').toEqual([]);
+        expect([...calls, ...spans].filter(isOutOfBounds), 'Nothing is drawn ahead of time').toEqual([]);
         expect(bottom).toBeLessThan(size.height);
       }
     }
   });
 });
 
-test('jitter saves the service with nearly every seed, not only with that of the lesson', () => {
-  const unlucky = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => {
+test('with jitter the service recovers for nearly every seed, not just the lesson’s', () => {
+  const failingSeeds = Array.from({ length: 100 }, (_, i) => i + 1).filter((seed) => {
     const world = worldOf({ type: 'crowd', title: '', growth: 'exponential', jitter: 'full', seed });
     return statesAt(world, 'service', Infinity).length > 3;
   });
-  expect(unlucky.length, `seeds ${unlucky.join()}`).toBeLessThan(5);
+  expect(failingSeeds.length, `seeds ${failingSeeds.join()}`).toBeLessThan(5);
 });
