@@ -108,7 +108,7 @@ test('playback pauses while the user reads who has won the election', async () =
   await until(/^B leads/);
 });
 
-test('captions follow a partition: the majority commits, and the minority’s write commits after healing', async () => {
+test('captions follow a partition: the majority commits, and the minority does after healing', async () => {
   const { run, settle, scene, told, until } = await watchRun();
   const press = async (key: string): Promise<void> => {
     const action = listActions(

@@ -288,7 +288,7 @@ describe('a file that is not a run', () => {
     await expect(opened(bytes)).rejects.toThrow(`file is ${kind}, not a run.`);
   });
 
-  test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is rejected if its text is %j', async (text) => {
+  test.each(['# Notes\n\nDear diary', '{ "name": "shop" }', 'a,b\n1,2\n'])('is rejected: %j', async (text) => {
     await expect(opened(text)).rejects.toThrow('file is not a run. Open a saved run,');
   });
 
