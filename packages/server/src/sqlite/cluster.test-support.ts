@@ -8,7 +8,7 @@ import type { MemberEnvironment } from '../host/options.ts';
 import { type ReplicatedSqlite, replicatedSqlite, type SqliteOptions } from './index.ts';
 
 export const NAMES = ['a', 'b', 'c'] as const;
-/** Members that were away soon need a copy. */
+/** Keeps the log short, so that a member that was offline soon needs a snapshot. */
 export const SHORT_LOG = { sizes: { snapshotEntries: 10, trailingEntries: 1, checkpoints: { checkpointUs: 50_000 } } };
 
 export class SqliteCluster {
@@ -27,15 +27,15 @@ export class SqliteCluster {
     return join(this.#directory, name);
   }
 
-  async start(name: string, more: Partial<SqliteOptions> = {}): Promise<ReplicatedSqlite> {
+  async start(name: string, overrides: Partial<SqliteOptions> = {}): Promise<ReplicatedSqlite> {
     const members = NAMES.map((each, at) => ({ name: each, id: at + 1 }));
-    const options = { name, members, network: this.network, dataDirectory: this.directoryOf(name), ...more };
+    const options = { name, members, network: this.network, dataDirectory: this.directoryOf(name), ...overrides };
     const db = await replicatedSqlite(options as SqliteOptions, this.#environment);
     this.#running.push(db);
     return db;
   }
 
-  /** The present leader comes first. */
+  /** Returns the members with the current leader first. */
   async startAll(): Promise<[ReplicatedSqlite, ReplicatedSqlite, ReplicatedSqlite]> {
     const all = await Promise.all(NAMES.map((name) => this.start(name)));
     await Promise.all(all.map((db) => db.read(() => null)));
@@ -56,11 +56,11 @@ export async function startAlone(dataDirectory = temporaryDirectory()): Promise<
 }
 
 /** Returns the first column of each row. */
-export async function column(db: ReplicatedSqlite, text: string): Promise<unknown[]> {
+export async function queryColumn(db: ReplicatedSqlite, text: string): Promise<unknown[]> {
   return (await db.execute(text)).rows.map(([value]) => value);
 }
 
 /** Returns a common table expression `n(i)` with the numbers from 1 to `count`. */
-export function numbers(count: number | string): string {
+export function numbersCte(count: number | string): string {
   return `with recursive n(i) as (select 1 union all select i + 1 from n where i < ${count})`;
 }

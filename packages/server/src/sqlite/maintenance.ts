@@ -11,7 +11,7 @@ import type { Subprocess } from './subprocess/subprocess.ts';
 import type { WriteRouter } from './write/writes.ts';
 
 const TICK_MS = 250;
-/** The scrub reads one slice in each tick, but starts over at most once in this many ticks. */
+/** The scrub reads one slice per tick. A full pass lasts at least this many ticks. */
 const SCRUB_TICKS = 20;
 const RETRY_MS = 5_000;
 const LONG_TIMEOUT_MS = 86_400_000;
@@ -104,7 +104,7 @@ export class Maintenance {
     if (!member.isLeader || !host.catchUp.isDone) return;
     if (host.machine.rules.agreed < PAGES_VERSION) {
       // Core raises the version only when every member supports it. An empty database must not wait for that, because
-      // four of five members may found a cluster.
+      // four of five members may bootstrap a cluster.
       if (
         machine.legacy !== null ||
         !host.reachable().every(({ id }) => (host.admission.supportOf(id) ?? -1) >= PAGES_VERSION)

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { column, numbers, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { queryColumn, numbersCte, SqliteCluster, startAlone } from './cluster.test-support.ts';
 import { type ReplicatedSqlite, replicatedSqlite } from './index.ts';
 import { SqliteMachine } from './machine/machine.ts';
 
-const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbers(5)} insert into others select i from n`;
+const SCHEMA = `create table accounts (note text); insert into accounts values ('balance=1000'); create table others (n); ${numbersCte(5)} insert into others select i from n`;
 const NOTES = 'select note from accounts';
 
-/** In another process, because closing the file here would drop the member's locks. */
+/** Runs in another process, because closing the file here would drop the member's POSIX locks. */
 function flipBit(path: string): void {
   const program = `const fs = require('node:fs'); const at = fs.readFileSync(process.argv[1]).lastIndexOf('balance=1000');
     if (at < 0) process.exit(1); fs.writeSync(fs.openSync(process.argv[1], 'r+'), '9', at + 8)`;
@@ -28,7 +28,7 @@ async function startWithData() {
   const cluster = new SqliteCluster();
   const all = await cluster.startAll();
   await all[0].migrate(SCHEMA);
-  for (const db of all) await column(db, NOTES);
+  for (const db of all) await queryColumn(db, NOTES);
   const isSetAside = (db: ReplicatedSqlite): boolean => existsSync(join(cluster.directoryOf(db.name), 'damaged-store'));
   return { cluster, all, isSetAside };
 }
@@ -46,11 +46,11 @@ describe('a stopped member fetches the database again', () => {
     await all[2].snapshot();
     await all[2].close();
     damage(file);
-    const again = await cluster.start(name);
-    expect(await column(again, NOTES)).toEqual(['balance=1000']);
-    expect(isSetAside(again)).toBe(true);
-    await again.execute('delete from accounts');
-    expect(await column(all[1], NOTES)).toEqual([]);
+    const restarted = await cluster.start(name);
+    expect(await queryColumn(restarted, NOTES)).toEqual(['balance=1000']);
+    expect(isSetAside(restarted)).toBe(true);
+    await restarted.execute('delete from accounts');
+    expect(await queryColumn(all[1], NOTES)).toEqual([]);
   });
 });
 
@@ -62,7 +62,7 @@ it.each([
   flipBit(`${all[at].file}-wal`);
   await expect.poll(() => isSetAside(all[at])).toBe(true);
   await all[at].execute('insert into others values (6)');
-  for (const db of all) expect(await column(db, NOTES)).toEqual(['balance=1000']);
+  for (const db of all) expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
 });
 
 it('an error in the table of migrations fails the call, and not its member', async () => {
@@ -73,7 +73,7 @@ it('an error in the table of migrations fails the call, and not its member', asy
     .mockThrowOnce(new Error('database disk image is malformed'));
   onTestFinished(() => find.mockRestore());
   await expect(db.migrate(SCHEMA)).rejects.toThrow(/malformed/);
-  expect(await column(db, NOTES)).toEqual(['balance=1000']);
+  expect(await queryColumn(db, NOTES)).toEqual(['balance=1000']);
 });
 
 it('damage in the shadow is not replicated by a transaction or a migration', async () => {
@@ -83,18 +83,18 @@ it('damage in the shadow is not replicated by a transaction or a migration', asy
   await all[0].migrate('delete from others');
   flipBit(shadow);
   await all[0].execute('create table copies as select note as copy from accounts');
-  expect(await column(all[1], 'select copy from copies')).toEqual(['balance=1000']);
+  expect(await queryColumn(all[1], 'select copy from copies')).toEqual(['balance=1000']);
   await all[0].migrate('drop table copies; vacuum');
-  // Rot leaves the time of modification alone.
+  // Restore the modification time, because bit rot does not change it.
   const stamp = join(temporaryDirectory(), 'stamp');
   spawnSync('touch', ['-r', shadow, stamp]);
   flipBit(shadow);
   spawnSync('touch', ['-r', stamp, shadow]);
   await all[0].execute("insert into accounts values ('second')");
-  for (const db of all) expect(await column(db, NOTES)).toEqual(['balance=1000', 'second']);
+  for (const db of all) expect(await queryColumn(db, NOTES)).toEqual(['balance=1000', 'second']);
 });
 
-it('damage reaches no backup', async () => {
+it('a backup of a damaged database fails and writes no file', async () => {
   const db = await startAlone();
   await db.migrate(SCHEMA);
   flipBit(`${db.file}-wal`);
@@ -103,7 +103,7 @@ it('damage reaches no backup', async () => {
   expect(existsSync(backup)).toBe(false);
 });
 
-it('a single member does not start with a changed file, and says how to go on', async () => {
+it('a single member does not start with a changed file, and names the remedy', async () => {
   const dataDirectory = temporaryDirectory();
   const db = await startAlone(dataDirectory);
   await db.migrate(SCHEMA);

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { column, numbers, SHORT_LOG, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { queryColumn, numbersCte, SHORT_LOG, SqliteCluster, startAlone } from './cluster.test-support.ts';
 import type { Sql } from './index.ts';
 
-const SEATS = `create table seats (id integer primary key, customer text); ${numbers(50)} insert into seats (id) select i from n`;
-const ENDLESS = `${numbers('9e18')} select count(*) from n`;
+const SEATS = `create table seats (id integer primary key, customer text); ${numbersCte(50)} insert into seats (id) select i from n`;
+const ENDLESS = `${numbersCte('9e18')} select count(*) from n`;
 
 function book(sql: Sql, customer: string): number {
   const seat = sql.prepare('select id from seats where customer is null limit 1').get();
@@ -22,7 +22,7 @@ describe('a cluster', () => {
     const booked = await Promise.all(Array.from({ length: 50 }, async (_, at) => books[at % 3]?.(`customer ${at}`)));
     expect(new Set(booked).size).toBe(50);
     await expect(books[1]?.('late')).rejects.toMatchObject({ message: 'no seat is free', outcome: 'notApplied' });
-    for (const db of all) expect(await column(db, 'select count(distinct customer) from seats')).toEqual([50]);
+    for (const db of all) expect(await queryColumn(db, 'select count(distinct customer) from seats')).toEqual([50]);
     const files = all.map((db) => db.file);
     await Promise.all(all.map((db) => db.close({ handOver: false })));
     expect(new Set(files.map((file) => readFileSync(file, 'base64'))).size).toBe(1);
@@ -43,24 +43,24 @@ describe('a cluster', () => {
     expect((await others[0].execute('select count(*), count(distinct call) from done')).rows).toEqual([[300, 300]]);
   });
 
-  it('sends its data to a member that was away, while large transactions go on', async () => {
+  it('sends a snapshot to a member that was offline, while large transactions continue', async () => {
     const cluster = new SqliteCluster(SHORT_LOG);
-    const [leader, , away] = await cluster.startAll();
+    const [leader, , offline] = await cluster.startAll();
     await leader.migrate('create table blobs (id integer primary key, bytes blob not null)');
-    await away.close();
+    await offline.close();
     let [count, isBack] = [0, false];
     const writing = (async () => {
       while (count < 12 || !isBack) await leader.execute('insert into blobs values (?, randomblob(2e6))', [++count]);
     })();
     await expect.poll(() => count).toBeGreaterThan(11);
-    const again = await cluster.start(away.name);
+    const restarted = await cluster.start(offline.name);
     isBack = true;
     await writing;
-    expect(await column(again, 'select sum(length(bytes)) from blobs')).toEqual([count * 2e6]);
-    expect(await column(again, 'pragma quick_check')).toEqual(['ok']);
+    expect(await queryColumn(restarted, 'select sum(length(bytes)) from blobs')).toEqual([count * 2e6]);
+    expect(await queryColumn(restarted, 'pragma quick_check')).toEqual(['ok']);
   });
 
-  it('is founded by four of five members, and its first call and read wait for a leader', async () => {
+  it('is bootstrapped by four of five members, and its first call and read wait for a leader', async () => {
     const cluster = new SqliteCluster();
     const members = ['a', 'b', 'c', 'd', 'e'].map((name, at) => ({ name, id: at + 1 }));
     const first = await cluster.start('a', { members });
@@ -68,7 +68,7 @@ describe('a cluster', () => {
     await expect(first.execute('select 1', [], { timeoutMs: 300 })).rejects.toMatchObject({ outcome: 'notApplied' });
     await Promise.all(['b', 'c', 'd'].map((name) => cluster.start(name, { members })));
     expect((await waiting)[1]).toBe('read');
-    expect(await column(await cluster.start('e', { members }), 'select count(*) from notes')).toEqual([0]);
+    expect(await queryColumn(await cluster.start('e', { members }), 'select count(*) from notes')).toEqual([0]);
   });
 });
 
@@ -128,7 +128,7 @@ describe('reads', () => {
       return sql.prepare('select id from seats').iterate();
     });
     await db.execute('delete from seats');
-    expect(await column(db, 'select count(*) from seats')).toEqual([0]);
+    expect(await queryColumn(db, 'select count(*) from seats')).toEqual([0]);
     expect([...rows]).toHaveLength(50);
   });
 
@@ -152,7 +152,7 @@ describe('queries', () => {
     await expect(db.query('select * from nowhere')).rejects.toMatchObject({ code: 'ERR_SQLITE_ERROR', errcode: 1 });
   });
 
-  it('are interrupted by their time limit, their signal, and the closing of their member', async () => {
+  it('are interrupted by their timeout, their signal, and the closing of their member', async () => {
     const db = await startAlone();
     await expect(db.query(ENDLESS, [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
     await expect(db.query(ENDLESS, [], { signal: AbortSignal.timeout(500) })).rejects.toMatchObject({
@@ -168,18 +168,18 @@ describe('queries', () => {
 it('another program can read the file and checkpoint it, but not write it', async () => {
   const db = await startAlone();
   await db.migrate(SEATS);
-  const outside = (text: string): string => {
+  const runExternally = (text: string): string => {
     const program = `const db = new (require('node:sqlite').DatabaseSync)(process.argv[1]);
       try { console.log(JSON.stringify(db.prepare(process.argv[2]).all())) } catch (error) { console.log(error.message) } db.close()`;
     return spawnSync(process.execPath, ['-e', program, db.file, text], { encoding: 'utf8' }).stdout.trim();
   };
   for (const count of [49, 48]) {
     await db.execute('delete from seats where id = ?', [count + 1]);
-    expect(outside('select count(*) as n from seats')).toBe(`[{"n":${count}}]`);
-    expect(outside('delete from seats')).toBe('database is locked');
-    outside('pragma wal_checkpoint(truncate)');
+    expect(runExternally('select count(*) as n from seats')).toBe(`[{"n":${count}}]`);
+    expect(runExternally('delete from seats')).toBe('database is locked');
+    runExternally('pragma wal_checkpoint(truncate)');
   }
-  expect(await column(db, 'select count(*) from seats')).toEqual([48]);
+  expect(await queryColumn(db, 'select count(*) from seats')).toEqual([48]);
 });
 
 it('a database is made durable on demand', async () => {

@@ -27,7 +27,7 @@ import type { BoundStatement, Row, SQLInputValue, Sql, StatementOptions, Stateme
 import { Subprocess } from './subprocess/subprocess.ts';
 import { assertOutsideTransaction } from './write/nesting.ts';
 import type { TransactionFunction } from './write/transaction-runner.ts';
-import { STATEMENTS, versionOf, WriteRouter } from './write/writes.ts';
+import { STATEMENTS, defaultVersion, WriteRouter } from './write/writes.ts';
 
 type MachineOptions = OnDiskOptions<Uint8Array, boolean, null>;
 
@@ -143,7 +143,7 @@ export class ReplicatedSqlite extends HostedMember {
     checkArgument(TRANSACTION_OPTIONS, options, 'options');
     const definition = this.#writes.define(
       name,
-      options.version ?? versionOf(run),
+      options.version ?? defaultVersion(run),
       run as unknown as TransactionFunction,
     );
     const within =

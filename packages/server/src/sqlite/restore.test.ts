@@ -3,13 +3,13 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { column, NAMES, numbers, SqliteCluster, startAlone } from './cluster.test-support.ts';
+import { queryColumn, NAMES, numbersCte, SqliteCluster, startAlone } from './cluster.test-support.ts';
 import { restoreSqlite } from './index.ts';
 
-const NOTES = `create table notes (text text); ${numbers(2_000)} insert into notes select printf('%100d', i) from n`;
+const NOTES = `create table notes (text text); ${numbersCte(2_000)} insert into notes select printf('%100d', i) from n`;
 
 /** Returns a copy of the files, as the program leaves them if it is killed after these statements. */
-function leftBy(text: string): string {
+function simulateCrashAfter(text: string): string {
   const [directory, copy] = [temporaryDirectory(), temporaryDirectory()];
   const database = new DatabaseSync(join(directory, 'app.db'));
   database.exec(text);
@@ -34,7 +34,7 @@ it('a backup is an ordinary database, from which a cluster begins with the same 
   await all[1].migrate(schema);
   await all[2].execute("insert into notes values ('new')");
   for (const member of all) {
-    expect(await column(member, 'select rowid from notes union all select text from log')).toEqual([2000, 2001, 'new']);
+    expect(await queryColumn(member, 'select rowid from notes union all select text from log')).toEqual([2000, 2001, 'new']);
     expect(readdirSync(cluster.directoryOf(member.name))).not.toContain('damaged-store');
   }
   await expect(restoreSqlite({ file, dataDirectory: cluster.directoryOf('a') })).rejects.toMatchObject({
@@ -49,15 +49,15 @@ it.each([
     `${NOTES}; pragma cache_size = 2; begin; delete from notes where rowid % 2 = 0`,
   ],
   ['accepts UTF-16', `pragma encoding = 'utf-16le'; ${NOTES}`],
-])('a restore %s, and leaves the source alone', async (_, text) => {
-  const [file, dataDirectory] = [leftBy(text), temporaryDirectory()];
+])('a restore %s, and does not modify the source', async (_, text) => {
+  const [file, dataDirectory] = [simulateCrashAfter(text), temporaryDirectory()];
   const contents = () => readdirSync(join(file, '..')).map((name) => readFileSync(join(file, '..', name), 'base64'));
   const before = contents();
   await restoreSqlite({ file, dataDirectory });
   expect(contents()).toEqual(before);
   const db = await startAlone(dataDirectory);
   await db.execute("insert into notes values ('new')");
-  expect(await column(db, 'select count(*) from notes')).toEqual([2_001]);
+  expect(await queryColumn(db, 'select count(*) from notes')).toEqual([2_001]);
 });
 
 it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
@@ -67,7 +67,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   ['cut off inside its last page', (bytes) => bytes.subarray(0, -100)],
   ['partly zeroed', (bytes) => bytes.fill(0, 10 * 4096, 12 * 4096)],
 ])('a restore rejects a file that is %s, and leaves nothing behind', async (_, damage) => {
-  const [file, existing] = [leftBy(NOTES), temporaryDirectory()];
+  const [file, existing] = [simulateCrashAfter(NOTES), temporaryDirectory()];
   writeFileSync(file, damage(readFileSync(file)));
   for (const dataDirectory of [existing, join(existing, 'new')]) {
     await expect(restoreSqlite({ file, dataDirectory })).rejects.toMatchObject({ code: 'DamagedDatabase' });
@@ -75,7 +75,7 @@ it.each<[string, (bytes: Buffer) => Uint8Array | string]>([
   expect([existsSync(existing), readdirSync(existing)]).toEqual([true, []]);
 });
 
-it('a backup replaces no concurrent one, and is not written beside a foreign WAL', async () => {
+it('a backup does not overwrite a concurrent one, and is not written beside a foreign WAL', async () => {
   const [db, file] = [await startAlone(), join(temporaryDirectory(), 'backup.sqlite')];
   await db.migrate(NOTES);
   const outcomes = await Promise.allSettled([db.backup(file), db.backup(file)]);

@@ -76,7 +76,9 @@ export async function restoreSqlite(options: RestoreSqliteOptions): Promise<void
   );
 }
 
-/** SQLite would take an empty file for a new database, and read the missing end of a page as zeros. */
+/**
+ * Rejects an empty or truncated file. SQLite would treat the former as a new database, and zero-fill a partial page.
+ */
 async function checkSize(file: string): Promise<void> {
   const handle = await open(file);
   try {

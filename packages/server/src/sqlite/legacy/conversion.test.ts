@@ -8,10 +8,10 @@ import { DatabaseSync } from 'node:sqlite';
 import { gunzipSync } from 'node:zlib';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, it } from 'vitest';
-import { column, NAMES, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
+import { queryColumn, NAMES, SHORT_LOG, SqliteCluster } from '../cluster.test-support.ts';
 import { type ReplicatedSqlite, restoreSqlite } from '../index.ts';
 
-/** The migration that the fixture has run, with other line ends. */
+/** The migration that the fixture has already run, with different line endings. */
 const SCHEMA = `create table notes (id integer primary key autoincrement, text text);
 create table strays (id integer primary key, text text);
 create table users (mail text primary key collate nocase);
@@ -35,14 +35,14 @@ function unpack(name: string): string {
 async function expectWorking(db: ReplicatedSqlite, nextId: number): Promise<void> {
   await db.migrate(SCHEMA);
   await db.execute("insert into notes (text) values ('date')");
-  expect(await column(db, "select rowid from search('apple OR date')")).toEqual([1, nextId]);
+  expect(await queryColumn(db, "select rowid from search('apple OR date')")).toEqual([1, nextId]);
 }
 
 it('a cluster serves reads until its last member is upgraded, then converts, and each member reports its differences', async () => {
   const cluster = new SqliteCluster({}, unpack('diverged'));
   const [a, b] = await Promise.all([cluster.start('a'), cluster.start('b')]);
   await a.migrate(SCHEMA);
-  expect(await column(b, NOTES)).toEqual(['apple', 'berry', 'cherry']);
+  expect(await queryColumn(b, NOTES)).toEqual(['apple', 'berry', 'cherry']);
   await expect(a.execute('delete from nowhere', [], { timeoutMs: 500 })).rejects.toMatchObject({ code: 'Timeout' });
 
   const reported: string[] = [];
@@ -51,7 +51,7 @@ it('a cluster serves reads until its last member is upgraded, then converts, and
   await expectWorking(a, 4);
   const fileOf = (name: string, file: string): string => join(cluster.directoryOf(name), file);
   await expect.poll(() => NAMES.every((name) => existsSync(fileOf(name, 'before-conversion.db')))).toBe(true);
-  const strays = await Promise.all(all.map((db) => column(db, 'select text from strays')));
+  const strays = await Promise.all(all.map((db) => queryColumn(db, 'select text from strays')));
   expect(strays).toEqual([strays[0], strays[0], strays[0]]);
   expect(reported.toSorted()).toEqual(strays[0]?.length === 0 ? ['b'] : ['a', 'c']);
   expect(readFileSync(fileOf(reported[0] ?? '', 'conversion-differences.json'), 'utf8')).toContain(
@@ -62,13 +62,13 @@ it('a cluster serves reads until its last member is upgraded, then converts, and
   ]);
 
   await b.close();
-  expect(await column(await cluster.start('b'), NOTES)).toEqual(['apple', 'berry', 'cherry', 'date']);
+  expect(await queryColumn(await cluster.start('b'), NOTES)).toEqual(['apple', 'berry', 'cherry', 'date']);
 });
 
 it('a member that misses the conversion and fetches a copy keeps its old file', async () => {
   const cluster = new SqliteCluster(SHORT_LOG, unpack('diverged'));
   const [a, c] = await Promise.all([cluster.start('a'), cluster.start('c')]);
-  await column(a, NOTES);
+  await queryColumn(a, NOTES);
   const b = await cluster.start('b');
   await expectWorking(a, 4);
   await b.close();
@@ -78,19 +78,19 @@ it('a member that misses the conversion and fetches a copy keeps its old file', 
   // The conversion waits until all members run, so b returns with its earlier directory in order to miss it.
   const dataDirectory = join(unpack('diverged'), 'b');
   const lagging = await cluster.start('b', { dataDirectory });
-  expect(await column(lagging, "select count(*) from users where mail like 'user %'")).toEqual([30]);
+  expect(await queryColumn(lagging, "select count(*) from users where mail like 'user %'")).toEqual([30]);
   const kept = new DatabaseSync(join(dataDirectory, 'before-conversion.db'));
   expect(kept.prepare('select id from strays').all()).toEqual([{ id: 1 }]);
 });
 
-it('a cluster that an entry had stopped starts again, without that entry', async () => {
+it('a cluster that was halted by a log entry restarts and skips that entry', async () => {
   const [db] = await new SqliteCluster({}, unpack('stopped')).startAll();
   await expectWorking(db, 2);
-  expect(await column(db, 'select mail from users')).toEqual(['Ann']);
+  expect(await queryColumn(db, 'select mail from users')).toEqual(['Ann']);
   expect((await db.execute('update users set mail = lower(mail) returning mail')).rows).toEqual([['ann']]);
 });
 
-it('a backup gets its triggers back, and gives each member the same file', async () => {
+it('restoring a legacy backup recreates its triggers, and gives each member the same file', async () => {
   const [file, cluster] = [unpack('backup.sqlite'), new SqliteCluster()];
   for (const name of NAMES) await restoreSqlite({ file, name, dataDirectory: cluster.directoryOf(name) });
   const all = await cluster.startAll();

@@ -4,7 +4,7 @@
  */
 import type { DatabaseSync } from 'node:sqlite';
 import { openDatabase, quoteName } from '../sql/database.ts';
-import { createOwnTables, hasTable, nameOfDigest, readSequence, recordMigration } from '../sql/own-tables.ts';
+import { createOwnTables, hasTable, digestToName, readSequence, recordMigration } from '../sql/own-tables.ts';
 
 const MAX_REPORTED_ROWS = 1_000;
 const USER_TABLES = `select name from pragma_table_list where schema = ? and type = 'table'
@@ -24,7 +24,7 @@ export function adoptDatabase(database: DatabaseSync): void {
   if (isLegacy) database.exec('drop table polder_triggers; drop table polder_parts; drop table polder_migrations');
   createOwnTables(database);
   for (const trigger of triggers) database.exec(trigger);
-  for (const digest of digests) recordMigration(database, { name: nameOfDigest(digest), digest }, null);
+  for (const digest of digests) recordMigration(database, { name: digestToName(digest), digest }, null);
   database.exec('commit');
 }
 
@@ -49,14 +49,14 @@ export function compareWithConverted(oldPath: string, convertedPath: string, onP
     database.exec('begin');
     const isUnchanged = readSequence(database) === 1;
     onPinned();
-    const tablesOf = (schema: string): string[] =>
+    const listTables = (schema: string): string[] =>
       database
         .prepare(USER_TABLES)
         .all(schema)
         .map(({ name }) => String(name));
-    const tables = tablesOf('old');
+    const tables = listTables('old');
     if (!isUnchanged) return { tableCount: tables.length, differences: null };
-    const differences = [...new Set([...tables, ...tablesOf('main')])]
+    const differences = [...new Set([...tables, ...listTables('main')])]
       .map((table) => compareTable(database, table))
       .filter(({ onlyInOld, onlyInConverted }) => onlyInOld.length + onlyInConverted.length > 0);
     return { tableCount: tables.length, differences };
@@ -73,14 +73,14 @@ function compareTable(database: DatabaseSync, table: string): TableDifference {
       ? 'select null as row where false'
       : `select ${row} as row from ${schema}.${quoteName(table)}`;
   });
-  const rowsOf = (text: string): string[] =>
+  const selectRows = (text: string): string[] =>
     database
       .prepare(`${text} limit ${MAX_REPORTED_ROWS}`)
       .all()
       .map(({ row }) => String(row));
   return {
     table,
-    onlyInOld: rowsOf(`${old} except ${converted}`),
-    onlyInConverted: rowsOf(`${converted} except ${old}`),
+    onlyInOld: selectRows(`${old} except ${converted}`),
+    onlyInConverted: selectRows(`${converted} except ${old}`),
   };
 }

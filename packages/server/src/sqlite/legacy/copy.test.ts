@@ -11,7 +11,7 @@ const STEP = fc.constantFrom('few rows', 'many rows', 'checkpoint', 'delete', 'v
 const CASES = fc.record({ before: fc.array(STEP, { maxLength: 8 }), during: fc.array(STEP, { maxLength: 12 }) });
 const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
 
-function take(step: typeof STEP extends fc.Arbitrary<infer Value> ? Value : never, database: DatabaseSync): void {
+function runStep(step: typeof STEP extends fc.Arbitrary<infer Value> ? Value : never, database: DatabaseSync): void {
   if (step === 'checkpoint') database.exec('pragma wal_checkpoint(passive)');
   else if (step === 'vacuum') database.exec('vacuum');
   else if (step === 'delete') database.exec('delete from texts where id % 3 = 1');
@@ -21,21 +21,21 @@ function take(step: typeof STEP extends fc.Arbitrary<infer Value> ? Value : neve
   }
 }
 
-it('a copy holds the database of one moment, whatever happens while it is read', async () => {
+it('a copy is a consistent snapshot, despite concurrent writes and checkpoints', async () => {
   const property = fc.asyncProperty(CASES, async ({ before, during }) => {
     const [path, target] = [join(temporaryDirectory(), LEGACY_FILE), temporaryDirectory()];
     const legacy = new LegacyDatabase(path);
     const database = new DatabaseSync(path);
     try {
       database.exec('pragma synchronous = off; create table texts (id integer primary key, text text)');
-      for (const step of before) if (step !== 'read') take(step, database);
+      for (const step of before) if (step !== 'read') runStep(step, database);
       const expected = database.prepare(DUMP).get();
 
       const copy = legacy.copy() as Generator<Uint8Array>;
       const pieces = [copy.next().value];
       for (const step of during) {
         if (step === 'read') pieces.push(copy.next().value);
-        else take(step, database);
+        else runStep(step, database);
       }
       await restoreCopy(target, ReadableStream.from([...pieces, ...copy].filter(Boolean)));
 

@@ -3,8 +3,8 @@
  * at one moment. SQLite changes neither as long as a read transaction of that moment is open:
  *
  * - A checkpoint writes only pages to the file that are in the copied part of the log, which replaces them.
- * - If the log was in the file completely, SQLite may begin the log anew, but does not change the file. The copied part
- *   of the log is then worth nothing, so the copy ends by saying so.
+ * - If the log was in the file completely, SQLite may restart the log, but does not change the file. The copied part
+ *   of the log is then invalid, so the copy ends by saying so.
  */
 
 import { fstatSync, readSync } from 'node:fs';
@@ -25,18 +25,18 @@ export interface DatabaseFiles {
   readonly log: number;
 }
 
-/** The caller has opened a read transaction. `end` closes it. */
-export function* copyOf({ database, log }: DatabaseFiles, end: () => void): Generator<Uint8Array> {
+/** Streams the database and its WAL. The caller must have opened a read transaction, which `end` closes. */
+export function* streamCopy({ database, log }: DatabaseFiles, end: () => void): Generator<Uint8Array> {
   try {
     const databaseBytes = fstatSync(database).size;
     const salts = read(log, WAL_SALTS_AT, SALTS_BYTES);
-    const logBytes = validBytes(log, salts);
+    const logBytes = findValidWalBytes(log, salts);
     const isSameLog = (): boolean => read(log, WAL_SALTS_AT, SALTS_BYTES).equals(salts);
     for (let at = 0; at < databaseBytes; at += PIECE_BYTES) {
-      yield piece(PIECE.legacyDatabase, database, at, Math.min(PIECE_BYTES, databaseBytes - at));
+      yield readPiece(PIECE.legacyDatabase, database, at, Math.min(PIECE_BYTES, databaseBytes - at));
     }
     for (let at = 0; at < logBytes && isSameLog(); at += PIECE_BYTES) {
-      yield piece(PIECE.legacyWal, log, at, Math.min(PIECE_BYTES, logBytes - at));
+      yield readPiece(PIECE.legacyWal, log, at, Math.min(PIECE_BYTES, logBytes - at));
     }
     yield Uint8Array.of(isSameLog() ? PIECE.end : PIECE.endWithoutLegacyWal);
   } finally {
@@ -45,7 +45,7 @@ export function* copyOf({ database, log }: DatabaseFiles, end: () => void): Gene
 }
 
 /** Returns the size of the WAL's current generation. Frames after that are left over from earlier ones. */
-function validBytes(log: number, salts: Buffer): number {
+function findValidWalBytes(log: number, salts: Buffer): number {
   const { size } = fstatSync(log);
   if (size < WAL_HEADER_BYTES) return 0;
   const frameBytes = FRAME_HEADER_BYTES + read(log, WAL_PAGE_SIZE_AT, 4).readUInt32BE();
@@ -66,8 +66,8 @@ function read(file: number, at: number, length: number): Buffer {
   return bytes;
 }
 
-/** A checkpoint can shorten the file. The missing pages are then unused, or in the log. */
-function piece(type: number, file: number, at: number, length: number): Uint8Array {
+/** Reads one piece. If a checkpoint has truncated the file, the missing pages are unused or in the WAL. */
+function readPiece(type: number, file: number, at: number, length: number): Uint8Array {
   const bytes = new Uint8Array(1 + length);
   bytes[0] = type;
   readSync(file, bytes, 1, length, at);

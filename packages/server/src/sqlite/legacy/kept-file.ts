@@ -4,13 +4,13 @@ import { dirname, join } from 'node:path';
 import { syncDirectorySync } from '../../storage/disk/sync-directory.ts';
 
 /** Returns the path in the data directory for the database at `legacyPath`, which is in a store's directory. */
-export function keptPathOf(legacyPath: string): string {
+export function preConversionPath(legacyPath: string): string {
   return join(dirname(dirname(legacyPath)), 'before-conversion.db');
 }
 
 /** Moves the closed database out of its store, durably. With `discards`, it is deleted instead. */
 export function moveOutOfStore(legacyPath: string, { discards = false } = {}): void {
-  const kept = keptPathOf(legacyPath);
+  const kept = preConversionPath(legacyPath);
   // The WAL remains if another connection has the database open.
   for (const suffix of ['-wal', '']) moveIfPresent(`${legacyPath}${suffix}`, discards ? null : `${kept}${suffix}`);
   rmSync(`${legacyPath}-shm`, { force: true });

@@ -7,12 +7,12 @@ import { closeSync, fsync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
 import { ByteReader, ByteWriter, PolderError, SessionTable } from '@polder/core';
-import { isInTransaction, openDatabase, quoteName, SQLITE, sqliteCodeOf } from '../sql/database.ts';
-import { digestOf, nameOfDigest } from '../sql/own-tables.ts';
+import { isInTransaction, openDatabase, quoteName, SQLITE, getSqliteCode } from '../sql/database.ts';
+import { hashSql, digestToName } from '../sql/own-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { readCallId } from '../write/call.ts';
 import { replaceClock } from './clock.ts';
-import { copyOf, type DatabaseFiles } from './copy.ts';
+import { streamCopy, type DatabaseFiles } from './copy.ts';
 
 const SETUP = `
   pragma busy_timeout = 5000; pragma journal_mode = wal; pragma synchronous = normal;
@@ -41,7 +41,7 @@ export class LegacyDatabase {
   #base = 0;
   /** The commands of the open transaction, which must be replayed if a migration rolls it back. */
   #uncommitted: (readonly [command: Uint8Array, index: number])[] = [];
-  #copies = 0;
+  #retainCount = 0;
   /** Whether the leader has based a batch on an entry that had no effect here. */
   hasDiverged = false;
 
@@ -68,9 +68,9 @@ export class LegacyDatabase {
   }
 
   findMigration(name: string): string | null {
-    const digest = name.slice(nameOfDigest('').length);
+    const digest = name.slice(digestToName('').length);
     const find = this.#database.prepare('select 1 from polder_migrations where digest = ?');
-    return name === nameOfDigest(digest) && find.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
+    return name === digestToName(digest) && find.get(Buffer.from(digest, 'hex')) !== undefined ? digest : null;
   }
 
   /** Returns whether the command had an effect. A command that would have stopped a member of version 0 has none. */
@@ -134,7 +134,7 @@ export class LegacyDatabase {
     const triggers = () =>
       database.prepare('select name, sql from polder_triggers').all() as { name: string; sql: string }[];
     const hasEffect = this.#attempt(() => {
-      database.prepare('insert into polder_migrations values (?, ?)').run(Buffer.from(digestOf(sql), 'hex'), index);
+      database.prepare('insert into polder_migrations values (?, ?)').run(Buffer.from(hashSql(sql), 'hex'), index);
       for (const trigger of triggers()) database.exec(trigger.sql);
       database.exec('delete from polder_triggers');
       database.exec(sql);
@@ -149,16 +149,16 @@ export class LegacyDatabase {
 
   /** Rolls the work back unless it returns true. Throws only disk errors. */
   #attempt(work: () => boolean): boolean {
-    let isKept = false;
+    let hasSucceeded = false;
     this.#database.exec('savepoint attempt');
     try {
-      isKept = work();
+      hasSucceeded = work();
     } catch (error) {
-      if (sqliteCodeOf(error) === SQLITE.full || sqliteCodeOf(error) === SQLITE.ioError) throw error;
+      if (getSqliteCode(error) === SQLITE.full || getSqliteCode(error) === SQLITE.ioError) throw error;
     }
     if (isInTransaction(this.#database))
-      this.#database.exec(isKept ? 'release attempt' : 'rollback to attempt; release attempt');
-    return isKept;
+      this.#database.exec(hasSucceeded ? 'release attempt' : 'rollback to attempt; release attempt');
+    return hasSucceeded;
   }
 
   commit(record: Uint8Array): void {
@@ -178,15 +178,15 @@ export class LegacyDatabase {
 
   /** Keeps the database from being moved away until `release`. */
   retain(): void {
-    this.#copies++;
+    this.#retainCount++;
   }
 
   release(): void {
-    this.#copies--;
+    this.#retainCount--;
   }
 
   get isRetained(): boolean {
-    return this.#copies > 0;
+    return this.#retainCount > 0;
   }
 
   copy(): Iterable<Uint8Array> {
@@ -194,7 +194,7 @@ export class LegacyDatabase {
     // The first read pins the snapshot.
     pin.exec('begin; select 1 from polder_state');
     this.retain();
-    return copyOf(this.#files, () => {
+    return streamCopy(this.#files, () => {
       pin.close();
       this.release();
     });

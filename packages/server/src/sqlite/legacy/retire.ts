@@ -6,7 +6,7 @@ import type { SqliteMachine } from '../machine/machine.ts';
 import type { SqliteMember } from '../member.ts';
 import { Subprocess } from '../subprocess/subprocess.ts';
 import type { Comparison } from './convert.ts';
-import { keptPathOf, moveOutOfStore } from './kept-file.ts';
+import { preConversionPath, moveOutOfStore } from './kept-file.ts';
 
 const REPORT_FILE = 'conversion-differences.json';
 const TIMEOUT_MS = 3_600_000;
@@ -15,7 +15,7 @@ const TIMEOUT_MS = 3_600_000;
 export async function retireLegacyDatabase(member: SqliteMember, machine: SqliteMachine): Promise<void> {
   const { legacy } = machine;
   if (legacy === null) return;
-  const kept = keptPathOf(legacy.path);
+  const kept = preConversionPath(legacy.path);
   const comparison = await compare(member, machine, legacy.path);
   if (comparison === null || comparison.differences === null) {
     member.logger.warn({ kept }, 'the database was converted, but could not be compared with the old one');

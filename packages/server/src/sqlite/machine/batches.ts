@@ -23,7 +23,7 @@ interface UnfinishedBatch {
 export class Batches {
   readonly #directory: string;
   readonly #replica: Replica;
-  /** The batch that last changed the file before this start. The replica already has the pages of all batches up to it. */
+  /** Sequence number of the last batch in the file at startup. Replay skips the pages of all batches up to it. */
   readonly #fileSequence: number;
   #unfinished: UnfinishedBatch | null = null;
   #sequence: number;
@@ -78,9 +78,9 @@ export class Batches {
    */
   apply(command: Uint8Array): AppliedBatch | boolean {
     const part = decodePart(command);
-    const batch = this.#batchOf(part);
+    const batch = this.#findOrStartBatch(part);
     if (batch === null) return false;
-    // Patches apply only to exactly the pages that the writer had. Others could even have a different size.
+    // Patches are valid only against exactly the writer's pages. A diverged database could even have another page size.
     if (part.checksumBefore !== this.#checksum) this.#replica.fail("its checksum differs from the cluster's");
     this.#stage(batch, part);
     if (part.end !== null) return this.#finish(batch, part.end);
@@ -89,7 +89,7 @@ export class Batches {
     return true;
   }
 
-  #batchOf({ sequence, batchId, index }: Part): UnfinishedBatch | null {
+  #findOrStartBatch({ sequence, batchId, index }: Part): UnfinishedBatch | null {
     if (sequence <= this.#sequence) return null;
     if (sequence > this.#sequence + 1)
       this.#replica.fail(`it lacks the batches from ${this.#sequence + 1} to ${sequence - 1}`);

@@ -6,7 +6,7 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { unsyncedAfter } from '@polder/test-support/written-files';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
-import { numbers } from '../cluster.test-support.ts';
+import { numbersCte } from '../cluster.test-support.ts';
 import { restoreSqlite } from '../restore.ts';
 import { createOwnTables, STORE_SEQUENCE } from '../sql/own-tables.ts';
 import { encodeParts } from '../write/propose-batch.ts';
@@ -15,7 +15,7 @@ import { SqliteMachine } from './machine.ts';
 const TABLE = 'create table if not exists texts (id integer primary key, text text)';
 const DUMP = 'select count(*) as rows, total(id) as ids, total(length(text)) as bytes from texts';
 const insert = (rows: number): string =>
-  `${TABLE}; ${numbers(rows)} insert into texts (text) select printf('%.*c', 2 * i, 'x') from n`;
+  `${TABLE}; ${numbersCte(rows)} insert into texts (text) select printf('%.*c', 2 * i, 'x') from n`;
 const CHANGES = {
   few: insert(3),
   many: insert(1_500),
@@ -106,7 +106,7 @@ it.each([512, 4096, 65_536])('SQLite reads the published pages of %i bytes, also
   await fc.assert(property, { numRuns: 3 });
 });
 
-it('a checkpoint empties the WAL, but waits for a copy, which holds the pages of one moment', async () => {
+it('a checkpoint empties the WAL, but waits for an open copy, which stays a consistent snapshot', async () => {
   const machine = await load();
   const large = `${TABLE}; insert into texts (text) values (zeroblob(2e7))`;
   await write(machine, large);
@@ -164,7 +164,7 @@ it('a large batch is invisible until its last part, and survives a restart and a
   }
 });
 
-it('a batch that was made on other pages is evidence of damage (B2)', async () => {
+it('a batch based on different pages is reported as corruption (B2)', async () => {
   const [machine, other] = [await load(), await load()];
   await write(machine, CHANGES.few);
   await write(other, insert(4));

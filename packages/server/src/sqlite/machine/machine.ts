@@ -14,7 +14,7 @@ import { checksumPage, PageChecksums } from '../pages/page-checksums.ts';
 import { corruptDatabase, Replica } from '../pages/replica.ts';
 import { testPublishing } from '../pages/self-test.ts';
 import { Shadow } from '../pages/shadow.ts';
-import { isCorruption, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { isCorruption, SQLITE, getSqliteCode } from '../sql/database.ts';
 import { findMigration, readSequence } from '../sql/own-tables.ts';
 import { Reader } from '../sql/reader.ts';
 import { type AppliedBatch, Batches } from './batches.ts';
@@ -127,8 +127,8 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     this.#opened.shadow = new Shadow(join(directory, SHADOW_FILE), replica);
     if (stored !== null && stored.spool !== null) await this.batches.recover(stored.spool);
     if (existsSync(join(directory, LEGACY_FILE))) this.legacy = new LegacyDatabase(join(directory, LEGACY_FILE));
-    // Sync everything, because what an earlier process left counts as durable from now on, and SQLite has just created
-    // the WAL file.
+    // Sync everything: data left by an earlier process counts as durable from now on, and SQLite has just created the
+    // WAL file.
     await Promise.all([replica.sync(), this.legacy?.sync(), syncDirectory(directory)]);
     this.#usesPages = stored?.usesPages ?? false;
     this.#durableSequence = position.sequence;
@@ -142,7 +142,7 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
       return readSequence(this.#opened.reader.database) ?? this.replica.fail('its table polder_state has no valid row');
     } catch (cause) {
       // Damage to the schema's text makes SQLite report a plain error.
-      if (isCorruption(cause) || sqliteCodeOf(cause) === SQLITE.error)
+      if (isCorruption(cause) || getSqliteCode(cause) === SQLITE.error)
         throw corruptDatabase(path, (cause as Error).message, cause);
       throw cause;
     }
@@ -180,13 +180,13 @@ export class SqliteMachine implements SelfCheckingMachine<Uint8Array, boolean, n
     return true;
   }
 
-  /** Throws `CorruptStore`, or `DiskFull`: the member then stops, and loses nothing, because it applies the entry again. */
+  /** Throws `CorruptStore` or `DiskFull`. The member then stops, but loses nothing, because it reapplies the entry. */
   #write<Value>(work: () => Value): Value {
     if (this.damage !== null) throw this.damage;
     try {
       return work();
     } catch (cause) {
-      const code = sqliteCodeOf(cause);
+      const code = getSqliteCode(cause);
       if (code !== SQLITE.full && code !== SQLITE.ioError && !(cause instanceof Error && 'syscall' in cause))
         throw cause;
       const what = `The database cannot be written: ${(cause as Error).message}. Nothing is lost`;

@@ -1,4 +1,4 @@
-/** What a member stores beside its database. The database may be ahead of it, but never behind. */
+/** The state that a member stores beside its database. The database may be ahead of this state, but never behind. */
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';

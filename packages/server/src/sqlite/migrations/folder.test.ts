@@ -30,7 +30,7 @@ it('follows the order and the list of a drizzle-kit journal', async () => {
   ]);
 });
 
-it('sorts a folder per migration by name as Prisma does, also with timestamps of different lengths', async () => {
+it('sorts migration folders by name as Prisma does, also with timestamps of different lengths', async () => {
   const folder = folderWith({
     'migration_lock.toml': 'provider = "sqlite"',
     'notes.sql': 'select 9',
@@ -59,7 +59,7 @@ it.each([
   ['-- +goose Up', '-- +goose Down'],
   ['-- +migrate Up', '-- +migrate Down'],
   ['-- Up', '-- Down'],
-])('leaves out the section that undoes a file with "%s"', async (up, down) => {
+])('omits the down section of a file with "%s"', async (up, down) => {
   const folder = folderWith({ '1.sql': `${up}\ncreate table t (a);\n${down}\ndrop table t;\n` });
   expect(await readMigrations(folder)).toEqual([{ name: '1', sql: `${up}\ncreate table t (a);\n` }]);
 });

@@ -27,11 +27,15 @@ const JOURNAL = join('meta', '_journal.json');
 const UP_SUFFIX = /(?:\.up)?\.sql$/i;
 /** Files that undo a migration: `NAME.down.sql`, yoyo's `NAME.rollback.sql`, Postgrator's `1.undo.NAME.sql` and Flyway's `U1__NAME.sql`. */
 const DOWN_FILE = /(?:^|\.)(?:down|rollback)\.sql$|\.undo\.|^U[\d._]+__/i;
-/** This could be an ordinary name, such as `3_scale_down.sql`, so it counts only beside the file that it undoes. */
+/**
+ * This suffix can be part of an ordinary name (`3_scale_down.sql`), so it counts only if the matching up file exists.
+ */
 const PAIRED_DOWN_SUFFIX = /([-_])(?:down|rollback|undo|revert)\.sql$/i;
 /** The line with which dbmate, goose and sql-migrate begin the statements that undo a migration. */
 const DOWN_SECTION = /^--\s*(?:migrate:|\+goose\s+|\+migrate\s+)down\b/im;
-/** The same in the `sqlite` package. It could be an ordinary comment, so it counts only in a file with `-- Up`. */
+/**
+ * The down marker of the `sqlite` package. It could be an ordinary comment, so it counts only in a file with `-- Up`.
+ */
 const BARE_DOWN_SECTION = /^--\s*down\s*$/im;
 const BARE_UP_SECTION = /^--\s*up\s*$/im;
 const NATURAL_ORDER = new Intl.Collator('en', { numeric: true });
@@ -48,11 +52,11 @@ export async function readMigrations(path: string | URL): Promise<FolderMigratio
   const folder = toPath(path);
   const files = await listMigrations(folder);
   if (files.length === 0) {
-    throw invalid(`The folder ${folder} has no migrations. Pass the one with the .sql files or NAME/migration.sql.`);
+    throw invalidFolderError(`The folder ${folder} has no migrations. Pass the one with the .sql files or NAME/migration.sql.`);
   }
   const migrations = new Map<string, FolderMigration>();
   for (const { name, path: file } of files) {
-    if (migrations.has(name)) throw invalid(`The folder ${folder} has two migrations named "${name}". Rename one.`);
+    if (migrations.has(name)) throw invalidFolderError(`The folder ${folder} has two migrations named "${name}". Rename one.`);
     migrations.set(name, { name, sql: withoutDownSection(await readText(file)) });
   }
   return [...migrations.values()];
@@ -68,10 +72,10 @@ export async function readJournal(path: string | URL): Promise<JournalEntry[] | 
   try {
     entries = (JSON.parse(text) as { entries?: unknown } | null)?.entries;
   } catch (cause) {
-    throw invalid(`The journal ${file} is not JSON: ${(cause as Error).message}. ${remedy}`, cause);
+    throw invalidFolderError(`The journal ${file} is not JSON: ${(cause as Error).message}. ${remedy}`, cause);
   }
   if (Array.isArray(entries) && entries.every(isJournalEntry)) return entries;
-  throw invalid(`The journal ${file} needs a list "entries", each with a "tag". ${remedy}`);
+  throw invalidFolderError(`The journal ${file} needs a list "entries", each with a "tag". ${remedy}`);
 }
 
 function isJournalEntry(entry: unknown): entry is JournalEntry {
@@ -93,7 +97,7 @@ async function listMigrations(folder: string): Promise<MigrationFile[]> {
   if (nested.length === 0) return plain;
   // Prisma ignores files beside its folders. Without its lock file, skipping them would be a guess.
   if (plain[0] === undefined || names.includes('migration_lock.toml')) return nested;
-  throw invalid(`The folder ${folder} has both NAME/migration.sql and files such as ${plain[0].path}. Use one layout.`);
+  throw invalidFolderError(`The folder ${folder} has both NAME/migration.sql and files such as ${plain[0].path}. Use one layout.`);
 }
 
 function isDownFile(name: string, names: readonly string[]): boolean {
@@ -108,7 +112,7 @@ async function listFolder(folder: string): Promise<string[]> {
     return (await readdir(folder)).filter((name) => !name.startsWith('.')).sort();
   } catch (cause) {
     const remedy = 'Check the path, which is relative to the working directory, and that the folder is deployed.';
-    throw invalid(
+    throw invalidFolderError(
       `Cannot read the migration folder ${folder} (${(cause as NodeJS.ErrnoException).code}). ${remedy}`,
       cause,
     );
@@ -121,7 +125,7 @@ async function readText(file: string): Promise<string> {
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     const reason = code === 'ENOENT' ? 'The file is missing. Restore it from version control.' : message;
-    throw invalid(`Cannot read ${file}. ${reason}`, cause);
+    throw invalidFolderError(`Cannot read ${file}. ${reason}`, cause);
   }
 }
 
@@ -135,10 +139,10 @@ function toPath(path: string | URL): string {
   try {
     return fileURLToPath(path);
   } catch (cause) {
-    throw invalid(`Invalid migration folder ${String(path)}. Pass a path or a file URL.`, cause);
+    throw invalidFolderError(`Invalid migration folder ${String(path)}. Pass a path or a file URL.`, cause);
   }
 }
 
-function invalid(message: string, cause?: unknown): PolderError {
+function invalidFolderError(message: string, cause?: unknown): PolderError {
   return new PolderError('InvalidMigrationFolder', message, cause === undefined ? undefined : { cause });
 }

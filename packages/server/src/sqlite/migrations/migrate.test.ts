@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { column, numbers, SqliteCluster, startAlone } from '../cluster.test-support.ts';
+import { queryColumn, numbersCte, SqliteCluster, startAlone } from '../cluster.test-support.ts';
 import { type Migration, type MigrationProgress, restoreSqlite } from '../index.ts';
 
 const TABLES = "select name from sqlite_schema where type = 'table' and name not like 'polder%' order by name";
 const FAMILY = `create table parents (id integer primary key); insert into parents values (1), (2);
   create table children (parent references parents on delete cascade); insert into children values (1)`;
-const ENDLESS = `create table half (a); ${numbers('9e18')} select count(*) from n`;
+const ENDLESS = `create table half (a); ${numbersCte('9e18')} select count(*) from n`;
 
-it('named migrations run once and in order, although all members ask at the same time', async () => {
+it('named migrations run once and in order, although all members migrate concurrently', async () => {
   const all = await new SqliteCluster().startAll();
   const migrations: Migration[] = [
     { name: 'create', sql: 'create table log (text, value default (random() % 1000))' },
@@ -27,14 +27,14 @@ it('named migrations run once and in order, although all members ask at the same
   ];
   await Promise.all(all.map((db) => db.migrate(migrations)));
   await all[1].migrate({ name: 'first', sql: 'edited later' });
-  expect(await column(all[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
-  expect(await column(all[1], 'select value from log')).toEqual(await column(all[2], 'select value from log'));
+  expect(await queryColumn(all[2], 'select text from log')).toEqual(['step', 'after 1', 'step']);
+  expect(await queryColumn(all[1], 'select value from log')).toEqual(await queryColumn(all[2], 'select value from log'));
 });
 
-it('a string is recognized with either kind of line end', async () => {
+it('an unnamed migration is recognized with either line ending', async () => {
   const db = await startAlone();
   for (const text of ['create table one (a);\r\nselect 1', 'create table one (a);\nselect 1']) await db.migrate(text);
-  expect(await column(db, TABLES)).toEqual(['one']);
+  expect(await queryColumn(db, TABLES)).toEqual(['one']);
 });
 
 it('a baseline records the migrations up to it without running them', async () => {
@@ -43,7 +43,7 @@ it('a baseline records the migrations up to it without running them', async () =
   await expect(db.migrate(migrations, { baseline: 'x' })).rejects.toMatchObject({ code: 'InvalidOptions' });
   await db.migrate(migrations, { baseline: 'b' });
   await db.migrate(migrations);
-  expect(await column(db, TABLES)).toEqual(['c']);
+  expect(await queryColumn(db, TABLES)).toEqual(['c']);
 });
 
 describe('foreign keys', () => {
@@ -54,7 +54,7 @@ describe('foreign keys', () => {
     const db = await startAlone();
     await db.migrate(FAMILY);
     await db.migrate(`PRAGMA foreign_keys=ON; BEGIN; ${rebuild('parents', 'id integer primary key not null')} COMMIT;`);
-    expect(await column(db, 'select parent from children')).toEqual([1]);
+    expect(await queryColumn(db, 'select parent from children')).toEqual([1]);
   });
 
   it('tolerate a violation that existed before, but not another one in its place', async () => {
@@ -88,7 +88,7 @@ it.each([
     message: expect.stringMatching(message),
   });
   await db.execute('create table next (id)');
-  expect(await column(db, TABLES)).toEqual(['next']);
+  expect(await queryColumn(db, TABLES)).toEqual(['next']);
 });
 
 it('a long migration blocks no read, reports progress, and is cancelled without effect', async () => {
@@ -102,14 +102,14 @@ it('a long migration blocks no read, reports progress, and is cancelled without 
     .poll(() => reports.findLast(({ bytes }) => bytes > 0))
     .toMatchObject({ name: 'endless', stage: 'running' });
   const write = leader.execute('create table later (a)');
-  for (const db of [leader, follower]) expect(await column(db, TABLES)).not.toContain('half');
+  for (const db of [leader, follower]) expect(await queryColumn(db, TABLES)).not.toContain('half');
   abort.abort();
   await expect(migration).rejects.toMatchObject({ code: 'Aborted', outcome: 'notApplied' });
   await write;
-  expect(await column(follower, TABLES)).toEqual(['later']);
+  expect(await queryColumn(follower, TABLES)).toEqual(['later']);
 });
 
-it('a migration ends with its time limit, and with its member, whose write lock the others get', async () => {
+it('a migration is cancelled by its timeout or when its member closes, and releases the write lock', async () => {
   const [leader, follower] = await new SqliteCluster().startAll();
   const hanging = { name: 'hanging', run: () => new Promise<void>(() => undefined) };
   await expect(follower.migrate(hanging, { timeoutMs: 500 })).rejects.toMatchObject({
@@ -131,7 +131,7 @@ it('VACUUM shrinks the file', async () => {
     'create table blobs (bytes); insert into blobs values (zeroblob(3e6)), (1); delete from blobs where rowid = 1',
   );
   await db.execute('vacuum');
-  expect(await column(db, 'select bytes from blobs')).toEqual([1]);
+  expect(await queryColumn(db, 'select bytes from blobs')).toEqual([1]);
   const { file } = db;
   await db.close();
   expect(statSync(file).size).toBeLessThan(100_000);

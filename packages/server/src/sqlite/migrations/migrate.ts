@@ -28,9 +28,9 @@ export async function migrate(
   }
   const missing = planned.filter((_, at) => digests[at] === null);
   const baseline = missing.filter(({ source }) => source === null);
-  if (baseline.length > 0) await rewriter.perform(rewriteOf(baseline, null));
+  if (baseline.length > 0) await rewriter.perform(createRewrite(baseline, null));
   for (const migration of missing) {
-    if (migration.source !== null) await rewriter.perform(rewriteOf([migration], migration.source));
+    if (migration.source !== null) await rewriter.perform(createRewrite([migration], migration.source));
   }
 }
 
@@ -38,7 +38,7 @@ function findDigest(machine: SqliteMachine, { aliases }: PlannedMigration): stri
   return aliases.map((name) => machine.findMigration(name)).find((digest) => digest !== null) ?? null;
 }
 
-function rewriteOf(migrations: readonly PlannedMigration[], source: Migration | null): Rewrite {
+function createRewrite(migrations: readonly PlannedMigration[], source: Migration | null): Rewrite {
   return {
     name: source?.name ?? '',
     isDone: (machine) => migrations.every((migration) => findDigest(machine, migration) !== null),

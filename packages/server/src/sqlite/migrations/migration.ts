@@ -1,7 +1,7 @@
 /** The public types of migrations, and how each migration is identified. */
 import { PolderError } from '@polder/core';
 import type { CallOptions } from '../../host/calls.ts';
-import { digestOf, type MigrationRecord, nameOfDigest } from '../sql/own-tables.ts';
+import { hashSql, type MigrationRecord, digestToName } from '../sql/own-tables.ts';
 import type { SQLInputValue, StatementOptions, StatementResult } from '../sql/types.ts';
 
 export type ExecuteStatement = (
@@ -18,8 +18,7 @@ export type Migration =
 export interface MigrationProgress {
   readonly name: string;
   /**
-   * `waiting`: for a leader or for another member's migration. `running`: its statements. `replicating`: the changed
-   * pages.
+   * `waiting` for a leader or another member's migration, `running` the statements, or `replicating` the changed pages.
    */
   readonly stage: 'waiting' | 'running' | 'replicating';
   /** Size of the pages that were written or sent so far. */
@@ -70,7 +69,7 @@ function withLineFeeds(text: string): string {
 function planNamed(source: Migration): PlannedMigration {
   return {
     name: source.name,
-    digest: 'sql' in source ? digestOf(withLineFeeds(source.sql)) : '',
+    digest: 'sql' in source ? hashSql(withLineFeeds(source.sql)) : '',
     aliases: [source.name],
     source,
   };
@@ -79,7 +78,7 @@ function planNamed(source: Migration): PlannedMigration {
 /** Version 0 recorded the digest of the exact string, so both kinds of line ending are aliases. */
 function planUnnamed(sql: string): PlannedMigration {
   const normalized = withLineFeeds(sql);
-  const aliases = [normalized, sql, normalized.replaceAll('\n', '\r\n')].map((text) => nameOfDigest(digestOf(text)));
-  const digest = digestOf(normalized);
-  return { name: nameOfDigest(digest), digest, aliases, source: { name: '', sql } };
+  const aliases = [normalized, sql, normalized.replaceAll('\n', '\r\n')].map((text) => digestToName(hashSql(text)));
+  const digest = hashSql(normalized);
+  return { name: digestToName(digest), digest, aliases, source: { name: '', sql } };
 }

@@ -30,7 +30,7 @@ export interface Rewrite {
    * Whether the rewrite is unnecessary. It is called when this member is up to date, and again under the write lock.
    */
   readonly isDone: (machine: SqliteMachine) => boolean;
-  /** Only the conversion runs before the database is converted. */
+  /** True only for the conversion, the one rewrite that may run on an unconverted database. */
   readonly converts?: boolean;
   readonly records: readonly MigrationRecord[];
   /** Must run the job `beginMigration`, and may run others. */
@@ -112,7 +112,7 @@ export class Rewriter {
       try {
         return await attempt();
       } catch (error) {
-        if (this.#signal.aborted) throw this.#cancellation();
+        if (this.#signal.aborted) throw this.#cancellationError();
         const isTransient = error instanceof PolderError && TRANSIENT_CODES.has(error.code);
         if (!isTransient) throw error;
       }
@@ -134,8 +134,8 @@ export class Rewriter {
     try {
       await shadow.lend();
       if (batches.sequence !== base || isDone(member.publish())) return false;
-      const sizeBefore = sizeOf(shadow.path);
-      this.#enter('running', () => Math.max(0, sizeOf(shadow.path) - sizeBefore) + sizeOf(`${shadow.path}-wal`));
+      const sizeBefore = fileSize(shadow.path);
+      this.#enter('running', () => Math.max(0, fileSize(shadow.path) - sizeBefore) + fileSize(`${shadow.path}-wal`));
       await untilAborted(change(run, machine), signal);
       await run({ type: 'endMigration', records, sequence: base + 1 });
       const changes = await shadow.changesOfBorrower();
@@ -174,7 +174,7 @@ export class Rewriter {
     }
   }
 
-  #cancellation(): OperationError {
+  #cancellationError(): OperationError {
     const { signal } = this.#options;
     if (this.#member.closed.aborted) return this.#mayBeApplied ? stoppedInFlightError(null) : stoppingError();
     if (this.#mayBeApplied) return signal?.aborted === true ? abortError(signal, true) : timeoutError();
@@ -188,7 +188,7 @@ export class Rewriter {
   }
 }
 
-function sizeOf(path: string): number {
+function fileSize(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 }
 

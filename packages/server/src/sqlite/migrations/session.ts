@@ -120,7 +120,7 @@ function findViolationsIn(database: DatabaseSync, table: string): Violation[] {
       .prepare('select "from" as name from pragma_foreign_key_list(?) where id = ?')
       .all(table, fkid);
     const values = columns.map(({ name }) => `hex(${quoteName(String(name))})`).join(" || ',' || ");
-    // A table WITHOUT ROWID does not say which row is meant, so its violations are only counted.
+    // For a WITHOUT ROWID table the check does not identify the row, so its violations are only counted.
     const select =
       rows[0]?.['rowid'] === null
         ? null

@@ -13,7 +13,7 @@ import {
 import * as drizzleUtils from 'drizzle-orm/utils';
 import type { SQLInputValue, StatementResult } from '../index.ts';
 import { type Executor, interactiveTransaction, narrowInteger, rowArrays, rowObjects } from './executor.ts';
-import type { Watch } from './named-transaction.ts';
+import type { QueryWatcher } from './named-transaction.ts';
 import { Savepoints } from './savepoints.ts';
 
 /** The result of a write without `returning`. */
@@ -25,7 +25,7 @@ export interface RunResult {
 
 export type Schema = Record<string, unknown>;
 
-/** What all sessions of one Drizzle instance share. */
+/** Settings shared by all sessions of one Drizzle instance. */
 export interface Settings<Tables extends Schema> {
   readonly casing: string | undefined;
   readonly dialect: SQLiteAsyncDialect;
@@ -55,7 +55,7 @@ export class Session<Tables extends Schema> extends SQLiteSession<
   static override readonly [entityKind]: string = 'PolderSession';
   readonly #send: Send;
 
-  constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watch: Watch = (query) => query) {
+  constructor(execute: Executor, { dialect, logger }: Settings<Tables>, watch: QueryWatcher = (query) => query) {
     super(dialect);
     this.#send = (text, values, map) => {
       logger?.logQuery(text, values);
@@ -105,9 +105,9 @@ export class DrizzleTransaction<Tables extends Schema = Record<string, never>> e
 > {
   static override readonly [entityKind]: string = 'PolderTransaction';
   readonly #savepoints: Savepoints;
-  readonly #watch: Watch;
+  readonly #watch: QueryWatcher;
 
-  constructor(execute: Executor, settings: Settings<Tables>, watch: Watch) {
+  constructor(execute: Executor, settings: Settings<Tables>, watch: QueryWatcher) {
     const savepoints = new Savepoints(execute);
     super('async', settings.dialect, new Session(savepoints.execute, settings, watch), settings.schema);
     this.#savepoints = savepoints;

@@ -11,7 +11,7 @@ import { migrate as migrateProxy } from 'drizzle-orm/sqlite-proxy/migrator';
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
 import { drizzle, migrate } from './drizzle.ts';
-import { outcomeOf, startMembers } from './members.test-support.ts';
+import { captureOutcome, startMembers } from './members.test-support.ts';
 
 afterEach(closeMembers);
 
@@ -120,9 +120,9 @@ it('random queries give the results and errors of Drizzle on plain SQLite, alone
     fc.nat(2),
     fc.boolean(),
     async (name, values, member, isNamed) => {
-      const expected = await outcomeOf(() => OPERATIONS[name](plain, values));
+      const expected = await captureOutcome(() => OPERATIONS[name](plain, values));
       const run = () => (isNamed ? named[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values));
-      expect(await outcomeOf(async () => await run())).toEqual(expected);
+      expect(await captureOutcome(async () => await run())).toEqual(expected);
     },
   );
   await fc.assert(property, { numRuns: 300, endOnFailure: true });
@@ -172,7 +172,7 @@ it('runs a batch as one transaction, with a result for each query', async () => 
 });
 
 describe('transactions', () => {
-  const namesIn = async (orm: Orm) => (await orm.select().from(users).orderBy(users.id)).map(({ name }) => name);
+  const readNames = async (orm: Orm) => (await orm.select().from(users).orderBy(users.id)).map(({ name }) => name);
 
   it('isolates concurrent read-modify-write transactions at all members', async () => {
     const orms = await startWithTables();
@@ -188,7 +188,7 @@ describe('transactions', () => {
     expect(scores.sort((a, b) => a - b)).toEqual(Array.from({ length: 60 }, (_, index) => index + 1));
   });
 
-  it('undoes only a failed nested transaction, and everything after a failure of the function', async () => {
+  it('rolls back only a failed nested transaction, but everything if the outer function fails', async () => {
     const [a, b] = await startWithTables();
     const add = a.namedTransaction('add', async (tx, prefix: string, rollsBack: boolean) => {
       await tx.transaction(async (outer) => {
@@ -203,10 +203,10 @@ describe('transactions', () => {
     });
     await add('first', false);
     await expect(add('second', true)).rejects.toThrow('Rollback');
-    expect(await namesIn(b)).toEqual(['first kept', 'first after']);
+    expect(await readNames(b)).toEqual(['first kept', 'first after']);
   });
 
-  it('lets a failed nested transaction undo nothing that runs concurrently', async () => {
+  it('does not roll back concurrent statements when a nested transaction fails', async () => {
     const [a] = await startWithTables();
     const add = a.namedTransaction('add', async (tx, failing: number) => {
       const insert = async (name: string) => await tx.insert(users).values({ name: `${failing} ${name}` });
@@ -219,7 +219,7 @@ describe('transactions', () => {
     });
     await add(0);
     await add(1);
-    expect((await namesIn(a)).toSorted()).toEqual(['0 1a', '0 1b', '0 plain', '1 0a', '1 0b', '1 plain']);
+    expect((await readNames(a)).toSorted()).toEqual(['0 1a', '0 1b', '0 plain', '1 0a', '1 0b', '1 plain']);
   });
 
   it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
@@ -247,7 +247,7 @@ describe('transactions', () => {
     await expect(add('outer')).rejects.toMatchObject({ code: 'StatementRefused' });
     await expect(add('batch')).rejects.toMatchObject({ code: 'StatementRefused' });
     await a.insert(users).values({ name: 'later' });
-    expect(await namesIn(a)).toEqual(['later']);
+    expect(await readNames(a)).toEqual(['later']);
   });
 
   it('fails the call, and not the process, if a query that nobody awaits fails or comes too late', async () => {
@@ -264,7 +264,7 @@ describe('transactions', () => {
     await ported('ann', 'bob');
     await expect(ported('cy', 'ann')).rejects.toMatchObject({ errcode: 2067 });
     await expect(stray()).rejects.toMatchObject({ code: 'TransactionEnded' });
-    expect(await namesIn(a)).toEqual(['ann', 'bob']);
+    expect(await readNames(a)).toEqual(['ann', 'bob']);
   });
 
   it('rejects an interactive transaction before it runs, and shows the named form', async () => {
@@ -273,7 +273,7 @@ describe('transactions', () => {
       code: 'InteractiveTransaction',
       message: expect.stringContaining('orm.namedTransaction('),
     });
-    expect(await namesIn(a)).toEqual([]);
+    expect(await readNames(a)).toEqual([]);
   });
 
   it("never runs a call with another member's function or schema", async () => {
@@ -296,7 +296,7 @@ describe('transactions', () => {
 
 describe('migrate', () => {
   /** Writes a drizzle-kit folder in which each migration logs the time of its journal entry. */
-  function folderOf(...times: number[]): { migrationsFolder: string } {
+  function writeFolder(...times: number[]): { migrationsFolder: string } {
     const migrationsFolder = temporaryDirectory();
     mkdirSync(join(migrationsFolder, 'meta'));
     const entries = times.map((when) => ({ tag: `at_${when}`, when }));
@@ -316,7 +316,7 @@ describe('migrate', () => {
     return rows.map((row) => row['time']);
   }
 
-  const logOf = async (orm: Orm) => (await orm.values(sql`select time from log`)).flat();
+  const readLog = async (orm: Orm) => (await orm.values(sql`select time from log`)).flat();
 
   it('runs each migration once when all members start together, also one that a merge put out of order', async () => {
     const orms = await startMembers((db) => drizzle(db, CONFIG));
@@ -326,36 +326,36 @@ describe('migrate', () => {
       [10, 30, 20],
       [10, 30, 20, 40],
     ]) {
-      const folder = folderOf(...times);
+      const folder = writeFolder(...times);
       await Promise.all(orms.map((orm) => migrate(orm, folder)));
-      expect(await logOf(orms[0])).toEqual(times);
+      expect(await readLog(orms[0])).toEqual(times);
     }
     // A member with the previous release restarts during a deployment.
-    await migrate(orms[1], folderOf(10, 30));
-    expect(await logOf(orms[1])).toEqual([10, 30, 20, 40]);
+    await migrate(orms[1], writeFolder(10, 30));
+    expect(await readLog(orms[1])).toEqual([10, 30, 20, 40]);
   });
 
   it("continues where Drizzle's migrator stopped, which can continue from a backup in turn", async () => {
     const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
-    await migratePlain(before, folderOf(10, 20));
+    await migratePlain(before, writeFolder(10, 20));
     const orms = await startMembers((db) => drizzle(db, CONFIG), before);
-    const folder = folderOf(10, 20, 30);
+    const folder = writeFolder(10, 20, 30);
     await Promise.all(orms.map((orm) => migrate(orm, folder)));
-    expect(await logOf(orms[2])).toEqual([10, 20, 30]);
+    expect(await readLog(orms[2])).toEqual([10, 20, 30]);
     await orms[0].$client.backup(after);
-    expect(await migratePlain(after, folderOf(10, 20, 30, 40))).toEqual([10, 20, 30, 40]);
+    expect(await migratePlain(after, writeFolder(10, 20, 30, 40))).toEqual([10, 20, 30, 40]);
   });
 
   it('does not record a migration that failed, and rejects a folder without a journal', async () => {
     const [a] = await startMembers((db) => drizzle(db, CONFIG));
-    const broken = folderOf(10, 20);
+    const broken = writeFolder(10, 20);
     writeFileSync(
       join(broken.migrationsFolder, 'at_20.sql'),
       'insert into log values (99); insert into missing values (1)',
     );
     await expect(migrate(a, broken)).rejects.toMatchObject({ code: 'MigrationFailed' });
-    await migrate(a, folderOf(10, 20));
-    expect(await logOf(a)).toEqual([10, 20]);
+    await migrate(a, writeFolder(10, 20));
+    expect(await readLog(a)).toEqual([10, 20]);
     const migrationsFolder = temporaryDirectory();
     writeFileSync(join(migrationsFolder, '1.sql'), 'select 1');
     await expect(migrate(a, { migrationsFolder })).rejects.toMatchObject({ code: 'InvalidMigrationFolder' });

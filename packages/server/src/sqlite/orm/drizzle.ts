@@ -20,11 +20,11 @@ import type { CallOptions } from '../../host/calls.ts';
 import type { MigrateOptions, ReplicatedSqlite, SQLInputValue, Transaction, TransactionOptions } from '../index.ts';
 import { type JournalEntry, readJournal, readMigrations } from '../migrations/folder.ts';
 import { quoteName } from '../sql/database.ts';
-import { versionOf } from '../write/writes.ts';
+import { defaultVersion } from '../write/writes.ts';
 import { DrizzleTransaction, type RunResult, type Schema, Session, type Settings } from './drizzle-session.ts';
 import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
 import { readMigrationTable } from './migration-table.ts';
-import { defineTransaction, type Watch } from './named-transaction.ts';
+import { defineTransaction, type QueryWatcher } from './named-transaction.ts';
 
 export type { DrizzleTransaction, RunResult };
 
@@ -96,9 +96,9 @@ export class ReplicatedDrizzle<Tables extends Schema = Record<string, never>> ex
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: DrizzleTransaction<Tables>, ...args: Args) => Result,
-    { version = `${versionOf(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
+    { version = `${defaultVersion(run)}\n${schemaHash(this.#settings)}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
-    const connect = (execute: Executor, watch: Watch) => new DrizzleTransaction(execute, this.#settings, watch);
+    const connect = (execute: Executor, watch: QueryWatcher) => new DrizzleTransaction(execute, this.#settings, watch);
     return defineTransaction(this.$client, name, version, connect, run);
   }
 }
@@ -144,8 +144,8 @@ export async function migrate<Tables extends Schema>(
 }
 
 /**
- * Drizzle identifies a migration by its time. An entry behind the newest applied one counts as new even if its time is
- * earlier, as after a merge. If no entry has that time, the history was squashed.
+ * Returns the tag of the last applied migration. Drizzle identifies migrations by timestamp. A later journal entry
+ * counts as new even if its timestamp is earlier, as after a merge. If no entry matches, the history was squashed.
  */
 function lastApplied(journal: readonly JournalEntry[], newestMs: number): string | undefined {
   const exact = journal.findLast(({ when }) => when === newestMs);
@@ -163,10 +163,10 @@ function toSettings<Tables extends Schema>({ schema, casing, logger }: DrizzleOp
   };
 }
 
-/** Covers all that decides which value is stored: the mode, the defaults, and the functions of a custom type. */
+/** Serializes everything that affects the stored value: the mode, the defaults, and the functions of a custom type. */
 function describeColumn(column: Column): string {
   const { config } = column as unknown as { config: object };
-  // Tables refer to their columns, so an SQL default that names one is cut off there.
+  // Tables and columns refer to each other, so omit tables to break the cycle in an SQL default.
   return JSON.stringify(config, (key, value: unknown) => {
     if (key === 'table' || key === 'usedTables') return undefined;
     return typeof value === 'function' || typeof value === 'bigint' ? String(value) : value;

@@ -1,4 +1,4 @@
-/** What the adapters share: where an ORM's statements run, and the types of the values that come back. */
+/** Code shared by the ORM adapters: statement executors and the conversion of result values. */
 import { kind } from '../../base/arguments.ts';
 import { OperationError } from '../../base/errors.ts';
 import type { CallOptions } from '../../host/calls.ts';

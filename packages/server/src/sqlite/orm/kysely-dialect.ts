@@ -54,7 +54,7 @@ export class NestedDialect implements Dialect {
   }
 }
 
-/** The dialect outside: statements are independent of each other, so many can be in flight. */
+/** The dialect outside transactions. Statements are independent of each other, so many can be in flight. */
 export class ClusterDialect extends NestedDialect {
   override createDriver(): Driver {
     return new ClusterDriver(this.connection);

@@ -9,7 +9,7 @@ import { jsonArrayFrom } from 'kysely/helpers/sqlite';
 import { type Migration, type MigrationProvider, Migrator } from 'kysely/migration';
 import { afterEach, describe, expect, it } from 'vitest';
 import { kysely, migrate } from './kysely.ts';
-import { outcomeOf, startMembers } from './members.test-support.ts';
+import { captureOutcome, startMembers } from './members.test-support.ts';
 
 afterEach(closeMembers);
 
@@ -113,9 +113,9 @@ it('random queries give the results and errors of Kysely on plain SQLite, alone 
     fc.nat(2),
     fc.boolean(),
     async (name, values, member, isNamed) => {
-      const expected = await outcomeOf(() => OPERATIONS[name](plain, values));
+      const expected = await captureOutcome(() => OPERATIONS[name](plain, values));
       const run = () => (isNamed ? named[member]?.(name, values) : OPERATIONS[name](orms[member] as Orm, values));
-      expect(await outcomeOf(async () => await run())).toEqual(expected);
+      expect(await captureOutcome(async () => await run())).toEqual(expected);
     },
   );
   await fc.assert(property, { numRuns: 300, endOnFailure: true });
@@ -144,12 +144,12 @@ it('gives each of many concurrent inserts its own id, and leaves the member runn
   const rows = await kysely<Tables>(a.$client, CONFIG).selectFrom('users').selectAll().execute();
   const nameOf = new Map(rows.map(({ id, fullName }) => [BigInt(id), fullName]));
   expect(results.map(({ insertId = 0n }) => nameOf.get(insertId))).toEqual(names);
-  expect(await namesIn(b)).toHaveLength(30);
+  expect(await readNames(b)).toHaveLength(30);
 });
 
 const add = (orm: Orm, fullName: string) => orm.insertInto('users').values({ fullName }).execute();
 
-async function namesIn(orm: Orm): Promise<string[]> {
+async function readNames(orm: Orm): Promise<string[]> {
   return (await orm.selectFrom('users').select('fullName').orderBy('id').execute()).map(({ fullName }) => fullName);
 }
 
@@ -173,7 +173,7 @@ describe('transactions', () => {
     });
     await run('first', false);
     await expect(run('second', true)).rejects.toThrow('changed my mind');
-    expect(await namesIn(b)).toEqual(['first kept', 'first after', 'first controlled']);
+    expect(await readNames(b)).toEqual(['first kept', 'first after', 'first controlled']);
   });
 
   it('keeps the error of a statement that rolls back the whole transaction from within a nested one', async () => {
@@ -194,7 +194,7 @@ describe('transactions', () => {
     await expect(run(true)).rejects.toMatchObject({ code: 'NotSynchronous' });
     await expect(run(false)).rejects.toMatchObject({ code: 'StatementRefused' });
     await add(a, 'later');
-    expect(await namesIn(a)).toEqual(['later']);
+    expect(await readNames(a)).toEqual(['later']);
   });
 
   it('fails the call, and not the process, if the function returns before its queries have run', async () => {
@@ -204,7 +204,7 @@ describe('transactions', () => {
       for (const name of ['x', 'y']) void add(tx, name);
     });
     await expect(run()).rejects.toMatchObject({ code: 'TransactionEnded' });
-    expect(await namesIn(a)).toEqual([]);
+    expect(await readNames(a)).toEqual([]);
   });
 
   it('rejects an interactive transaction before it runs, and shows the named form', async () => {
@@ -212,7 +212,7 @@ describe('transactions', () => {
     const error = { code: 'InteractiveTransaction', message: expect.stringContaining('orm.namedTransaction(') };
     await expect(a.transaction().execute((tx) => add(tx, 'ann'))).rejects.toMatchObject(error);
     await expect(a.startTransaction().execute()).rejects.toMatchObject(error);
-    expect(await namesIn(a)).toEqual([]);
+    expect(await readNames(a)).toEqual([]);
   });
 
   it("never runs a call with another member's function", async () => {
@@ -225,8 +225,8 @@ describe('transactions', () => {
 
 describe('migrate', () => {
   /** Each migration waits for something other than the database, and adds a user with its name. */
-  function providerOf(...names: string[]): MigrationProvider {
-    const migrationOf = (name: string): Migration => ({
+  function createProvider(...names: string[]): MigrationProvider {
+    const createMigration = (name: string): Migration => ({
       async up(orm: Orm) {
         const table = orm.schema
           .createTable('users')
@@ -238,13 +238,13 @@ describe('migrate', () => {
         if (name.endsWith('broken')) await sql`insert into missing values (1)`.execute(orm);
       },
     });
-    return { getMigrations: async () => Object.fromEntries(names.map((name) => [name, migrationOf(name)])) };
+    return { getMigrations: async () => Object.fromEntries(names.map((name) => [name, createMigration(name)])) };
   }
 
   async function migratePlain(file: string, provider: MigrationProvider): Promise<string[]> {
     const db = plainKysely(new DatabaseSync(file));
     expect((await new Migrator({ db, provider }).migrateToLatest()).error).toBeUndefined();
-    const names = await namesIn(db);
+    const names = await readNames(db);
     await db.destroy();
     return names;
   }
@@ -256,29 +256,29 @@ describe('migrate', () => {
       ['b', 'a'],
       ['c', 'b', 'a'],
     ]) {
-      await Promise.all(orms.map((orm) => migrate(orm, { provider: providerOf(...names) })));
-      expect(await namesIn(orms[0])).toEqual(names.toSorted());
+      await Promise.all(orms.map((orm) => migrate(orm, { provider: createProvider(...names) })));
+      expect(await readNames(orms[0])).toEqual(names.toSorted());
     }
-    await expect(migrate(orms[1], { provider: providerOf('a', 'd broken') })).rejects.toMatchObject({
+    await expect(migrate(orms[1], { provider: createProvider('a', 'd broken') })).rejects.toMatchObject({
       code: 'MigrationFailed',
     });
-    expect(await namesIn(orms[2])).toEqual(['a', 'b', 'c']);
+    expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
   });
 
   it("continues where Kysely's migrator stopped, which can continue from a backup in turn", async () => {
     const [before, after] = [join(temporaryDirectory(), 'before.db'), join(temporaryDirectory(), 'after.db')];
-    await migratePlain(before, providerOf('a', 'b'));
+    await migratePlain(before, createProvider('a', 'b'));
     const orms = await startMembers((db) => kysely<Tables>(db, CONFIG), before);
-    await Promise.all(orms.map((orm) => migrate(orm, { provider: providerOf('a', 'b', 'c') })));
-    expect(await namesIn(orms[2])).toEqual(['a', 'b', 'c']);
+    await Promise.all(orms.map((orm) => migrate(orm, { provider: createProvider('a', 'b', 'c') })));
+    expect(await readNames(orms[2])).toEqual(['a', 'b', 'c']);
     await orms[0].$client.backup(after);
-    expect(await migratePlain(after, providerOf('a', 'b', 'c', 'd'))).toEqual(['a', 'b', 'c', 'd']);
+    expect(await migratePlain(after, createProvider('a', 'b', 'c', 'd'))).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it("stops Kysely's own migrator before its first migration, and names the replacement", async () => {
     const [db] = await startWithTables();
-    const { error } = await new Migrator({ db, provider: providerOf('a') }).migrateToLatest();
+    const { error } = await new Migrator({ db, provider: createProvider('a') }).migrateToLatest();
     expect(error).toMatchObject({ code: 'MigrationRefused', message: expect.stringContaining('migrate(orm') });
-    expect(await namesIn(db)).toEqual([]);
+    expect(await readNames(db)).toEqual([]);
   });
 });

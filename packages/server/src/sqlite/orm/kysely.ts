@@ -5,7 +5,7 @@ import type { MigrationProvider } from 'kysely/migration';
 import { ANYTHING, checkArgument, FLAG, fields, MILLISECONDS, objectWith, TEXT } from '../../base/arguments.ts';
 import type { MigrateOptions, Migration, ReplicatedSqlite, Transaction, TransactionOptions } from '../index.ts';
 import { quoteName } from '../sql/database.ts';
-import { versionOf } from '../write/writes.ts';
+import { defaultVersion } from '../write/writes.ts';
 import { clusterExecutor, DATABASE, type Executor } from './executor.ts';
 import { ClusterDialect, NestedDialect } from './kysely-dialect.ts';
 import { readMigrationTable } from './migration-table.ts';
@@ -51,7 +51,7 @@ export class ReplicatedKysely<Tables> extends Kysely<Tables> {
   namedTransaction<Args extends unknown[], Result>(
     name: string,
     run: (tx: Kysely<Tables>, ...args: Args) => Result,
-    { version = `${versionOf(run)}\n${this.#settings}` }: TransactionOptions = {},
+    { version = `${defaultVersion(run)}\n${this.#settings}` }: TransactionOptions = {},
   ): Transaction<Args, Awaited<Result>> {
     return defineTransaction(this.$client, name, version, this[CONNECT], run);
   }

@@ -9,7 +9,7 @@ const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
 
 export type Three<Each> = [Each, Each, Each];
 
-/** Starts three members, empty or from the database `file`, and returns what `connect` makes of each. */
+/** Starts three members, empty or restored from `file`, and returns the result of `connect` for each. */
 export async function startMembers<Each>(connect: (db: ReplicatedSqlite) => Each, file?: string): Promise<Three<Each>> {
   const [directory, network] = [temporaryDirectory(), new LocalNetwork()];
   const starting = MEMBERS.map(async ({ name }) => {
@@ -21,7 +21,7 @@ export async function startMembers<Each>(connect: (db: ReplicatedSqlite) => Each
 }
 
 /** Returns the result of a query, or the fields by which programs tell SQLite's errors apart. */
-export async function outcomeOf(query: () => PromiseLike<unknown>): Promise<unknown> {
+export async function captureOutcome(query: () => PromiseLike<unknown>): Promise<unknown> {
   try {
     return { result: await query() };
   } catch (thrown) {

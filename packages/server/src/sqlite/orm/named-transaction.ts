@@ -8,15 +8,15 @@ import type { ReplicatedSqlite, Sql, Transaction } from '../index.ts';
 import { executeStatement } from '../sql/execute.ts';
 import type { Executor } from './executor.ts';
 
-/** Returns a promise of the same outcome. If it is rejected and nobody awaits it, the transaction fails with its error. */
-export type Watch = <Value>(query: Promise<Value>) => Promise<Value>;
+/** Wraps a query's promise, so that a rejection that nobody awaits fails the transaction. */
+export type QueryWatcher = <Value>(query: Promise<Value>) => Promise<Value>;
 
 /** Defines a named transaction whose function receives the ORM instance that `connect` creates for each run. */
 export function defineTransaction<Orm, Args extends unknown[], Result>(
   db: ReplicatedSqlite,
   name: string,
   version: string,
-  connect: (execute: Executor, watch: Watch) => Orm,
+  connect: (execute: Executor, watch: QueryWatcher) => Orm,
   run: (orm: Orm, ...args: Args) => Result,
 ): Transaction<Args, Awaited<Result>> {
   checkArgument(FUNCTION, run, 'run');
@@ -47,7 +47,7 @@ class Attempt {
     return new Promise<never>(() => undefined);
   };
 
-  readonly watch: Watch = <Value>(promise: Promise<Value>) => {
+  readonly watch: QueryWatcher = <Value>(promise: Promise<Value>) => {
     const query = new WatchedPromise<Value>((resolve) => resolve(promise));
     query.onRejected((error) => this.#failures.push({ query, error }));
     return query;

@@ -21,7 +21,7 @@ class Level {
     return this.#pending === 0 ? statement() : this.enqueue(statement);
   }
 
-  /** Runs `work` after all that was enqueued before, and immediately if there is nothing. */
+  /** Runs `work` after all earlier work, or immediately if the queue is empty. */
   enqueue<Value>(work: () => Promise<Value>): Promise<Value> {
     const result = this.#pending++ === 0 ? work() : this.#last.then(work);
     const onSettled = (): number => this.#pending--;

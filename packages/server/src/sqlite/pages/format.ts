@@ -25,7 +25,10 @@ export function lockPageNumber(pageSize: number): number {
   return LOCK_BYTE_AT / pageSize + 1;
 }
 
-/** Returns a database in WAL mode without tables. SQLite would write its own version into it, and members must start equal. */
+/**
+ * Returns an empty database in WAL mode. Built by hand, because SQLite would write its own version into the header, and
+ * all members must start with identical bytes.
+ */
 export function createEmptyDatabase(): Buffer {
   const page = Buffer.alloc(DEFAULT_PAGE_SIZE);
   page.write('SQLite format 3\0', 'latin1');

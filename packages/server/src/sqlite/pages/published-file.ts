@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, fstatSync, fsync, fsyncSync, openSync } from 'node:fs';
 import type { DatabaseSync } from 'node:sqlite';
 import { promisify } from 'node:util';
-import { openDatabase, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { openDatabase, SQLITE, getSqliteCode } from '../sql/database.ts';
 import { readAt, writeAt } from './file-io.ts';
 import {
   encodeFrames,
@@ -30,13 +30,15 @@ export class PublishedFile {
   readonly #files: { readonly database: number; readonly wal: number; readonly index: number };
   readonly #index: WalIndex;
   #header: IndexHeader;
-  /** Includes uncommitted frames. */
+  /** The end of the WAL, including uncommitted frames. */
   #tail: WalTail;
   #uncommitted: number[] = [];
   /** The newest committed frame of each page that is in the WAL. */
   #frames = new Map<number, number>();
   #hasLock = true;
-  /** After such a failure the index in memory no longer matches its file, so nothing more may be written. */
+  /**
+   * Set if writing the WAL index failed. The in-memory index then differs from its file, so all further writes throw.
+   */
   #indexFailure: Error | null = null;
   /** Whether another program has committed while the write lock was released for a checkpoint. */
   hasForeignCommit = false;
@@ -159,7 +161,7 @@ export class PublishedFile {
     try {
       this.#lockHolder.exec('begin immediate');
     } catch (error) {
-      if (sqliteCodeOf(error) === SQLITE.busy) return false;
+      if (getSqliteCode(error) === SQLITE.busy) return false;
       throw error;
     }
     this.#hasLock = true;

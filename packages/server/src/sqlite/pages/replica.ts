@@ -7,7 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PolderError } from '@polder/core';
 import { yieldToEventLoop } from '../../base/yield-to-event-loop.ts';
-import { isCorruption, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { isCorruption, SQLITE, getSqliteCode } from '../sql/database.ts';
 import { lockPageNumber, type NumberedPage } from './format.ts';
 import { checksumPage, PageChecksums } from './page-checksums.ts';
 import { type PageReader, PublishedFile } from './published-file.ts';
@@ -33,7 +33,7 @@ export class Replica {
   readonly #unpublished = new Map<number, Uint8Array>();
   #hasUnpublishedCommit = false;
   readonly #staged = new Map<number, Uint8Array>();
-  /** Also covers the staged pages that were spilled. */
+  /** Checksums of all staged pages, including spilled ones. */
   readonly #stagedChecksums = new Map<number, number>();
   #openSnapshots = 0;
   #isClosed = false;
@@ -93,7 +93,7 @@ export class Replica {
     return this.#split(first, this.#readVerified(this.#file.read, this.checksums, first, count));
   }
 
-  /** Verifies all pages. `onSlice` may throw to end that. Throws `CorruptStore`. */
+  /** Verifies all pages. `onSlice` may throw to abort. Throws `CorruptStore`. */
   async verify(onSlice: () => void): Promise<void> {
     for (let first = 1; first <= this.pageCount; first += this.slicePages) {
       onSlice();
@@ -143,7 +143,10 @@ export class Replica {
     for (const [pageNumber] of pages) this.#staged.delete(pageNumber);
   }
 
-  /** Throws `CorruptStore`, without any change, unless the database then has the expected checksum. */
+  /**
+   * Commits the staged pages. Throws `CorruptStore` and changes nothing if the resulting checksum is not the expected
+   * one.
+   */
   commit(pageCount: number, expectedChecksum: number): void {
     if (this.checksums.totalAfter(this.#stagedChecksums, pageCount) !== expectedChecksum) {
       this.fail("its checksum differs from the cluster's");
@@ -175,7 +178,7 @@ export class Replica {
     this.#hasUnpublishedCommit = false;
   }
 
-  /** Makes what is published durable. */
+  /** Makes the published commits durable. */
   sync(): Promise<void> {
     return this.#file.sync();
   }
@@ -206,7 +209,7 @@ export class Replica {
     return !isBusy && this.#file.walBytes >= CHECKPOINT_WAL_BYTES;
   }
 
-  /** `backfill` runs a passive checkpoint elsewhere, so that little is left for this thread. */
+  /** `backfill` runs a passive checkpoint in another process, so that little work is left for this thread. */
   async checkpoint(backfill: () => Promise<unknown>): Promise<void> {
     this.publish();
     this.#file.renewLock();
@@ -238,7 +241,7 @@ async function openPublishedFile(path: string): Promise<PublishedFile> {
       // SQLite creates no WAL if the header names another journal mode.
       const isDamaged = isCorruption(cause) || (cause as NodeJS.ErrnoException).code === 'ENOENT';
       if (isDamaged) throw corruptDatabase(path, (cause as Error).message, cause);
-      if (sqliteCodeOf(cause) !== SQLITE.busy) throw cause;
+      if (getSqliteCode(cause) !== SQLITE.busy) throw cause;
       if (waitedMs >= LOCK_TIMEOUT_MS) {
         const message = `Another program holds the write lock of ${path}. End that program, and start this member again.`;
         throw new PolderError('DatabaseLocked', message, { cause });

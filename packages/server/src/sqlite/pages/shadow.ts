@@ -20,7 +20,7 @@ const CHECKPOINT_WAL_BYTES = 4 * 1024 * 1024;
 
 /** The difference between the shadow and the replica. */
 export interface PageChanges {
-  /** Includes every page beyond the replica's end. */
+  /** The changed pages, including every page beyond the replica's end. */
   readonly pageNumbers: readonly number[];
   readonly pageCount: number;
   read(pageNumber: number): Uint8Array;
@@ -94,7 +94,7 @@ export class Shadow {
 
   /** Whether `connect` or `lend` may be called without `catchUp`. */
   get isCurrent(): boolean {
-    this.#noticeOtherWriters();
+    this.#detectForeignWrites();
     return this.#isVerified && this.#stale.size === 0;
   }
 
@@ -102,7 +102,7 @@ export class Shadow {
    * Detects writes by other programs. Transactions do not verify pages that they only read, so this cannot wait for the
    * scrub.
    */
-  #noticeOtherWriters(): void {
+  #detectForeignWrites(): void {
     if (this.#updateModifiedTime()) this.distrust();
   }
 
@@ -122,7 +122,7 @@ export class Shadow {
   /** Disconnects, and makes the file equal to the replica. Returns the number of pages that differed unexpectedly. */
   async catchUp(): Promise<number> {
     this.disconnect();
-    this.#noticeOtherWriters();
+    this.#detectForeignWrites();
     let differing = 0;
     for (let first = 1; !this.#isVerified && first <= this.#replica.pageCount; first += this.#replica.slicePages) {
       const found = this.#findDifferences(this.#replica.readSlice(first));
@@ -136,7 +136,7 @@ export class Shadow {
   }
 
   #write<Value>(work: () => Value): Value {
-    this.#noticeOtherWriters();
+    this.#detectForeignWrites();
     try {
       return work();
     } finally {
@@ -220,7 +220,7 @@ export class Shadow {
     wal.frames.clear();
   }
 
-  /** Closes the connection, and marks all that it has written as stale. */
+  /** Closes the connection, and marks every page that it wrote as stale. */
   disconnect(): void {
     const connection = this.#connection;
     if (connection === null) return;
@@ -240,7 +240,7 @@ export class Shadow {
       this.#stale.add(pageNumber);
   }
 
-  /** Verifies the whole file, and leaves it to another process until `takeBack`. */
+  /** Verifies the whole file, and hands it over to another process (the borrower) until `takeBack`. */
   async lend(): Promise<void> {
     this.distrust();
     await this.catchUp();

@@ -19,7 +19,7 @@ const WORD = { version: 0, commitCount: 2, frameCount: 4, pageCount: 5, frameChe
 const [IS_INITIALIZED_AT, IS_BIG_ENDIAN_AT, PAGE_SIZE_AT] = [12, 13, 14];
 
 export interface IndexHeader extends WalTail {
-  /** Grows with each commit, which tells readers to drop their caches. */
+  /** Increases with each commit, so that readers invalidate their caches. */
   readonly commitCount: number;
   /** Meaningless while the WAL has no frames. */
   readonly pageCount: number;
@@ -110,7 +110,7 @@ export class WalIndex {
     bytes[IS_BIG_ENDIAN_AT] = Number(header.isBigEndian);
     new Uint16Array(words.buffer, PAGE_SIZE_AT, 1)[0] = pageSize === 65_536 ? 1 : pageSize;
     words.set(walChecksum(bytes.subarray(0, WORD.checksum * 4), [0, 0], IS_BIG_ENDIAN), WORD.checksum);
-    // A reader that finds the two copies different retries.
+    // The header is stored twice. A reader retries if the two copies differ.
     bytes.copyWithin(HEADER_BYTES, 0, HEADER_BYTES);
     writeAt(this.#file, bytes, 0);
   }

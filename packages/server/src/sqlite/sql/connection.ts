@@ -48,7 +48,7 @@ export class Connection {
   }
 }
 
-/** The use of a connection by one call of a function. */
+/** One function call's use of a connection. */
 export class Scope {
   readonly #connection: Connection;
   /** An open iterator keeps its read transaction, and its statement must outlive it. */

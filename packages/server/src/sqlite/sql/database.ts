@@ -38,12 +38,12 @@ export function isInTransaction(database: DatabaseSync): boolean {
 }
 
 /** Returns the primary result code, or null if the error is not SQLite's. */
-export function sqliteCodeOf(error: unknown): number | null {
+export function getSqliteCode(error: unknown): number | null {
   const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;
   return typeof errcode === 'number' ? errcode & 0xff : null;
 }
 
-/** Extended codes are left out, because they also report misuse, such as an outdated full-text index. */
+/** Ignores extended result codes, because they also report misuse, such as an outdated full-text index. */
 export function isCorruption(error: unknown): boolean {
   const errcode = (error as { errcode?: unknown } | null | undefined)?.errcode;
   return errcode === SQLITE.corrupt || errcode === SQLITE.notADatabase;

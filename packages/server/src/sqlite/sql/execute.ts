@@ -10,7 +10,7 @@ export function executeStatement(
   sql: Preparer,
   { text, values = [], readBigInts = false }: BoundStatement,
 ): StatementResult {
-  // `prepare` would ignore all but the first.
+  // `prepare` would ignore all statements but the first.
   if (text.includes(';') && splitStatements(text).length > 1) {
     const message = 'The string has several statements, and none was run. Pass them one by one, or use db.batch.';
     throw Object.assign(new Error(message), { code: 'StatementRefused' });

@@ -5,22 +5,22 @@
  */
 import { OperationError } from '../../base/errors.ts';
 
-const thrown = new WeakSet<object>();
+const misuseErrors = new WeakSet<object>();
 
 export function lateStatementError(context: string): OperationError {
   const remedy = 'Await each statement before the function returns, and wait for nothing else';
-  return misuse('TransactionEnded', `The statement did not run, because its ${context} has ended. ${remedy}.`);
+  return createMisuseError('TransactionEnded', `The statement did not run, because its ${context} has ended. ${remedy}.`);
 }
 
 export function nestedCallError(): OperationError {
   const what = 'A transaction called another one, or used db or the outer ORM instance. Nothing was changed';
-  return misuse('StatementRefused', `${what}. Use the first argument of its function instead.`);
+  return createMisuseError('StatementRefused', `${what}. Use the first argument of its function instead.`);
 }
 
 /** Until the event loop continues, an unhandled rejection with the returned error is only a warning. */
-function misuse(code: string, message: string): OperationError {
+function createMisuseError(code: string, message: string): OperationError {
   const error = new OperationError(code, 'notApplied', message);
-  thrown.add(error);
+  misuseErrors.add(error);
   if (!process.listeners('unhandledRejection').includes(onUnhandledRejection)) {
     process.on('unhandledRejection', onUnhandledRejection);
     setImmediate(() => process.off('unhandledRejection', onUnhandledRejection));
@@ -30,7 +30,7 @@ function misuse(code: string, message: string): OperationError {
 
 function onUnhandledRejection(reason: unknown): void {
   const { cause } = Object(reason) as { cause?: object };
-  if (thrown.has(reason as object) || (cause !== undefined && thrown.has(cause))) process.emitWarning(reason as Error);
+  if (misuseErrors.has(reason as object) || (cause !== undefined && misuseErrors.has(cause))) process.emitWarning(reason as Error);
   // Any other rejection ends the process, as it does without this listener.
   else if (process.listenerCount('unhandledRejection') === 1) throw reason;
 }

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { DatabaseSync } from 'node:sqlite';
 
-/** Without rowids, so that writing them leaves `last_insert_rowid()` alone. */
+/** The tables are WITHOUT ROWID, so that writing them does not change `last_insert_rowid()`. */
 const SCHEMA = `
   create table polder_state (id integer primary key, sequence integer not null, negated integer not null) without rowid;
   insert into polder_state values (1, 0, 0);
@@ -56,12 +56,12 @@ export interface MigrationRecord {
   readonly digest: string;
 }
 
-export function digestOf(text: string): string {
+export function hashSql(text: string): string {
   return createHash('sha256').update(text).digest('hex');
 }
 
 /** The name of a migration that was given only as SQL. */
-export function nameOfDigest(digest: string): string {
+export function digestToName(digest: string): string {
   return `sha256:${digest}`;
 }
 

@@ -25,7 +25,7 @@ export class Reader {
     return this.#connection.database;
   }
 
-  /** Must be called when the first page has changed, which holds the version of the schema. */
+  /** Must be called when page 1, which holds the schema version, has changed. */
   onHeaderChanged(): void {
     this.#mayHaveNewSchema = true;
   }

@@ -1,4 +1,7 @@
-/** Decides which statements may run where. SQLite executes some pragmas while it compiles them, so this comes first. */
+/**
+ * Decides which statements are allowed in which context. Call it before compiling: SQLite executes some pragmas at
+ * compile time.
+ */
 import { OperationError } from '../../base/errors.ts';
 import { isOwnName } from './own-tables.ts';
 import { leadingWords, tokenize } from './tokens.ts';
@@ -25,8 +28,8 @@ const REPORTING_PRAGMAS = words(`foreign_key_check foreign_key_list index_info i
   quick_check table_info table_list table_xinfo`);
 /** Pragmas whose effect is stored in the database, or ends with the transaction. */
 const TRANSACTIONAL_PRAGMAS = words('application_id defer_foreign_keys incremental_vacuum optimize user_version');
-/** Pragmas that act without an argument. */
-const ACTING_PRAGMAS = words('incremental_vacuum optimize wal_checkpoint');
+/** Pragmas that have side effects even without an argument. */
+const SIDE_EFFECT_PRAGMAS = words('incremental_vacuum optimize wal_checkpoint');
 
 /** Throws `StatementRefused`, or `MigrationRefused` in a migration. */
 export function checkStatement(text: string, context: SqlContext): StatementKind {
@@ -72,7 +75,7 @@ export function isReportingPragma(text: string): boolean {
 
 function parsePragma(head: readonly string[]): { name: string; isReporting: boolean } {
   const [name = '', argument] = head.slice(head[2] === '.' ? 3 : 1);
-  return { name, isReporting: argument === undefined ? !ACTING_PRAGMAS.has(name) : REPORTING_PRAGMAS.has(name) };
+  return { name, isReporting: argument === undefined ? !SIDE_EFFECT_PRAGMAS.has(name) : REPORTING_PRAGMAS.has(name) };
 }
 
 function checkPragma(head: readonly string[], context: SqlContext, reject: (problem: string) => never): StatementKind {

@@ -5,7 +5,10 @@ import { leadingWords, tokenize } from './tokens.ts';
 const FALSE = new Set(['0', 'off', 'no', 'false']);
 const COUNTERS = new Set(['last_insert_rowid', 'changes', 'total_changes']);
 
-/** Throws `StatementRefused`. The statement is the first or only one of its call. */
+/**
+ * Throws `StatementRefused` if the first or only statement of a call relies on connection state shared with other
+ * calls.
+ */
 export function checkStandalone(text: string): void {
   if (disablesForeignKeys(text)) {
     reject('PRAGMA foreign_keys = off would not apply to later calls. Use a migration, in which foreign keys are off.');

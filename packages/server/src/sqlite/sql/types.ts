@@ -4,7 +4,7 @@ import type { SQLInputValue, SQLOutputValue, StatementColumnMetadata } from 'nod
 export type { SQLInputValue, SQLOutputValue };
 export type Row = Record<string, SQLOutputValue>;
 
-/** Values for `?`, optionally after an object with those for named parameters. */
+/** Positional values for `?`, optionally preceded by an object with named parameters. */
 type Bindings = SQLInputValue[] | [named: Record<string, SQLInputValue>, ...values: SQLInputValue[]];
 
 export interface Statement<Result = Row> {

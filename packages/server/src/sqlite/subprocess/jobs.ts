@@ -31,7 +31,8 @@ export const JOBS = {
     withDatabase(path, true, (database) => {
       const statement = database.prepare(text);
       statement.setReadBigInts(readBigInts);
-      // node:sqlite takes any first object for named parameters, so a Date there would shift the other values.
+      // node:sqlite treats any object in first position as named parameters, so a Date there would shift the other
+      // values.
       const hasNamedParameters = Object.prototype.toString.call(values[0]) === '[object Object]';
       return hasNamedParameters ? statement.all(...values) : statement.all({}, ...values);
     }),

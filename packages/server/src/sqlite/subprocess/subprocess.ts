@@ -15,7 +15,7 @@ export interface JobOptions {
   readonly onProgress?: () => void;
 }
 
-interface Pending {
+interface PendingJob {
   readonly job: object;
   readonly onProgress: (() => void) | undefined;
   readonly resolve: (result: unknown) => void;
@@ -24,8 +24,8 @@ interface Pending {
 
 export class Subprocess {
   readonly #idleMs: number | null;
-  readonly #queue = new Set<Pending>();
-  #running: Pending | null = null;
+  readonly #queue = new Set<PendingJob>();
+  #running: PendingJob | null = null;
   #child: ChildProcess | null = null;
   /** Resolves when all killed children have exited. */
   #exited: Promise<unknown> = Promise.resolve();
@@ -33,8 +33,8 @@ export class Subprocess {
   #isClosed = false;
 
   /**
-   * The process starts with the first job, and is killed after `idleMs` without one. With null it stays, and keeps its
-   * state.
+   * The process starts with the first job, and is killed after `idleMs` without a job. If that is null, it keeps
+   * running and keeps its state.
    */
   constructor(idleMs: number | null = null) {
     this.#idleMs = idleMs;

@@ -19,7 +19,7 @@ import { SeededRandom } from './seeded-random.ts';
 const FIXTURE = fileURLToPath(new URL('faults.fixture.ts', import.meta.url));
 const FAULTS = Number(process.env['POLDER_FAULTS'] ?? 12);
 const SEED = Number(process.env['POLDER_SEED'] ?? 1);
-/** The faults take turns, so that a short run has all of them. */
+/** The faults rotate, so that even a short run covers all of them. */
 const PLAN = [
   { type: 'kill', members: 1 },
   { type: 'pause', members: 1 },
@@ -78,7 +78,9 @@ class MemberProcess {
     });
   }
 
-  /** Resolves once its port and files are free: its own children share its stderr, so `close` waits for them, too. */
+  /**
+   * Resolves once the port and files are free. The member's children share its stderr, so `close` also waits for them.
+   */
   async kill(): Promise<void> {
     this.#isKilled = true;
     if (this.child.kill('SIGKILL')) await once(this.child, 'close');

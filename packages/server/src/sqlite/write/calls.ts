@@ -26,14 +26,16 @@ const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 
 export interface PendingTransactionsOptions {
   readonly member: number;
-  /** Resolves with a number that grows with each incarnation of this member. It is retried after an error. */
+  /**
+   * Resolves with this member's incarnation number, which increases with each restart. It is retried after an error.
+   */
   readonly boot: () => Promise<number>;
   readonly send: (call: Call) => void;
   /** Whether a call has an outcome, as far as this member knows. */
   readonly contains: (id: CallId) => boolean;
 }
 
-interface Waiting {
+interface PendingCall {
   readonly definition: string;
   readonly args: Uint8Array;
   /** The encoded call, or null until this incarnation has its number. */
@@ -45,9 +47,9 @@ interface Waiting {
 export class PendingTransactions {
   readonly #options: PendingTransactionsOptions;
   /** The pending calls by ascending sequence number. */
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingCall>();
   /** This incarnation's number, or 0 until it is known. */
-  #boot = 0;
+  #incarnation = 0;
   #isBooting = false;
   #lastSequence = 0;
   #waitingBytes = 0;
@@ -76,7 +78,7 @@ export class PendingTransactions {
     this.#waiting.set(sequence, waiting);
     this.#waitingBytes += args.length;
     try {
-      if (this.#boot === 0) void this.#acquireBoot();
+      if (this.#incarnation === 0) void this.#acquireIncarnation();
       else this.#send(sequence, waiting);
       this.#timer ??= setInterval(() => this.retry(), RETRY_MS).unref();
       return await promise;
@@ -89,20 +91,20 @@ export class PendingTransactions {
     }
   }
 
-  async #acquireBoot(): Promise<void> {
+  async #acquireIncarnation(): Promise<void> {
     if (this.#isBooting) return;
     this.#isBooting = true;
-    while (this.#boot === 0 && this.#waiting.size > 0) {
-      this.#boot = await this.#options.boot().catch(() => sleep(BOOT_RETRY_MS, 0));
+    while (this.#incarnation === 0 && this.#waiting.size > 0) {
+      this.#incarnation = await this.#options.boot().catch(() => sleep(BOOT_RETRY_MS, 0));
     }
     this.#isBooting = false;
     this.retry();
   }
 
-  #send(sequence: number, waiting: Waiting): void {
+  #send(sequence: number, waiting: PendingCall): void {
     if (waiting.call === null) {
       const [oldest = sequence] = this.#waiting.keys();
-      const id = { member: this.#options.member, boot: this.#boot, sequence, acknowledgedThrough: oldest - 1 };
+      const id = { member: this.#options.member, boot: this.#incarnation, sequence, acknowledgedThrough: oldest - 1 };
       waiting.call = { id, definition: waiting.definition, args: waiting.args };
     }
     this.#options.send(waiting.call);
@@ -110,7 +112,7 @@ export class PendingTransactions {
 
   /** Retransmits all pending calls, after a leader change or a timeout. */
   retry(): void {
-    if (this.#boot === 0) return;
+    if (this.#incarnation === 0) return;
     for (const [sequence, waiting] of this.#waiting) {
       if (waiting.call === null || !this.#options.contains(waiting.call.id)) this.#send(sequence, waiting);
       else waiting.reject(resultLost('this member was too far behind'));
@@ -119,7 +121,7 @@ export class PendingTransactions {
 
   /** Returns the call if this incarnation still waits for it. */
   find({ member, boot, sequence }: CallId): Call | null {
-    return member === this.#options.member && boot === this.#boot ? (this.#waiting.get(sequence)?.call ?? null) : null;
+    return member === this.#options.member && boot === this.#incarnation ? (this.#waiting.get(sequence)?.call ?? null) : null;
   }
 
   /** Called for all outcomes, also those of other members and earlier incarnations. */

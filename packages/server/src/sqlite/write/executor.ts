@@ -38,7 +38,7 @@ export class BatchExecutor {
   readonly #endedTemporaryTables = new Set<string>();
   #runner: TransactionRunner | null = null;
   #isRunning = false;
-  /** Failures of this member since its last batch. */
+  /** Number of failures since this member's last successful batch. */
   #failures = 0;
 
   constructor(member: SqliteMember, lock: WriteLock) {
@@ -48,7 +48,7 @@ export class BatchExecutor {
 
   /** Queues a call. A retry of a queued call only refreshes it. */
   add(call: Call, run: TransactionFunction): void {
-    const [key, receivedMs] = [keyOf(call.id), performance.now()];
+    const [key, receivedMs] = [callKey(call.id), performance.now()];
     const known = this.#waiting.get(key);
     if (known !== undefined) known.receivedMs = receivedMs;
     else this.#waiting.set(key, { call, run, receivedMs });
@@ -58,7 +58,7 @@ export class BatchExecutor {
     setImmediate(() => void this.#runAll());
   }
 
-  /** Forgets all calls. Their callers send them again. */
+  /** Drops all queued calls. Their callers retransmit them. */
   clear(): void {
     this.#waiting.clear();
   }
@@ -94,7 +94,7 @@ export class BatchExecutor {
       const batch = await this.#execute(machine);
       if (batch === null) return true;
       const isApplied = await proposeBatch(member, batch, { signal: member.closed });
-      if (isApplied) for (const { id } of batch.outcomes) this.#waiting.delete(keyOf(id));
+      if (isApplied) for (const { id } of batch.outcomes) this.#waiting.delete(callKey(id));
       if (isApplied && this.#runner?.isTainted === false) shadow.acceptChanges();
       else shadow.disconnect();
       this.#failures = 0;
@@ -143,7 +143,7 @@ export class BatchExecutor {
     }
     const changedBytes = shadow.changes().pageNumbers.length * replica.pageSize;
     // A transaction of this size ends its batch, so it is the last one.
-    if (changedBytes > MAX_CHANGED_BYTES) return failAlone(tooLarge(last.id, changedBytes));
+    if (changedBytes > MAX_CHANGED_BYTES) return failAlone(tooLargeOutcome(last.id, changedBytes));
     if (changedBytes > 0) runner.storeSequence(base + 1);
     return { machine, base, changes: shadow.changes(), outcomes };
   }
@@ -176,7 +176,7 @@ function cloneCalls(calls: SessionTable): SessionTable {
   return clone;
 }
 
-function tooLarge(id: CallId, bytes: number): Outcome {
+function tooLargeOutcome(id: CallId, bytes: number): Outcome {
   const what = `The transaction changes ${bytes} bytes of pages, and at most 256 MiB are allowed. Nothing was changed`;
   return {
     id,
@@ -185,6 +185,6 @@ function tooLarge(id: CallId, bytes: number): Outcome {
   };
 }
 
-function keyOf({ member, boot, sequence }: CallId): string {
+function callKey({ member, boot, sequence }: CallId): string {
   return `${member}/${boot}/${sequence}`;
 }

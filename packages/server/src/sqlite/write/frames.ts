@@ -4,7 +4,7 @@ import { type Call, type CallId, readCallId, writeCallId } from './call.ts';
 
 export interface LockFrame {
   readonly type: 'LockRequest' | 'LockGrant' | 'LockRelease';
-  /** Tells a member's requests apart. */
+  /** Distinguishes the lock requests of one member. */
   readonly ticket: number;
 }
 

@@ -11,7 +11,7 @@ import { sqliteVersion } from '../sql/database.ts';
 
 /** With the patch of one more page, a part stays below the limit of a command. */
 const PART_BYTES = 768 * 1024;
-/** Bounds the time for which a member applies one part, however small its patches are. */
+/** Bounds the time to apply one part, however small its patches are. */
 const PART_PAGE_BYTES = 4 * 1024 * 1024;
 const PARTS_IN_FLIGHT = 4;
 

@@ -4,7 +4,7 @@ import { PolderError } from '@polder/core';
 import { isThenable } from '../../embed/state-machine/execution.ts';
 import type { Outcome } from '../machine/commands.ts';
 import { Connection, Scope } from '../sql/connection.ts';
-import { isCorruption, isInTransaction, SQLITE, sqliteCodeOf } from '../sql/database.ts';
+import { isCorruption, isInTransaction, SQLITE, getSqliteCode } from '../sql/database.ts';
 import { describeError } from '../sql/error-fields.ts';
 import { createOwnTables, guardOwnTables, isOwnName, STORE_SEQUENCE } from '../sql/own-tables.ts';
 import { tokenize } from '../sql/tokens.ts';
@@ -100,13 +100,13 @@ export class TransactionRunner {
     if (isInTransaction(this.database)) this.database.exec('rollback');
     this.isTainted ||= scope.kinds.has('setting');
     const fields = describeError(this.#explainMissingTable(scope, error));
-    this.hasStorageError = isCorruption(fields) || sqliteCodeOf(fields) === SQLITE.ioError;
+    this.hasStorageError = isCorruption(fields) || getSqliteCode(fields) === SQLITE.ioError;
     return { id: call.id, threw: true, value: encodeValue(fields) };
   }
 
   #explainMissingTable({ invalidText }: Scope, error: unknown): unknown {
     const fields = describeError(error);
-    if (invalidText === null || sqliteCodeOf(fields) !== SQLITE.error) return error;
+    if (invalidText === null || getSqliteCode(fields) !== SQLITE.error) return error;
     const table = [...tokenize(invalidText)].find(({ value }) => this.#endedTemporaryTables.has(value));
     if (table === undefined) return error;
     const why = `A temporary table such as ${table.value} ends with the transaction that created it`;

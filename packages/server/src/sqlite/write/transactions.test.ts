@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { describe, expect, it } from 'vitest';
-import { column, startAlone } from '../cluster.test-support.ts';
+import { queryColumn, startAlone } from '../cluster.test-support.ts';
 import type { Sql, Statement } from '../index.ts';
 
 const SCHEMA = `create table notes (id integer primary key, text text unique);
@@ -15,10 +15,10 @@ const executing = (text: string) => (sql: Sql) => sql.exec(text);
 async function start() {
   const db = await startAlone();
   await db.migrate(SCHEMA);
-  return { db, add: db.transaction('add', add), texts: () => column(db, 'select text from notes order by id') };
+  return { db, add: db.transaction('add', add), texts: () => queryColumn(db, 'select text from notes order by id') };
 }
 
-describe('a transaction that fails changes nothing, and leaves the others of its batch alone', () => {
+describe('a transaction that fails changes nothing, and does not affect the rest of its batch', () => {
   const swallowingRollback = (sql: Sql): void => {
     for (const text of ['spam', 'after the rollback']) {
       try {
@@ -109,13 +109,13 @@ it('a transaction that calls another one fails, and neither has an effect', asyn
 
 it('a statement throws after its transaction has ended, also inside the next one', async () => {
   const { db, texts } = await start();
-  let kept: Statement | undefined;
+  let leakedStatement: Statement | undefined;
   const keep = db.transaction('keep', (sql) => {
-    kept ??= sql.prepare('insert into notes (text) values (random())');
-    kept.run();
+    leakedStatement ??= sql.prepare('insert into notes (text) values (random())');
+    leakedStatement.run();
   });
   await keep();
-  expect(() => kept?.run()).toThrow(expect.objectContaining({ code: 'TransactionEnded' }));
+  expect(() => leakedStatement?.run()).toThrow(expect.objectContaining({ code: 'TransactionEnded' }));
   await expect(keep()).rejects.toMatchObject({ code: 'TransactionEnded' });
   expect(await texts()).toHaveLength(1);
 });
@@ -166,7 +166,7 @@ it('a statement can be used while an iterator over the same string is open', asy
   expect(await pairs()).toEqual(['a2', 'b2']);
 });
 
-it('execute returns what a driver needs, and takes no value for named parameters', async () => {
+it('execute returns what a driver needs, and never treats a value as named parameters', async () => {
   const { db } = await start();
   expect(await db.execute("insert into notes values (?, 'a') returning text", [2n ** 60n])).toEqual({
     columns: ['text'],
@@ -181,7 +181,7 @@ it('execute returns what a driver needs, and takes no value for named parameters
   );
 });
 
-it('rejects an argument or result whose state would be lost on its way, and copies all other data', async () => {
+it('rejects an argument or result whose state would be lost in serialization, and copies all other data', async () => {
   const db = await startAlone();
   const echo = db.transaction('echo', (_, value: unknown) => value);
   const url = new URL('https://example.com/');
@@ -213,7 +213,7 @@ it("rejects a statement that would read the counters of another caller's write",
   await db.batch([{ text: "insert into notes (id, text) values (7, 'changes()')" }, { text: reply }]);
   await db.execute('create table changes (id)');
   await db.execute('insert into changes (id) select note from replies returning last_insert_rowid()');
-  expect(await column(db, 'select id from changes')).toEqual([7]);
+  expect(await queryColumn(db, 'select id from changes')).toEqual([7]);
 });
 
 it.each(['savepoint s', 'create temporary table t (a)'])(
@@ -223,13 +223,13 @@ it.each(['savepoint s', 'create temporary table t (a)'])(
   },
 );
 
-it('a query takes only a plain object for named parameters', async () => {
+it('a query treats only a plain object as named parameters', async () => {
   const db = await startAlone();
   await expect(db.query('select ?, ?', [new Date() as never, 'ann'])).rejects.toThrow(/cannot be bound/);
   expect(await db.query('select :id as id, ? as name', [{ id: 1 } as never, 'ann'])).toEqual([{ id: 1, name: 'ann' }]);
 });
 
-it('reads see the bytes that their values had at the call', async () => {
+it('reads copy their byte values when they are called', async () => {
   const [db, bytes] = [await startAlone(), Buffer.from('a')];
   const reads = Promise.all([db.execute('select hex(?)', [bytes]), db.query('select hex(?) as hex', [bytes])]);
   bytes.write('b');

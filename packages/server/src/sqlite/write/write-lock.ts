@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import type { LockFrame } from './frames.ts';
 
-/** A request that its member has not renewed for this long is dropped. */
+/** A lock request expires unless its member renews it within this time. */
 const EXPIRY_MS = 5_000;
 
 /** The leader's side. */
@@ -46,9 +46,7 @@ export class LockGrantor {
   }
 }
 
-/**
- * A member's side. It also gives this member's own users of the shadow mutual exclusion, which is needed for safety.
- */
+/** A member's side of the lock. It is also the mutex among local users of the shadow, which safety does depend on. */
 export class WriteLock {
   readonly #sendToLeader: (frame: LockFrame) => void;
   /** The local queue. The first waiter has asked the leader, or holds the lock. */
@@ -84,7 +82,7 @@ export class WriteLock {
     }
   }
 
-  /** Runs work on the shadow that makes no batch, unless this member holds the lock or waits for it. */
+  /** Runs shadow work that produces no batch. Does nothing if the lock is held or awaited locally. */
   async holdLocally(work: () => Promise<void>): Promise<void> {
     if (this.#waiters.length > 0 || this.#localWork !== null) return;
     const running = work().finally(() => {

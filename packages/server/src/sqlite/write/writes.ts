@@ -20,7 +20,7 @@ export const STATEMENTS = 'statements';
 const DEFINITION_LENGTH = 16;
 
 /** Returns the function's source text. A bound function has none, so it gets a version that no other member has. */
-export function versionOf(run: (...args: never[]) => unknown): string {
+export function defaultVersion(run: (...args: never[]) => unknown): string {
   const source = Function.prototype.toString.call(run);
   return source.endsWith('{ [native code] }') ? randomUUID() : source;
 }
@@ -62,7 +62,7 @@ export class WriteRouter {
     });
   }
 
-  /** Returns the definition by which calls name this version of the transaction. Throws `InvalidOptions`. */
+  /** Registers a transaction, and returns the id that calls use for this name and version. Throws `InvalidOptions`. */
   define(name: string, version: string, run: TransactionFunction): string {
     if (this.#names.has(name)) {
       throw new PolderError(

@@ -2,10 +2,10 @@
 import { SeededRandom } from '../seeded-random.ts';
 
 /**
- * The share of seeds that enable each feature. Every seed uses another subset (swarm testing), so that features which
- * suppress each other also run apart. Features that take long have a small share.
+ * The fraction of seeds that enable each feature. Each seed uses a different subset (swarm testing), so that features
+ * that mask each other also run separately. Slow features are enabled rarely.
  */
-const SHARES = {
+const FEATURE_PROBABILITIES = {
   keyless: 0.6,
   withoutRowid: 0.6,
   textKey: 0.7,
@@ -55,8 +55,8 @@ const SHARES = {
   restore: 0.04,
 } as const;
 
-export type Feature = keyof typeof SHARES;
-export const FEATURES = Object.keys(SHARES) as Feature[];
+export type Feature = keyof typeof FEATURE_PROBABILITIES;
+export const FEATURES = Object.keys(FEATURE_PROBABILITIES) as Feature[];
 
 const WORDS = ['apple', 'berry', 'cherry', 'date', 'elder', 'fig', 'grape', 'äpfel'];
 
@@ -65,7 +65,7 @@ export class Choices extends SeededRandom {
 
   constructor(seed: number, disabled: readonly string[]) {
     super(seed);
-    this.#enabled = new Set(FEATURES.filter((feature) => this.chance(SHARES[feature]) && !disabled.includes(feature)));
+    this.#enabled = new Set(FEATURES.filter((feature) => this.chance(FEATURE_PROBABILITIES[feature]) && !disabled.includes(feature)));
   }
 
   has(feature: Feature): boolean {

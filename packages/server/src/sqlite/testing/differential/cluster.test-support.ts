@@ -10,13 +10,13 @@ import { JOURNAL } from './contents.test-support.ts';
 import type { Call, Fault } from './scenario.test-support.ts';
 import { definedCounters, runAsyncScript, runScript, type Script } from './script.test-support.ts';
 
-/** Time limit of every call. A call that reaches it counts as a hang. */
-export const WAITING = { timeoutMs: 60_000 };
+/** Timeout of every call. A call that times out counts as a hang. */
+export const CALL_LIMITS = { timeoutMs: 60_000 };
 
 const MEMBERS = ['a', 'b', 'c'].map((name, index) => ({ name, id: index + 1 }));
-/** Each stop of a leader costs one election timeout. Shorter ones cause elections of their own on a busy machine. */
+/** Each leader stop costs one election timeout. Shorter timeouts cause spurious elections on a busy machine. */
 const TIMING = { electionTimeoutUs: 300_000, heartbeatUs: 50_000, proposalTimeoutUs: 30_000_000 };
-/** With a short log, a member that was away often needs a snapshot. */
+/** With a short log, a member that was offline often needs a snapshot. */
 const SIZES = { snapshotEntries: 200, trailingEntries: 4 };
 /** Fails once the round is closed, so that a call with an unknown outcome cannot take effect later. */
 const RECORD = `update ${JOURNAL} set calls = case round when ? then json_insert(calls, '$[#]', cast(? as integer)) end`;
@@ -40,10 +40,10 @@ export class Member {
       return readJournal(sql, 'closed');
     });
     this.db = db;
-    this.closeRound = closeRound.within(WAITING);
+    this.closeRound = closeRound.within(CALL_LIMITS);
     this.#transactions = {
-      common: db.transaction('common', run).within(WAITING),
-      own: db.transaction('own', run, { version: db.name }).within(WAITING),
+      common: db.transaction('common', run).within(CALL_LIMITS),
+      own: db.transaction('own', run, { version: db.name }).within(CALL_LIMITS),
     };
   }
 
@@ -51,12 +51,12 @@ export class Member {
     if (api === 'transaction')
       return this.#transactions[features.includes('mixedVersions') ? 'own' : 'common'](script, ticket);
     const bound = script.statements.map(({ text, values = [] }) => ({ text, values, readBigInts: true }));
-    const options = { ...WAITING, readBigInts: true };
+    const options = { ...CALL_LIMITS, readBigInts: true };
     if (api === 'query') return Promise.all(bound.map(({ text, values }) => this.db.query(text, values, options)));
     const record = ticket === null ? [] : [{ text: RECORD, values: ticket }];
     const results =
       api === 'batch'
-        ? (await this.db.batch([...record, ...bound], WAITING)).slice(record.length)
+        ? (await this.db.batch([...record, ...bound], CALL_LIMITS)).slice(record.length)
         : await Promise.all(bound.map(({ text, values }) => this.db.execute(text, values, options)));
     return script.statements.map((statement, index) => {
       const result = results[index];
@@ -92,11 +92,11 @@ export class Cluster {
     await this.heal();
     const columns = 'round integer primary key, calls text not null, closed text';
     const create = `create table ${JOURNAL} (${columns}); insert into ${JOURNAL} values (0, '[]', '[]')`;
-    await this.member(0).db.migrate(create, WAITING);
+    await this.member(0).db.migrate(create, CALL_LIMITS);
     await this.#involveAll();
   }
 
-  /** A new cluster tolerates no failure until every member has taken part. */
+  /** A new cluster tolerates no failure until every member has participated. */
   async #involveAll(): Promise<void> {
     await Promise.all(this.available.map((member) => member.closeRound(-1)));
   }
@@ -121,10 +121,10 @@ export class Cluster {
   /** A stop or partition lasts until `heal`. */
   async inject({ type }: Fault, { db }: Member): Promise<void> {
     if (type === 'snapshot') {
-      await Promise.all(this.available.map((member) => member.db.snapshot(WAITING)));
+      await Promise.all(this.available.map((member) => member.db.snapshot(CALL_LIMITS)));
     } else if (type === 'leaderTransfer') {
       const leader = await this.#leader();
-      // An election may come in between, which changes the leader, too.
+      // An election may intervene, which also changes the leader.
       await leader.db.transferLeadership(leader.db === db ? undefined : db.name).catch(() => undefined);
     } else if (type === 'partition') {
       this.#faulty = db.name;
@@ -165,7 +165,7 @@ export class Cluster {
   async restore(source: Member): Promise<void> {
     const directory = temporaryDirectory();
     const file = join(directory, 'backup.sqlite');
-    await source.db.backup(file, WAITING);
+    await source.db.backup(file, CALL_LIMITS);
     await this.close();
     this.#directory = directory;
     this.#network = new LocalNetwork();

@@ -64,7 +64,7 @@ export function readCleanup(sql: Sql): string[] {
   ];
 }
 
-/** Describes the first difference between two lists of lines; null: they are equal. */
+/** Describes the first difference between two lists of lines, or returns null if they are equal. */
 export function findDifference(expected: readonly string[], actual: readonly string[]): string | null {
   for (let index = 0; index < Math.max(expected.length, actual.length); index++) {
     if (expected[index] !== actual[index]) return `expected: ${expected[index]}\nactual:   ${actual[index]}`;

@@ -2,14 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { retryOn } from '@polder/test-support/waiting';
 import type { Migration } from '../../index.ts';
-import { type Cluster, type Member, readJournal, WAITING } from './cluster.test-support.ts';
+import { type Cluster, type Member, readJournal, CALL_LIMITS } from './cluster.test-support.ts';
 import { findDifference, readCleanup, readContents } from './contents.test-support.ts';
 import type { Coverage } from './coverage.test-support.ts';
 import { type Expected, isExpected, PlainSqlite } from './plain-sqlite.test-support.ts';
 import type { Call, ConcurrentStep, Fault, MigrationStep, Scenario, Step } from './scenario.test-support.ts';
-import { canonical, type Outcome, outcomeOf } from './script.test-support.ts';
+import { canonical, type Outcome, captureOutcome } from './script.test-support.ts';
 
-/** What a read has seen while calls were in flight. */
+/** The result of a read made while calls were in flight. */
 interface Observation {
   /** The calls that had taken effect. */
   readonly order: readonly number[];
@@ -18,7 +18,7 @@ interface Observation {
 
 interface Response {
   readonly call: Call;
-  /** null: the outcome is unknown, for a reason that the documentation allows. */
+  /** Null if the outcome is unknown for a documented reason. */
   readonly outcome: Outcome | null;
   readonly observation: Observation | null;
 }
@@ -52,11 +52,11 @@ export class ScenarioRun {
     const failure = this.#plain.migrate(definitions);
     if (failure !== null) throw new Error(`The generated schema is invalid: ${failure.message}`);
     const member = this.#cluster.member(this.#seed);
-    const texts = [...(await member.db.read(readCleanup, WAITING)), ...definitions];
-    if (definedBy === 'migration') return member.db.migrate(`-- seed ${this.#seed}\n${toSql(texts)}`, WAITING);
+    const texts = [...(await member.db.read(readCleanup, CALL_LIMITS)), ...definitions];
+    if (definedBy === 'migration') return member.db.migrate(`-- seed ${this.#seed}\n${toSql(texts)}`, CALL_LIMITS);
     const statement = { text: toSql(texts), kind: 'other', method: 'exec', isCaught: false, features: [] } as const;
     const script = { statements: [statement], ending: 'return', isAsync: false } as const;
-    const outcome = await outcomeOf(member.call({ api: 'transaction', script, member: 0, features: [] }));
+    const outcome = await captureOutcome(member.call({ api: 'transaction', script, member: 0, features: [] }));
     if (!isResultLost(outcome)) assertExpected('The schema', outcome, { value: [undefined] });
   }
 
@@ -69,7 +69,7 @@ export class ScenarioRun {
     const member = this.#cluster.member(step.member);
     if (step.type === 'restore') await this.#cluster.restore(member);
     else {
-      await member.db.vacuum(WAITING);
+      await member.db.vacuum(CALL_LIMITS);
       this.#plain.vacuum();
     }
     this.#coverage.features.add(step.type);
@@ -77,7 +77,7 @@ export class ScenarioRun {
 
   async #call(call: Call): Promise<void> {
     this.trace.push(describeCall(call));
-    const outcome = await outcomeOf(this.#cluster.member(call.member).call(call));
+    const outcome = await captureOutcome(this.#cluster.member(call.member).call(call));
     const expected = this.#plain.call(call);
     this.#coverage.addCall(call, expected);
     if (!isResultLost(outcome)) assertExpected('The call', outcome, expected);
@@ -102,14 +102,14 @@ export class ScenarioRun {
     const request = async (call: Call, index: number, victim: Member | null): Promise<Response> => {
       // A partitioned member would respond only after the step.
       const member = cluster.member(call.member, fault?.type === 'partition' ? victim : null);
-      const outcome = await outcomeOf(member.call(call, [round, index]));
+      const outcome = await captureOutcome(member.call(call, [round, index]));
       const isInterrupted = member === victim && 'error' in outcome && INTERRUPTED.includes(outcome.error.code);
       if (isInterrupted || isResultLost(outcome)) return { call, outcome: null, observation: null };
       const observation = await cluster
         .member(call.member + 1, victim)
         .db.read(
           (sql) => ({ order: readJournal(sql, 'calls'), rows: sql.prepare(read.text, { readBigInts: true }).all() }),
-          WAITING,
+          CALL_LIMITS,
         );
       return { call, outcome, observation };
     };
@@ -161,7 +161,7 @@ export class ScenarioRun {
     const outcomes = await this.#withFault(step.fault, (victim) => {
       this.trace.push(`-- migration (${step.form}) at ${step.members.length} members\n${toSql(step.statements)}`);
       const members = step.members.map((index) => this.#cluster.member(index, victim));
-      return Promise.all(members.map(({ db }) => outcomeOf(db.migrate(migration, WAITING))));
+      return Promise.all(members.map(({ db }) => captureOutcome(db.migrate(migration, CALL_LIMITS))));
     });
     const failure = this.#plain.migrate(step.statements);
     this.#coverage.addMigration(failure);
@@ -185,7 +185,7 @@ export class ScenarioRun {
   async #compareContents(): Promise<void> {
     await this.#cluster.heal();
     const members = this.#cluster.available;
-    const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, WAITING)));
+    const replicas = await Promise.all(members.map(({ db }) => db.read(readContents, CALL_LIMITS)));
     const expected = readContents(this.#plain.sql);
     for (const [index, { logical, physical, integrity }] of replicas.entries()) {
       const differences = {

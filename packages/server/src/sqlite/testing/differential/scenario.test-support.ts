@@ -16,7 +16,7 @@ export interface Call {
 
 export interface Fault {
   readonly type: 'leaderTransfer' | 'memberStop' | 'partition' | 'snapshot';
-  /** 0: the leader. 1 and 2: a follower. */
+  /** 0 selects the leader, and 1 or 2 a follower. */
   readonly target: number;
   /** Time from the start of the step to the fault. */
   readonly delayMs: number;
@@ -76,7 +76,7 @@ class ScenarioGenerator {
   generate(): Scenario {
     const choose = this.#choose;
     const audit = `create table audit (${choose.has('keyless') ? '' : 'id integer primary key, '}event, subject)`;
-    const fills = this.#tables.map((table) => this.#callOf([table.fill(), table.insert()], 'transaction'));
+    const fills = this.#tables.map((table) => this.#createCall([table.fill(), table.insert()], 'transaction'));
     const steps = choose.list(10, 16, () => this.#step());
     const insert = (step: Step): void => void steps.splice(choose.below(steps.length), 0, step);
     if (choose.has('migration')) for (const step of choose.list(1, 2, () => this.#migration())) insert(step);
@@ -95,9 +95,9 @@ class ScenarioGenerator {
       const calls = choose.list(2, 7, () => this.#transaction());
       return { type: 'concurrent', calls, read: this.#read(), fault: this.#fault(4) };
     }
-    if (choose.use('query', 0.15, [])) return { type: 'call', call: this.#callOf([this.#read()], 'query') };
+    if (choose.use('query', 0.15, [])) return { type: 'call', call: this.#createCall([this.#read()], 'query') };
     if (!choose.use('execute', 0.3, [])) return { type: 'call', call: this.#transaction() };
-    return { type: 'call', call: this.#callOf([choose.chance(0.3) ? this.#read() : this.#write()], 'execute') };
+    return { type: 'call', call: this.#createCall([choose.chance(0.3) ? this.#read() : this.#write()], 'execute') };
   }
 
   #fault(maxDelayMs: number): Fault | null {
@@ -108,10 +108,10 @@ class ScenarioGenerator {
 
   #transaction(): Call {
     const api = this.#choose.use('batch', 0.2, []) ? 'batch' : 'transaction';
-    return this.#callOf(this.#choose.list(1, 4, () => this.#fragment()).flat(), api);
+    return this.#createCall(this.#choose.list(1, 4, () => this.#fragment()).flat(), api);
   }
 
-  #callOf(generated: readonly GeneratedStatement[], api: Call['api']): Call {
+  #createCall(generated: readonly GeneratedStatement[], api: Call['api']): Call {
     const choose = this.#choose;
     const features: Feature[] = api === 'transaction' ? [] : [api];
     const use = (feature: Feature, probability: number): boolean =>

@@ -48,7 +48,7 @@ export function runScript(sql: Sql, { statements, ending }: Script): unknown[] {
   const results = runAll();
   if (ending === 'throw') throw new Error('The function changed its mind.');
   // The late statements must throw. If one has an effect instead, the contents differ from those of plain SQLite.
-  if (ending === 'leak') void outcomeOf(nextIteration().then(runAll));
+  if (ending === 'leak') void captureOutcome(nextIteration().then(runAll));
   return results;
 }
 
@@ -96,7 +96,7 @@ export function toFailure(error: unknown): Failure {
   return { code, errcode, message };
 }
 
-export function outcomeOf(call: Promise<unknown>): Promise<Outcome> {
+export function captureOutcome(call: Promise<unknown>): Promise<Outcome> {
   return call.then(
     (value) => ({ value }),
     (error: unknown) => ({ error: toFailure(error) }),
