@@ -14,10 +14,10 @@ import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { MemberAddresses } from '../base/member-addresses.ts';
 
 const FIXTURE = fileURLToPath(new URL('../testing/crash.fixture.ts', import.meta.url));
-const QUICK = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
-const NOWHERE = 'nowhere';
-/** Each crash point, and how many times to pass it before crashing. */
-const ALONE: readonly [string, number][] = [
+const FAST_TIMING = { electionTimeoutUs: 200_000, heartbeatUs: 20_000, proposalTimeoutUs: 2_000_000 };
+const NO_CRASH_POINT = 'nowhere';
+/** Crash points of a single member, each with the number of times to pass it before crashing. */
+const SINGLE_MEMBER_CRASH_POINTS: readonly [string, number][] = [
   ['checkpoint', 1],
   ['checkpoint done', 2],
   ['open segment', 2],
@@ -26,7 +26,7 @@ const ALONE: readonly [string, number][] = [
   ['sync done', 60],
   ['remove segment done', 1],
 ];
-const INSTALLING: readonly [string, number][] = [
+const INSTALL_CRASH_POINTS: readonly [string, number][] = [
   ['fill done', 0],
   ['name', 0],
   ['remove stores', 1],
@@ -60,9 +60,9 @@ afterEach(async () => {
 });
 
 /** Resolves when the member serves requests or is dead. */
-async function start(members: MemberAddresses[], name: string, point = NOWHERE, passes = 0): Promise<ChildProcess> {
+async function start(members: MemberAddresses[], name: string, point = NO_CRASH_POINT, passes = 0): Promise<ChildProcess> {
   const dataDirectory = join(directory, name);
-  const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: QUICK, dataDirectory };
+  const config = { name, cluster: 'test', members, breakable: false, logLevel: 'silent', timing: FAST_TIMING, dataDirectory };
   const args = [FIXTURE, JSON.stringify(config), point, String(passes)];
   const child = spawn(process.execPath, args, { env, stdio: ['ignore', 'pipe', 'inherit'] });
   processes.push(child);
@@ -73,21 +73,21 @@ async function start(members: MemberAddresses[], name: string, point = NOWHERE, 
   return child;
 }
 
-async function ended(child: ChildProcess): Promise<NodeJS.Signals | null> {
+async function waitForExit(child: ChildProcess): Promise<NodeJS.Signals | null> {
   if (child.exitCode === null && child.signalCode === null) await new Promise((resolve) => child.once('exit', resolve));
   return child.signalCode;
 }
 
 async function kill(child: ChildProcess): Promise<void> {
   child.kill('SIGKILL');
-  await ended(child);
+  await waitForExit(child);
 }
 
 function isAlive(child: ChildProcess): boolean {
   return child.exitCode === null && child.signalCode === null;
 }
 
-/** Every fifth value is so large that the store keeps it apart. */
+/** Every fifth value is large enough to be stored separately. */
 function valueOf(key: string): Uint8Array {
   return utf8(/[05]$/.test(key) ? key.padEnd(3_000, '.') : key);
 }
@@ -102,18 +102,18 @@ class Client {
     this.#ports = members.map(({ clientPort = 0 }) => clientPort);
   }
 
-  async put(key: string, isWorthTrying: () => boolean): Promise<boolean> {
+  async put(key: string, shouldRetry: () => boolean): Promise<boolean> {
     const request = PutRequest.encode({ ...PutRequest.decode(new Uint8Array(0)), key: utf8(key), value: valueOf(key) });
-    return (await this.#call('/etcdserverpb.KV/Put', request.finish(), isWorthTrying)) !== null;
+    return (await this.#call('/etcdserverpb.KV/Put', request.finish(), shouldRetry)) !== null;
   }
 
-  /** Returns all keys of this member that have the right value. */
+  /** Returns the keys whose values are as expected. */
   async keys(serializable: boolean): Promise<string[]> {
     const all = { key: new Uint8Array([0]), rangeEnd: new Uint8Array([0]), serializable };
     const request = RangeRequest.encode({ ...RangeRequest.decode(new Uint8Array(0)), ...all }).finish();
-    const answer = await this.#call('/etcdserverpb.KV/Range', request, () => true);
-    if (answer === null) throw new Error('no member answers');
-    const pairs = RangeResponse.decode(answer).kvs.map(({ key, value }) => ({
+    const response = await this.#call('/etcdserverpb.KV/Range', request, () => true);
+    if (response === null) throw new Error('no member answers');
+    const pairs = RangeResponse.decode(response).kvs.map(({ key, value }) => ({
       key: Buffer.from(key).toString(),
       value,
     }));
@@ -125,9 +125,9 @@ class Client {
     this.#connected = null;
   }
 
-  async #call(path: string, request: Uint8Array, isWorthTrying: () => boolean): Promise<Uint8Array | null> {
+  async #call(path: string, request: Uint8Array, shouldRetry: () => boolean): Promise<Uint8Array | null> {
     const deadline = Date.now() + 60_000;
-    while (isWorthTrying() && Date.now() < deadline) {
+    while (shouldRetry() && Date.now() < deadline) {
       try {
         const port = this.#ports[this.#next % this.#ports.length] ?? 0;
         this.#connected ??= await GrpcClient.connect('127.0.0.1', port, 1_000);
@@ -142,26 +142,26 @@ class Client {
   }
 }
 
-/** Puts keys until `enough`, and returns the acknowledged ones. */
-async function putUntil(client: Client, prefix: string, enough: (done: number) => boolean): Promise<string[]> {
+/** Puts keys until `isEnough` returns true, and returns the acknowledged ones. */
+async function putUntil(client: Client, prefix: string, isEnough: (done: number) => boolean): Promise<string[]> {
   const acknowledged: string[] = [];
-  for (let i = 0; !enough(i); i++) {
+  for (let i = 0; !isEnough(i); i++) {
     const key = `${prefix} ${String(i).padStart(4, '0')}`;
-    if (await client.put(key, () => !enough(i))) acknowledged.push(key);
+    if (await client.put(key, () => !isEnough(i))) acknowledged.push(key);
   }
   return acknowledged;
 }
 
 describe('R29: a member killed', () => {
-  it.each(ALONE)('at "%s" has everything that it acknowledged when it starts again', async (point, passes) => {
+  it.each(SINGLE_MEMBER_CRASH_POINTS)('at "%s" still has every acknowledged write after a restart', async (point, passes) => {
     const members = await loopbackMembers(1);
     const client = new Client(members);
     const acknowledged: string[] = [];
-    // On a busy machine the process may die before the first answer. Then it is killed again later.
+    // On a busy machine the process may die before its first response. In that case, retry with a later crash.
     for (let later = 0; later < 10 && acknowledged.length === 0; later++) {
       const child = await start(members, 'm1', point, passes + later);
       acknowledged.push(...(await putUntil(client, 'key', (done) => !isAlive(child) || done === 2_000)));
-      expect(await ended(child), 'it was killed where it should be').toBe('SIGKILL');
+      expect(await waitForExit(child), 'it was killed where it should be').toBe('SIGKILL');
     }
     await start(members, 'm1');
     expect(await client.keys(false)).toEqual(expect.arrayContaining(acknowledged));
@@ -175,27 +175,27 @@ describe('R29: a member killed', () => {
     if (first === undefined || second === undefined || third === undefined) throw new Error('three members');
     const started = await Promise.all(members.map(({ name }) => start(members, name)));
     const client = new Client([first, second]);
-    const near = new Client([third]);
-    let behind = started[2] as ChildProcess;
+    const laggingClient = new Client([third]);
+    let lagging = started[2] as ChildProcess;
     // All three members must have taken part before one may be missing. A successful read proves that.
     for (const member of members) {
       const each = new Client([member]);
       await each.keys(false);
       await each.close();
     }
-    for (const [point, passes] of INSTALLING) {
-      await kill(behind);
+    for (const [point, passes] of INSTALL_CRASH_POINTS) {
+      await kill(lagging);
       const acknowledged = await putUntil(client, point, (done) => done === 60);
-      behind = await start(members, 'm3', point, passes);
-      expect(await ended(behind), `killed at ${point}`).toBe('SIGKILL');
-      behind = await start(members, 'm3');
-      await expect.poll(() => near.keys(true)).toEqual(expect.arrayContaining(acknowledged));
+      lagging = await start(members, 'm3', point, passes);
+      expect(await waitForExit(lagging), `killed at ${point}`).toBe('SIGKILL');
+      lagging = await start(members, 'm3');
+      await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
       // The leader keeps older entries until, at one of its own snapshots, the member has caught up.
       acknowledged.push(...(await putUntil(client, `${point}, after`, (done) => done === 45)));
-      await expect.poll(() => near.keys(true)).toEqual(expect.arrayContaining(acknowledged));
+      await expect.poll(() => laggingClient.keys(true)).toEqual(expect.arrayContaining(acknowledged));
     }
     await expect.poll(async () => (await readdir(join(directory, 'm3'))).filter(isStore)).toHaveLength(1);
-    await Promise.all([client.close(), near.close()]);
+    await Promise.all([client.close(), laggingClient.close()]);
   });
 });
 

@@ -8,7 +8,7 @@ import { utf8 } from '@polder/core';
 import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const [path = '', mode] = process.argv.slice(2);
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 const store = await TestStore.open(path);
 await fillStore(store, 0, 1);
 
@@ -21,12 +21,12 @@ async function write(): Promise<never> {
 
 if (mode === 'write') {
   void write();
-  for (;;) await store.engine.defragment(NEVER);
+  for (;;) await store.engine.defragment(NEVER_ABORTED);
 }
 
 for (let i = 0; i < 200; i++) store.apply({ type: 'put', key: utf8(`big/${i}`), value: new Uint8Array(100_000) });
 await store.checkpoint();
-const outcome = await store.engine.defragment(NEVER).catch(({ code }: { code: string }) => code);
+const outcome = await store.engine.defragment(NEVER_ABORTED).catch(({ code }: { code: string }) => code);
 await fillStore(store, 1, 1);
 store.scrub();
 await store.close();

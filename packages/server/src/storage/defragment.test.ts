@@ -8,11 +8,11 @@ import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, test } from 'vitest';
 import { fillStore, TestStore } from './test-store.test-support.ts';
 
-const NEVER = new AbortController().signal;
+const NEVER_ABORTED = new AbortController().signal;
 const FILES = ['store-0-0', 'store-0-0-lock'];
 const PROGRAM = join(import.meta.dirname, 'defragment.test-support.ts');
 
-async function filled(): Promise<{ path: string; store: TestStore }> {
+async function openFilledStore(): Promise<{ path: string; store: TestStore }> {
   const path = join(temporaryDirectory(), 'store-0-0');
   const store = await TestStore.open(path);
   await fillStore(store, 1, 4);
@@ -26,7 +26,7 @@ async function putMegabytes(store: TestStore, count: number): Promise<void> {
 }
 
 test('shrinks the file, also a second time, while an open snapshot keeps its data (T12)', async () => {
-  const { path, store } = await filled();
+  const { path, store } = await openFilledStore();
   const { machine } = store.store;
   for (let time = 0; time < 2; time++) {
     await putMegabytes(store, 5);
@@ -37,7 +37,7 @@ test('shrinks the file, also a second time, while an open snapshot keeps its dat
     const digest = store.digest();
     await store.checkpoint();
     expect(statSync(path).size).toBeGreaterThan(5_000_000);
-    await store.engine.defragment(NEVER);
+    await store.engine.defragment(NEVER_ABORTED);
     expect(Math.max(statSync(path).size, store.engine.sizeBytes)).toBeLessThan(500_000);
     expect([store.digest(), bytes.equals(snapshot.rest())]).toEqual([digest, true]);
     snapshot.close();
@@ -47,10 +47,10 @@ test('shrinks the file, also a second time, while an open snapshot keeps its dat
 });
 
 test('keeps every change that is committed meanwhile (T12)', async () => {
-  const [{ path, store }, { store: model }] = [await filled(), await filled()];
+  const [{ path, store }, { store: model }] = [await openFilledStore(), await openFilledStore()];
   for (const each of [store, model]) await putMegabytes(each, 20);
   let isDone = false;
-  const done = Promise.all([store.engine.defragment(NEVER), store.engine.defragment(NEVER)]).finally(() => {
+  const done = Promise.all([store.engine.defragment(NEVER_ABORTED), store.engine.defragment(NEVER_ABORTED)]).finally(() => {
     isDone = true;
   });
   let rounds = 0;
@@ -65,7 +65,7 @@ test('keeps every change that is committed meanwhile (T12)', async () => {
 });
 
 test('does not give a damaged value a valid checksum (T12)', async () => {
-  const { path, store } = await filled();
+  const { path, store } = await openFilledStore();
   store.apply({ type: 'put', key: utf8('balance'), value: utf8('amount=1000') });
   await store.checkpoint();
   await store.close();
@@ -73,7 +73,7 @@ test('does not give a damaged value a valid checksum (T12)', async () => {
   bytes.write('amount=9000', bytes.indexOf('amount=1000'));
   writeFileSync(path, bytes);
   const damaged = await TestStore.open(path);
-  await damaged.engine.defragment(NEVER);
+  await damaged.engine.defragment(NEVER_ABORTED);
   expect(() => damaged.store.machine.versions.get(utf8('balance'))).toThrow(
     expect.objectContaining({ code: 'CorruptStore' }),
   );
@@ -81,10 +81,10 @@ test('does not give a damaged value a valid checksum (T12)', async () => {
 });
 
 test('leaves no copy behind when it is aborted, when the store closes, or after a crash (T12)', async () => {
-  const { path, store } = await filled();
+  const { path, store } = await openFilledStore();
   const digest = store.digest();
   await expect(store.engine.defragment(AbortSignal.abort())).rejects.toMatchObject({ code: 'Aborted' });
-  const interrupted = store.engine.defragment(NEVER).catch((error: unknown) => error);
+  const interrupted = store.engine.defragment(NEVER_ABORTED).catch((error: unknown) => error);
   await store.close();
   expect(await interrupted).toMatchObject({ code: 'StateReplaced' });
   expect(readdirSync(dirname(path)).sort()).toEqual(FILES);
@@ -110,15 +110,15 @@ test.each([3, 8, 14])('loses no transaction when its process is killed (T12)', a
 
 test('fails with NoSpace if the copy does not fit, and changes nothing (T12)', ({ skip }) => {
   const disk = temporaryDirectory();
-  const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
+  const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
   const mount = `mount -t tmpfs -o size=40m tmpfs ${disk}`;
-  if (spawnSync('unshare', [...alone, mount]).status !== 0)
+  if (spawnSync('unshare', [...unshareArgs, mount]).status !== 0)
     skip('This system lets nobody mount a file system in a name space of their own');
   const command = [
     `${mount} && exec "$0" --experimental-strip-types "$1" ${disk}/store-0-0 fill`,
     process.execPath,
     PROGRAM,
   ];
-  const { stdout, stderr } = spawnSync('unshare', [...alone, ...command], { encoding: 'utf8', timeout: 100_000 });
+  const { stdout, stderr } = spawnSync('unshare', [...unshareArgs, ...command], { encoding: 'utf8', timeout: 100_000 });
   expect(stdout, stderr).toBe(`NoSpace ${FILES.join()}\n`);
 });

@@ -1,4 +1,7 @@
-/** Every operation that writes files outside the log: they are durable when it returns, and private to the owner. */
+/**
+ * Checks every operation that writes files outside the log: the files must be durable on return, and private to the
+ * owner.
+ */
 import { renameSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { utf8 } from '@polder/core';

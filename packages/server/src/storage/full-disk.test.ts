@@ -1,4 +1,4 @@
-/** A disk that is really full: a small file system in memory, which any user may mount in a separate namespace. */
+/** Tests with a really full disk: a small tmpfs, which any user may mount in a user namespace. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -16,14 +16,14 @@ beforeEach(() => {
 it('a member with a full disk rejects puts, serves reads and deletions, and has all acknowledged data when there is space again (T8)', async ({
   skip,
 }) => {
-  const alone = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
+  const unshareArgs = ['--user', '--map-root-user', '--mount', 'sh', '-c'];
   const mount = `mount -t tmpfs -o size=96m tmpfs ${disk}`;
   try {
-    await run('unshare', [...alone, mount]);
+    await run('unshare', [...unshareArgs, mount]);
   } catch {
     return skip('This system lets nobody mount a file system in a name space of their own');
   }
-  const fill = [...alone, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
+  const fill = [...unshareArgs, `${mount} && exec "$0" "$1" ${disk}`, process.execPath, FIXTURE];
   const { stdout } = await run('unshare', fill, { timeout: 120_000, killSignal: 'SIGKILL' });
   expect(
     stdout

@@ -1,6 +1,6 @@
 /**
- * Copies keys and values out of the memory in which LMDB returns them, and which its next read overwrites. LMDB's own
- * way creates an ArrayBuffer for each, which takes several times as long as everything else that a scan does.
+ * Copies keys and values out of LMDB's read buffer, which the next read overwrites. The library's default allocates an
+ * ArrayBuffer for each, which costs several times as much as the rest of a scan.
  */
 
 /** Up to this length a loop is faster than creating a view of the source. */

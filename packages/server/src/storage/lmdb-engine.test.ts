@@ -26,7 +26,7 @@ beforeEach(() => {
 });
 
 /** An engine that returns the results of commits as promises. */
-class Subject {
+class TestEngine {
   readonly engine: LmdbEngine;
   readonly store: OverlayStore<Uint8Array>;
   #outcome: Promise<DiskResult> | null = null;
@@ -39,10 +39,10 @@ class Subject {
     deliveries.to = (result) => this.#deliver(result);
   }
 
-  static async open(path = join(directory, 'store-0-0'), owner = 'me'): Promise<Subject> {
+  static async open(path = join(directory, 'store-0-0'), owner = 'me'): Promise<TestEngine> {
     const deliveries: { to: (result: DiskResult) => void } = { to: () => undefined };
     const deliver = (_: number, result: DiskResult): void => deliveries.to(result);
-    return new Subject(await LmdbEngine.open({ path, owner, trees: ['tree'], deliver }), deliveries);
+    return new TestEngine(await LmdbEngine.open({ path, owner, trees: ['tree'], deliver }), deliveries);
   }
 
   begin(record: Uint8Array = utf8('record')): void {
@@ -62,7 +62,7 @@ class Subject {
     return result;
   }
 
-  /** Writes changes that are not from the overlay. */
+  /** Commits changes directly, bypassing the overlay. */
   async commit(changes: Iterable<Change>): Promise<DiskResult> {
     const outcome = new Promise<DiskResult>((resolve) => {
       this.#deliver = resolve;
@@ -86,12 +86,12 @@ class Subject {
 }
 
 describe('an overlay over LMDB', () => {
-  it('gives the same answers as a sorted array, also from snapshots and for keys of any length (T1 T3)', async () => {
+  it('returns the same results as a sorted array, also from snapshots and for keys of any length (T1 T3)', async () => {
     const numbers = fc.array(fc.nat({ max: 0xffff }), { maxLength: 300, size: 'max' });
     let runs = 0;
     await fc.assert(
       fc.asyncProperty(numbers, async (list) => {
-        const subject = await Subject.open(join(directory, `store-${runs++}`));
+        const subject = await TestEngine.open(join(directory, `store-${runs++}`));
         for (const _ of checkOrderedStore(subject.store, list)) await subject.around();
         await subject.close();
       }),
@@ -106,37 +106,37 @@ describe('a store in LMDB', () => {
   const LONG = new Uint8Array(60_000).fill(0x61);
 
   it('contains the data, record and sizes of its last transaction when it is opened again (R29 T4)', async () => {
-    const subject = await Subject.open();
+    const subject = await TestEngine.open();
     subject.store.put(utf8('one'), utf8('1'));
     subject.store.put(LONG, utf8('long'));
     subject.begin(utf8('first'));
     await subject.end();
     subject.store.put(utf8('two'), utf8('2'));
     await subject.close();
-    const again = await Subject.open();
-    expect(again.engine.record).toEqual(utf8('first'));
-    expect(again.store.size).toBe(2);
-    expect(again.store.get(LONG)).toEqual(utf8('long'));
-    expect(again.store.get(utf8('two'))).toBeUndefined();
-    await again.close();
+    const reopened = await TestEngine.open();
+    expect(reopened.engine.record).toEqual(utf8('first'));
+    expect(reopened.store.size).toBe(2);
+    expect(reopened.store.get(LONG)).toEqual(utf8('long'));
+    expect(reopened.store.get(utf8('two'))).toBeUndefined();
+    await reopened.close();
   });
 
   it('keeps no traces of deleted long keys (T3)', async () => {
-    const subject = await Subject.open();
+    const subject = await TestEngine.open();
     const keys = [1_900, 1_901, 3_800, 20_000].map((length) => LONG.subarray(0, length));
     for (const key of keys) subject.store.put(key, utf8('x'));
     subject.begin();
     await subject.end();
-    expect(await entries(subject)).toBeGreaterThan(4);
+    expect(await countEntries(subject)).toBeGreaterThan(4);
     for (const key of keys) expect(subject.store.delete(key)).toBe(true);
     subject.begin();
     await subject.end();
-    expect(await entries(subject)).toBe(0);
+    expect(await countEntries(subject)).toBe(0);
     await subject.close();
   });
 
-  it('shows the data of a transaction only when that has finished (T2)', async () => {
-    const subject = await Subject.open();
+  it('makes a transaction visible only after it has settled (T2)', async () => {
+    const subject = await TestEngine.open();
     const before = subject.engine.tree('tree');
     subject.store.put(utf8('key'), utf8('1'));
     subject.begin();
@@ -151,8 +151,8 @@ describe('a store in LMDB', () => {
     await subject.close();
   });
 
-  it('writes a large transaction completely or not at all, while other work continues (T2)', async () => {
-    const subject = await Subject.open();
+  it('writes a large transaction atomically, without blocking the event loop (T2)', async () => {
+    const subject = await TestEngine.open();
     // The options of the engine's own handle, because both share the file's state in this process.
     const options = {
       noSubdir: true,
@@ -172,19 +172,19 @@ describe('a store in LMDB', () => {
         yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };
       }
     }
-    let turns = 0;
-    const others = setInterval(() => turns++, 0);
+    let timerTicks = 0;
+    const timer = setInterval(() => timerTicks++, 0);
     expect(await subject.commit(changes())).toEqual({ type: 'done' });
-    clearInterval(others);
+    clearInterval(timer);
     reader.resetReadTxn();
     expect([...seen, reader.getKeysCount()]).toEqual([0, LARGE]);
-    expect(turns).toBeGreaterThan(1);
+    expect(timerTicks).toBeGreaterThan(1);
     await reader.close();
     await subject.close();
   });
 
   it('changes nothing if the changes of a transaction cannot be read completely (T2)', async () => {
-    const subject = await Subject.open();
+    const subject = await TestEngine.open();
     function* changes(): Generator<Change> {
       for (let i = 0; i < LARGE; i++) yield { key: utf8(`key ${i}`), bytes: utf8('value'), existed: false };
       throw new Error('this change is broken');
@@ -192,15 +192,15 @@ describe('a store in LMDB', () => {
     expect(await subject.commit(changes())).toMatchObject({ type: 'error', code: 'EIO' });
     expect(subject.engine.record).toBeNull();
     await subject.close();
-    expect(await entries(subject)).toBe(0);
+    expect(await countEntries(subject)).toBe(0);
   });
 
   it('rejects other files, stores of another owner, and unknown tables (T7)', async () => {
     await writeFile(join(directory, 'text'), 'x'.repeat(10_000));
-    await expect(Subject.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
-    const mine = await Subject.open();
+    await expect(TestEngine.open(join(directory, 'text'))).rejects.toMatchObject({ code: 'ForeignStore' });
+    const mine = await TestEngine.open();
     await mine.close();
-    await expect(Subject.open(undefined, 'another')).rejects.toMatchObject({
+    await expect(TestEngine.open(undefined, 'another')).rejects.toMatchObject({
       code: 'ForeignStore',
       message: expect.stringContaining('belongs to me, not to another'),
     });
@@ -208,11 +208,11 @@ describe('a store in LMDB', () => {
     const foreign = open({ path, noSubdir: true });
     await foreign.put('key', 'value');
     await foreign.close();
-    await expect(Subject.open(path)).rejects.toMatchObject({ code: 'ForeignStore' });
+    await expect(TestEngine.open(path)).rejects.toMatchObject({ code: 'ForeignStore' });
   });
 });
 
-async function entries(subject: Subject): Promise<number> {
+async function countEntries(subject: TestEngine): Promise<number> {
   await subject.end();
   const path = join(directory, 'store-0-0');
   const root = open({ path, noSubdir: true, readOnly: true, keyEncoding: 'binary', encoding: 'binary' });

@@ -19,11 +19,11 @@ import {
   openFailure,
   stateReplaced,
 } from './lmdb-errors.ts';
-import { LmdbFile, META, STATE_KEY, tablesOf } from './lmdb-file.ts';
+import { LmdbFile, META, STATE_KEY, treeTableNames } from './lmdb-file.ts';
 import { LmdbTree, type TreeSize } from './lmdb-tree.ts';
 import { PageCheck } from './page-check.ts';
 import { ReadView } from './read-view.ts';
-import { copyPathOf, removeCopy, StoreCopy } from './store-copy.ts';
+import { defragPath, removeCopy, StoreCopy } from './store-copy.ts';
 import { decodeState, encodeState, NO_STATE, type State } from './store-state.ts';
 import { TreeWriter, type WriteEntry } from './tree-writer.ts';
 
@@ -44,14 +44,14 @@ export interface LmdbEngineOptions {
 }
 
 /** The size of the file before and after a defragmentation. */
-export interface Defragmented {
+export interface DefragmentResult {
   readonly beforeBytes: number;
   readonly afterBytes: number;
 }
 
 /**
- * Size of the transaction buffer, enough for most. Larger transactions grow it temporarily. Untouched pages cost no
- * memory.
+ * Initial size of the transaction buffer, enough for most transactions. Larger ones grow it temporarily. Untouched
+ * pages cost no memory.
  */
 const MEMORY_BYTES = 32 * 1024 * 1024;
 
@@ -64,7 +64,7 @@ export class LmdbEngine implements Engine {
   readonly #closing = new AbortController();
   #file: LmdbFile;
   /** Files that a defragmentation has replaced, and that older views still read. */
-  #retired: LmdbFile[] = [];
+  #retiredFiles: LmdbFile[] = [];
   memory = new ByteWriter(MEMORY_BYTES);
   #view: ReadView;
   /** Older read transactions that snapshots may still use. */
@@ -72,11 +72,11 @@ export class LmdbEngine implements Engine {
   #state: State;
   #damage: PolderError | null = null;
   #committing = false;
-  /** Resolves when the last transaction was reported. */
+  /** Resolves when the result of the last transaction has been delivered. */
   #written: Promise<void> = Promise.resolve();
   /** Resolves when the last transaction that has started to write has settled, or the engine closes. */
   #settled = Promise.withResolvers<void>();
-  /** Transactions wait for it while a defragmentation replaces the file. It rejects if writing is no longer safe. */
+  /** Blocks transactions while a defragmentation replaces the file. It rejects if writing is no longer safe. */
   #gate: Promise<void> | null = null;
   #copy: StoreCopy | null = null;
   /** Background work other than transactions, for which `close` waits. It never rejects. */
@@ -106,7 +106,7 @@ export class LmdbEngine implements Engine {
       await syncFile(path);
       await syncDirectory(dirname(path));
       const existing = await file.claim(path, owner, trees);
-      file.openTables(trees.filter((tree) => !lateTrees.includes(tree) || existing.includes(tree)).flatMap(tablesOf));
+      file.openTables(trees.filter((tree) => !lateTrees.includes(tree) || existing.includes(tree)).flatMap(treeTableNames));
       engine = new LmdbEngine(options, file, pageCheck);
       if (engine.damage !== null) throw engine.damage;
       if (pageCheck.isPending) await engine.#beginPageCheck();
@@ -125,20 +125,20 @@ export class LmdbEngine implements Engine {
     return this.#damage;
   }
 
-  /** Size of all pages, with data or free for reuse. */
+  /** Size of all pages, whether in use or free. */
   get sizeBytes(): number {
     return this.#file.sizeBytes;
   }
 
-  /** Size of the pages with data. */
+  /** Size of the pages in use. */
   get usedBytes(): number {
     return this.#file.usedBytes;
   }
 
   tree(name: string): Tree {
-    // The tables of a late tree may be newer than the read transaction, which then cannot use them.
+    // A late tree's tables may have been created after the read transaction began, which then cannot access them.
     if (this.#options.lateTrees?.includes(name) === true && !this.#state.sizes.has(name)) return EMPTY_TREE;
-    return new LmdbTree(name, this.#view, this.#sizeOf(name));
+    return new LmdbTree(name, this.#view, this.#treeSize(name));
   }
 
   commit(token: number, transaction: NewTransaction): void {
@@ -159,7 +159,7 @@ export class LmdbEngine implements Engine {
         names.every((name) => trees.includes(name)),
         'a tree has a name that was given',
       );
-      this.#file.openTables(names.flatMap(tablesOf));
+      this.#file.openTables(names.flatMap(treeTableNames));
       await this.#file.writer.write(this.#operations(transaction));
     } catch (error) {
       const failure = await commitFailure(path, error, await wasNearlyFull);
@@ -186,7 +186,7 @@ export class LmdbEngine implements Engine {
     this.#copy?.onSettled();
     this.#settled.resolve();
     if (outcome === 'error') {
-      // LMDB may still read what it could not write.
+      // LMDB may still read the buffer of the failed transaction, so do not reuse it.
       this.memory = new ByteWriter(MEMORY_BYTES);
       return;
     }
@@ -201,14 +201,14 @@ export class LmdbEngine implements Engine {
    * Rewrites the file without its free pages. Transactions wait only for the last round, and open snapshots keep the old file.
    * Calls run one after the other. Throws `NoSpace`, `CorruptStore`, `StateReplaced`, `Aborted` or `DiskError`, and then keeps the old file.
    */
-  defragment(signal: AbortSignal): Promise<Defragmented> {
+  defragment(signal: AbortSignal): Promise<DefragmentResult> {
     const either = AbortSignal.any([signal, this.#closing.signal]);
     const done = this.#background.then(() => this.#defragment(either));
     this.#background = done.catch(() => undefined);
     return done;
   }
 
-  async #defragment(signal: AbortSignal): Promise<Defragmented> {
+  async #defragment(signal: AbortSignal): Promise<DefragmentResult> {
     const { path, trees } = this.#options;
     try {
       signal.throwIfAborted();
@@ -242,7 +242,7 @@ export class LmdbEngine implements Engine {
     const { trees, lateTrees = [] } = this.#options;
     return [
       META,
-      ...trees.filter((tree) => !lateTrees.includes(tree) || this.#state.sizes.has(tree)).flatMap(tablesOf),
+      ...trees.filter((tree) => !lateTrees.includes(tree) || this.#state.sizes.has(tree)).flatMap(treeTableNames),
     ];
   }
 
@@ -267,28 +267,28 @@ export class LmdbEngine implements Engine {
   /** The copy is durable and has the same contents, so a crash may leave either file under the store's name. */
   async #replaceFile(file: LmdbFile): Promise<void> {
     const { path } = this.#options;
-    const lacking = this.#tableNames.find((name) => file.entriesOf(name) !== this.#file.entriesOf(name));
-    if (lacking !== undefined)
-      throw corruptStore(path, `the table "${lacking}" does not have the recorded number of entries`);
-    await rename(copyPathOf(path), path);
+    const mismatched = this.#tableNames.find((name) => file.entriesOf(name) !== this.#file.entriesOf(name));
+    if (mismatched !== undefined)
+      throw corruptStore(path, `the table "${mismatched}" does not have the recorded number of entries`);
+    await rename(defragPath(path), path);
     this.#copy = null;
-    this.#retired.push(this.#file);
+    this.#retiredFiles.push(this.#file);
     this.#file = file;
     this.#view.moveTo(file);
     this.#closeRetired();
-    const durable = rename(`${copyPathOf(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
+    const durable = rename(`${defragPath(path)}-lock`, `${path}-lock`).then(() => syncDirectory(dirname(path)));
     await durable.catch((error: unknown) => {
-      // A crash could bring the old file back, without what is written from now on.
+      // A crash could restore the old file and lose later writes, so block all further transactions.
       this.#gate = durable;
       throw error;
     });
   }
 
   #closeRetired(): void {
-    if (this.#retired.length === 0) return;
+    if (this.#retiredFiles.length === 0) return;
     const isRead = (file: LmdbFile): boolean => this.#views.some((view) => !view.ended && view.file === file);
-    const unread = this.#retired.filter((file) => !isRead(file));
-    this.#retired = this.#retired.filter(isRead);
+    const unread = this.#retiredFiles.filter((file) => !isRead(file));
+    this.#retiredFiles = this.#retiredFiles.filter(isRead);
     this.#background = Promise.allSettled([this.#background, ...unread.map((file) => file.root.close())]);
   }
 
@@ -320,13 +320,13 @@ export class LmdbEngine implements Engine {
   *#operations(transaction: NewTransaction): Generator<void> {
     const write: WriteEntry = (name, key, bytes) => {
       const table = this.#file.table(name);
-      // Ignore this result: the batch reports failures, and removing a missing key is a mistake of the caller.
+      // Ignore this result: the batch reports failures, and removing a missing key is a bug in the caller.
       void (bytes === null ? table.remove(key) : table.put(key, bytes));
       this.#copy?.onWrite(name, key);
     };
     const sizes = new Map(this.#state.sizes);
     for (const [name, list] of transaction.changes) {
-      const writer = new TreeWriter(name, this.#view, this.#sizeOf(name), write);
+      const writer = new TreeWriter(name, this.#view, this.#treeSize(name), write);
       for (const change of list) yield writer.write(change);
       yield* writer.writeLinks();
       sizes.set(name, writer.size);
@@ -338,7 +338,7 @@ export class LmdbEngine implements Engine {
     return new ReadView(this.#options.path, this.#file, () => this.#closeRetired());
   }
 
-  #sizeOf(name: string): TreeSize {
+  #treeSize(name: string): TreeSize {
     return this.#state.sizes.get(name) ?? { keys: 0, longKeys: 0 };
   }
 

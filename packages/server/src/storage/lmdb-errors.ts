@@ -16,8 +16,8 @@ const MDB_INVALID = -30_793;
 const MDB_VERSION_MISMATCH = -30_794;
 const MDB_MAP_FULL = -30_792;
 /**
- * LMDB returns it for a node with invalid flags, for an invalid free list, and for every operation of a transaction after one
- * that has failed. A write transaction reports only its last error, so there it can also hide a full disk.
+ * LMDB returns this code for a node with invalid flags, for an invalid free list, and for every operation after a
+ * failed one in a transaction. A write transaction reports only its last error, so this code can also mask a full disk.
  */
 const MDB_BAD_TXN = -30_782;
 /** The errors by which LMDB reports damage. */
@@ -37,16 +37,17 @@ const ENOSPC = 28;
 const EDQUOT = 122;
 
 /**
- * Returns `ENOSPC` if nothing was changed and there may be space later, and `EIO` if the content of the disk is
- * unknown, or `CorruptStore`. `wasNearlyFull`: when the transaction began, because space may have been freed since.
+ * Classifies a failed commit: `ENOSPC` if nothing changed and space may be freed later, `EIO` if the disk's content is
+ * unknown, or `CorruptStore`. `wasNearlyFull` describes the start of the transaction, because space may have been freed
+ * since.
  */
 export async function commitFailure(
   path: string,
   error: unknown,
   wasNearlyFull: boolean,
 ): Promise<Extract<DiskResult, { type: 'error' }>> {
-  const cause = await causeOf(error);
-  const isFull = wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(codeOf(cause)) || (await isNearlyFull(path));
+  const cause = await resolveCause(error);
+  const isFull = wasNearlyFull || [ENOSPC, EDQUOT, MDB_MAP_FULL].includes(numericCode(cause)) || (await isNearlyFull(path));
   const damage = writeFailure(path, cause, isFull);
   if (isCorruptStore(damage)) return { type: 'error', code: damage.code, message: damage.message };
   return {
@@ -58,8 +59,8 @@ export async function commitFailure(
 
 export async function openFailure(path: string, error: unknown): Promise<unknown> {
   if (error instanceof PolderError) return error;
-  const cause = await causeOf(error);
-  const code = codeOf(cause);
+  const cause = await resolveCause(error);
+  const code = numericCode(cause);
   const isFull = code === ENOSPC || code === EDQUOT || (await isNearlyFull(path));
   const damage = writeFailure(path, cause, isFull);
   if (isCorruptStore(damage)) return damage;
@@ -80,13 +81,13 @@ export async function openFailure(path: string, error: unknown): Promise<unknown
 /** Returns `CorruptStore` if LMDB has found damage, and any other error as it is. */
 export function readFailure(path: string, error: unknown): unknown {
   const isDamage =
-    error instanceof Error && (MDB_DAMAGE.includes(codeOf(error)) || error.message.startsWith(INVALID_KEY_SIZE));
+    error instanceof Error && (MDB_DAMAGE.includes(numericCode(error)) || error.message.startsWith(INVALID_KEY_SIZE));
   return isDamage ? corruptStore(path, `LMDB reports "${error.message}"`, error) : error;
 }
 
-/** Like `readFailure`, but a full disk is never taken for damage. */
+/** Like `readFailure`, but never mistakes a full disk for damage. */
 function writeFailure(path: string, cause: Error, isFull: boolean): unknown {
-  return isFull && codeOf(cause) === MDB_BAD_TXN ? cause : readFailure(path, cause);
+  return isFull && numericCode(cause) === MDB_BAD_TXN ? cause : readFailure(path, cause);
 }
 
 export function stateReplaced(): PolderError {
@@ -95,7 +96,7 @@ export function stateReplaced(): PolderError {
   return new PolderError('StateReplaced', message);
 }
 
-/** Throws `NoSpace` unless `bytes` more fit on the disk and leave some for the log. */
+/** Throws `NoSpace` unless the disk has room for `bytes` plus a reserve for the log. */
 export async function checkSpaceToCopy(path: string, bytes: number): Promise<void> {
   if (await isNearlyFull(path, bytes + FULL_BELOW_BYTES)) throw noSpaceToCopy(path);
 }
@@ -107,8 +108,8 @@ function noSpaceToCopy(path: string, options?: ErrorOptions): PolderError {
 
 /** Explains why a defragmentation has failed. */
 export async function copyFailure(path: string, error: unknown, signal: AbortSignal): Promise<unknown> {
-  const cause = await causeOf(error);
-  const isFull = [ENOSPC, EDQUOT].includes(codeOf(cause)) || (await isNearlyFull(path));
+  const cause = await resolveCause(error);
+  const isFull = [ENOSPC, EDQUOT].includes(numericCode(cause)) || (await isNearlyFull(path));
   const known = writeFailure(path, cause, isFull);
   if (known instanceof PolderError) return known;
   if (signal.aborted) return abortError(signal, false);
@@ -135,7 +136,7 @@ export async function checkSpaceFor(path: string): Promise<void> {
 export const FOREIGN_STORE_ADVICE = 'Move it elsewhere, and start the member from its own data directory.';
 
 /** Waits for the cause of a failed batch, which LMDB reports a moment later. */
-export async function causeOf(error: unknown): Promise<Error> {
+export async function resolveCause(error: unknown): Promise<Error> {
   if (!(error instanceof Error)) return new Error(String(error));
   if (!('commitError' in error)) return error;
   try {
@@ -146,7 +147,7 @@ export async function causeOf(error: unknown): Promise<Error> {
   return error;
 }
 
-function codeOf(error: Error): number {
+function numericCode(error: Error): number {
   return 'code' in error && typeof error.code === 'number' ? error.code : 0;
 }
 

@@ -6,18 +6,16 @@ import { FILE_MODE } from './disk/file-system.ts';
 import { BYTES } from './lmdb-bytes.ts';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
 import { LmdbWriter, QUEUE_OPTIONS } from './lmdb-writer.ts';
-import { checkOwner, differInOneBit, encodeOwner, isNameAmong, type State, tableKeyOf } from './store-state.ts';
+import { checkOwner, differInOneBit, encodeOwner, isNameAmong, type State, encodeTableName } from './store-state.ts';
 
 export type Table = Database<Uint8Array, Uint8Array>;
 
 export const META = 'meta';
 export const STATE_KEY = utf8('state');
 const OWNER_KEY = utf8('owner');
-/** Address space that is reserved at first. LMDB extends it when needed. */
+/** Initial size of the memory map. LMDB grows it when needed. */
 const MAP_BYTES = 1024 * 1024 * 1024;
-/**
- * Each state that a long read or a backup holds open needs a reader slot. Slow clients can use up the default of 126.
- */
+/** Each long read or backup holds a reader slot. Slow clients could exhaust the default of 126. */
 const MAX_READERS = 4_096;
 /** LMDB's own pages at the start of the file. */
 const META_PAGES = 2;
@@ -31,7 +29,7 @@ interface TableStats {
 }
 
 /** Returns the names of a tree's two tables: for its keys, and for the rest of its long keys (long-keys.ts). */
-export function tablesOf(tree: string): readonly [keys: string, longKeys: string] {
+export function treeTableNames(tree: string): readonly [keys: string, longKeys: string] {
   return [tree, `${tree} long`];
 }
 
@@ -63,11 +61,11 @@ export class LmdbFile {
 
   /** Claims a new file for `owner`. Returns the trees that the file has. Throws `CorruptStore`, `ForeignStore` or `UnknownFormat`. */
   async claim(path: string, owner: string, trees: readonly string[]): Promise<string[]> {
-    const names = [META, ...trees.flatMap(tablesOf)];
+    const names = [META, ...trees.flatMap(treeTableNames)];
     const existing = [...this.root.getKeys({ start: new Uint8Array(1) })];
     const unknown = existing.find((name) => !isNameAmong(name, names));
     if (unknown !== undefined) {
-      const isDamaged = names.some((name) => differInOneBit(unknown, tableKeyOf(name)));
+      const isDamaged = names.some((name) => differInOneBit(unknown, encodeTableName(name)));
       if (isDamaged) throw corruptStore(path, 'the name of a table is invalid');
       throw new PolderError('ForeignStore', `${path} contains tables that are not Polder’s. ${FOREIGN_STORE_ADVICE}`);
     }
@@ -81,7 +79,7 @@ export class LmdbFile {
     return trees.filter((tree) => existing.some((name) => isNameAmong(name, [tree])));
   }
 
-  /** Opens or creates tables. In one transaction, because LMDB waits for the disk after each. */
+  /** Opens or creates tables in a single transaction, because LMDB syncs after each transaction. */
   openTables(names: readonly string[]): void {
     const missing = names.filter((name) => !this.tables.has(name));
     if (missing.length === 0) return;
@@ -99,32 +97,35 @@ export class LmdbFile {
     return (this.tables.get(name)?.getStats() as TableStats | undefined)?.entryCount ?? 0;
   }
 
-  /** Whether LMDB's own counts fit the stored state. They differ if the state is damaged, or if a write has missed its key. */
+  /**
+   * Whether LMDB's entry counts match the stored state. They differ if the state is damaged, or if a write missed its
+   * key.
+   */
   matches({ record, sizes }: State, trees: readonly string[]): boolean {
     if (this.entriesOf(META) !== (record === null ? 1 : 2)) return false;
     if ([...sizes.keys()].some((tree) => !trees.includes(tree))) return false;
     return trees.every((tree) => {
       const { keys, longKeys } = sizes.get(tree) ?? { keys: 0, longKeys: 0 };
-      const [top = 0, deeper = 0] = tablesOf(tree).map((name) => this.entriesOf(name));
+      const [top = 0, deeper = 0] = treeTableNames(tree).map((name) => this.entriesOf(name));
       const links = top - (keys - longKeys);
       return longKeys === 0 ? links === 0 && deeper === 0 : links > 0 && links <= longKeys && deeper >= longKeys;
     });
   }
 
-  /** Size of all pages, with data or free for reuse. */
+  /** Size of all pages, whether in use or free. */
   get sizeBytes(): number {
     const { lastPageNumber, pageSize } = this.root.getStats() as { lastPageNumber: number; pageSize: number };
     return (lastPageNumber + 1) * pageSize;
   }
 
-  /** Size of the pages with data. */
+  /** Size of the pages in use. */
   get usedBytes(): number {
     const { pageSize, root, free } = this.root.getStats() as TableStats & { root: TableStats; free: TableStats };
     const all = [root, free, ...[...this.tables.values()].map((table) => table.getStats() as TableStats)];
-    return (META_PAGES + all.reduce((sum, stats) => sum + pagesOf(stats), 0)) * pageSize;
+    return (META_PAGES + all.reduce((sum, stats) => sum + countPages(stats), 0)) * pageSize;
   }
 }
 
-function pagesOf({ treeBranchPageCount, treeLeafPageCount, overflowPages }: TableStats): number {
+function countPages({ treeBranchPageCount, treeLeafPageCount, overflowPages }: TableStats): number {
   return treeBranchPageCount + treeLeafPageCount + overflowPages;
 }

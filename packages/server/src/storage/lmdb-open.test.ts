@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { openFailure } from './lmdb-errors.ts';
 import { checkOwner } from './store-state.ts';
 
-/** Its directory does not exist, so the result does not depend on this machine's free space. */
+/** The directory does not exist, so that the result does not depend on this machine's free space. */
 const PATH = 'missing-directory/store-0-0';
 
 test.each([

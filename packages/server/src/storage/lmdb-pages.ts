@@ -20,7 +20,7 @@ const NODE = { flags: 4, keySize: 6, bytes: 8 } as const;
 const OVERFLOW = { page: 0, txn: 8, pages: 16, bytes: 24 } as const;
 const PAGE_TYPE = { branch: 1, leaf: 2, overflow: 4, meta: 8 } as const;
 const NODE_TYPE = { inline: 0, overflow: 1, table: 2 } as const;
-/** The flags of a table that change how LMDB reads it, and the one of them that the free list has. */
+/** Mask of the table flags that affect how LMDB reads a table. The free list has only `INTEGER_KEYS` set. */
 const TABLE_FLAGS = 0x7e;
 const INTEGER_KEYS = 0x08;
 const MAX_DEPTH = 32;
@@ -62,7 +62,7 @@ class PageVerifier {
   readonly #txn: number;
   /** One bit for each page that a table uses. */
   readonly #used: Uint8Array;
-  /** A page for each height in a tree. */
+  /** One reusable page buffer per tree level. */
   readonly #buffers: Buffer[] = [];
   readonly #tables: Buffer[] = [];
   readonly #freeLists: Buffer[] = [];
@@ -76,26 +76,27 @@ class PageVerifier {
     this.#pageSize = first.readUInt32LE(META.free + TABLE.pad);
     this.#expect(PAGE_SIZES.includes(this.#pageSize) && this.#fileBytes >= META_PAGES * this.#pageSize, 0);
     this.#meta = this.#newestMeta(first, this.#readPadded(this.#pageSize));
-    this.#lastPage = u64(this.#meta, META.lastPage);
-    this.#txn = u64(this.#meta, META.txn);
+    this.#lastPage = readU64(this.#meta, META.lastPage);
+    this.#txn = readU64(this.#meta, META.txn);
     this.#expect(this.#lastPage >= 1 && this.#lastPage * this.#pageSize <= this.#fileBytes + MAX_UNWRITTEN_BYTES, 0);
     this.#used = new Uint8Array((this.#lastPage >>> 3) + 1);
   }
 
   *steps(scope: 'catalog' | 'all'): Generator<void> {
-    yield* this.#table(this.#meta.subarray(META.main), 'main');
+    yield* this.#verifyTable(this.#meta.subarray(META.main), 'main');
     if (scope === 'catalog') return;
-    for (const table of this.#tables) yield* this.#table(table, 'data');
-    yield* this.#table(this.#meta.subarray(META.free), 'free');
+    for (const table of this.#tables) yield* this.#verifyTable(table, 'data');
+    yield* this.#verifyTable(this.#meta.subarray(META.free), 'free');
     for (const list of this.#freeLists) yield this.#checkFreeList(list);
   }
 
   /**
-   * A file is foreign only if neither meta page has the magic, and it does not begin with zeros as a wiped one does.
+   * A file is foreign only if neither meta page has the magic number, and it does not start with zeros like a wiped
+   * file.
    */
   #checkIsLmdb(first: Buffer): void {
     if (hasMagic(first) || first.subarray(0, META.magic).every((byte) => byte === 0)) return;
-    if (first.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && u64(first, PAGE.number) === 0) return;
+    if (first.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && readU64(first, PAGE.number) === 0) return;
     if (PAGE_SIZES.some((size) => hasMagic(this.#readPadded(size)))) return;
     throw new PolderError('ForeignStore', `${this.#path} is not one of Polder’s stores. ${FOREIGN_STORE_ADVICE}`);
   }
@@ -107,16 +108,16 @@ class PageVerifier {
     }
     for (const [page, meta] of [first, second].entries()) {
       const isMeta = hasMagic(meta) && meta.readUInt16LE(PAGE.flags) === PAGE_TYPE.meta && versionOf(meta) === VERSION;
-      const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && u64(meta, META.mapSize) <= MAX_MAP_BYTES;
+      const hasSizes = meta.readUInt32LE(META.free) === this.#pageSize && readU64(meta, META.mapSize) <= MAX_MAP_BYTES;
       this.#expect(isMeta && hasSizes, page);
     }
     // Transactions alternate between the two meta pages.
-    const [even, odd] = [u64(first, META.txn), u64(second, META.txn)];
+    const [even, odd] = [readU64(first, META.txn), readU64(second, META.txn)];
     this.#expect(even % 2 === 0 && (Math.abs(even - odd) === 1 || even + odd === 0), 0);
     return odd > even ? second : first;
   }
 
-  *#table(table: Buffer, kind: TableKind): Generator<void> {
+  *#verifyTable(table: Buffer, kind: TableKind): Generator<void> {
     const depth = table.readUInt16LE(TABLE.depth);
     const isEmpty = table.readBigInt64LE(TABLE.root) === -1n;
     // The free list's field also holds the flags of the whole file.
@@ -124,18 +125,18 @@ class PageVerifier {
     const isValid = flags === (kind === 'free' ? INTEGER_KEYS : 0) && depth <= MAX_DEPTH && isEmpty === (depth === 0);
     if (!isValid) throw corruptStore(this.#path, 'the header of a table is invalid');
     const walk = { kind, entries: 0 };
-    if (!isEmpty) yield* this.#page(u64(table, TABLE.root), depth - 1, { low: null, high: null }, walk);
-    if (walk.entries === u64(table, TABLE.entries)) return;
-    throw corruptStore(this.#path, `a table has ${walk.entries} entries instead of ${u64(table, TABLE.entries)}`);
+    if (!isEmpty) yield* this.#verifyPage(readU64(table, TABLE.root), depth - 1, { low: null, high: null }, walk);
+    if (walk.entries === readU64(table, TABLE.entries)) return;
+    throw corruptStore(this.#path, `a table has ${walk.entries} entries instead of ${readU64(table, TABLE.entries)}`);
   }
 
-  *#page(number: number, height: number, bounds: Bounds, walk: Walk): Generator<void> {
+  *#verifyPage(number: number, height: number, bounds: Bounds, walk: Walk): Generator<void> {
     this.#claim(number, 1);
     const page = this.#buffers[height] ?? Buffer.alloc(this.#pageSize);
     this.#buffers[height] = page;
     readSync(this.#fd, page, 0, page.length, number * this.#pageSize);
     this.#checkHeader(page, number, height === 0 ? PAGE_TYPE.leaf : PAGE_TYPE.branch);
-    const nodes = this.#nodesOf(page, number, height === 0);
+    const nodes = this.#readNodeOffsets(page, number, height === 0);
     // A branch's first key is implied by its parent.
     this.#expect(isOrdered(page, height === 0 ? nodes : nodes.slice(1), bounds, walk.kind), number);
     yield;
@@ -145,14 +146,14 @@ class PageVerifier {
         continue;
       }
       const next = nodes[i + 1];
-      const low = i === 0 ? bounds.low : keyOf(page, node);
-      const high = next === undefined ? bounds.high : keyOf(page, next);
-      yield* this.#page(page.readUIntLE(node, 6), height - 1, { low, high }, walk);
+      const low = i === 0 ? bounds.low : readKey(page, node);
+      const high = next === undefined ? bounds.high : readKey(page, next);
+      yield* this.#verifyPage(page.readUIntLE(node, 6), height - 1, { low, high }, walk);
     }
   }
 
   /** Returns the offsets of a page's nodes, which must fill the page from `upper` to its end. */
-  #nodesOf(page: Buffer, number: number, isLeaf: boolean): number[] {
+  #readNodeOffsets(page: Buffer, number: number, isLeaf: boolean): number[] {
     const [lower, upper] = [page.readUInt16LE(PAGE.lower), page.readUInt16LE(PAGE.upper)];
     this.#expect(lower > 0 && lower % 2 === 0 && lower <= upper && PAGE.bytes + upper <= page.length, number);
     const nodes: number[] = [];
@@ -183,8 +184,8 @@ class PageVerifier {
       this.#expect(walk.kind === 'main' && size === TABLE.bytes, number);
       this.#tables.push(Buffer.from(page.subarray(at, at + size)));
     } else {
-      this.#expect(type === NODE_TYPE.overflow && u64(page, at + OVERFLOW.txn) <= this.#txn, number);
-      this.#checkOverflow(u64(page, at + OVERFLOW.page), u64(page, at + OVERFLOW.pages), size, walk.kind);
+      this.#expect(type === NODE_TYPE.overflow && readU64(page, at + OVERFLOW.txn) <= this.#txn, number);
+      this.#checkOverflow(readU64(page, at + OVERFLOW.page), readU64(page, at + OVERFLOW.pages), size, walk.kind);
     }
   }
 
@@ -200,16 +201,19 @@ class PageVerifier {
 
   /** LMDB would write in place to a page from a future transaction, through its read-only map. */
   #checkHeader(page: Buffer, number: number, type: number): void {
-    const isValid = u64(page, PAGE.number) === number && page.readUInt16LE(PAGE.flags) === type;
-    this.#expect(isValid && u64(page, PAGE.txn) <= this.#txn, number);
+    const isValid = readU64(page, PAGE.number) === number && page.readUInt16LE(PAGE.flags) === type;
+    this.#expect(isValid && readU64(page, PAGE.txn) <= this.#txn, number);
   }
 
-  /** A list has its length, then page numbers. Zeros are padding, and -n makes the next number the start of n pages. */
+  /**
+   * A free list is its length followed by page numbers. Zeros are padding, and -n means that the next number starts a
+   * run of n pages.
+   */
   #checkFreeList(list: Buffer): void {
     const invalid = (): Error => corruptStore(this.#path, 'its list of free pages is invalid');
-    if (list.length < 8 || 8 * (u64(list, 0) + 1) > list.length) throw invalid();
+    if (list.length < 8 || 8 * (readU64(list, 0) + 1) > list.length) throw invalid();
     let pages = 1;
-    for (let i = 1, length = u64(list, 0); i <= length; i++) {
+    for (let i = 1, length = readU64(list, 0); i <= length; i++) {
       const entry = Number(list.readBigInt64LE(8 * i));
       if (entry > 0 && (entry < META_PAGES || entry + pages - 1 > this.#lastPage)) throw invalid();
       for (let page = entry; entry > 0 && page < entry + pages; page++) if (this.#isUsed(page)) throw invalid();
@@ -247,19 +251,19 @@ function hasMagic(meta: Buffer): boolean {
   return meta.readUInt32LE(META.magic) === MAGIC;
 }
 
-function u64(bytes: Buffer, at: number): number {
+function readU64(bytes: Buffer, at: number): number {
   return bytes.readUInt32LE(at) + bytes.readUInt32LE(at + 4) * 2 ** 32;
 }
 
-function keyOf(page: Buffer, node: number): Buffer {
+function readKey(page: Buffer, node: number): Buffer {
   return page.subarray(node + NODE.bytes, node + NODE.bytes + page.readUInt16LE(node + NODE.keySize));
 }
 
 function isOrdered(page: Buffer, nodes: readonly number[], { low, high }: Bounds, kind: TableKind): boolean {
-  const compare = (a: Buffer, b: Buffer): number => (kind === 'free' ? u64(a, 0) - u64(b, 0) : compareBytes(a, b));
+  const compare = (a: Buffer, b: Buffer): number => (kind === 'free' ? readU64(a, 0) - readU64(b, 0) : compareBytes(a, b));
   let previous = low;
   for (const [i, node] of nodes.entries()) {
-    const key = keyOf(page, node);
+    const key = readKey(page, node);
     if (kind === 'free' ? key.length !== 8 : key.length === 0) return false;
     const order = previous === null ? -1 : compare(previous, key);
     if (order > 0 || (order === 0 && i > 0)) return false;

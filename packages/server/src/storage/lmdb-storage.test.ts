@@ -19,14 +19,14 @@ function put(index: number): Entry {
   return { term: 3, index, origin, command: encodeKvRequest(request) };
 }
 
-function bytesOf(machine: { save(writer: ByteWriter): void }): Uint8Array {
+function serialize(machine: { save(writer: ByteWriter): void }): Uint8Array {
   const writer = new ByteWriter();
   machine.save(writer);
   return writer.finish();
 }
 
 /** A state machine over LMDB that returns the results of commits as promises. */
-class Subject {
+class TestMachine {
   readonly storage: LmdbStorage;
   readonly machine: DurableKvStateMachine;
   readonly #results: ((result: DiskResult) => void)[] = [];
@@ -40,8 +40,8 @@ class Subject {
     this.machine = new DurableKvStateMachine({ storage: this.storage });
   }
 
-  static async open(store = FIRST): Promise<Subject> {
-    const subject = new Subject();
+  static async open(store = FIRST): Promise<TestMachine> {
+    const subject = new TestMachine();
     await subject.do((machine) => machine.open(1, store));
     return subject;
   }
@@ -58,8 +58,8 @@ class Subject {
   }
 }
 
-it.skipIf(process.platform === 'win32')('makes files that no other user of the machine may read', async () => {
-  const { storage } = await Subject.open();
+it.skipIf(process.platform === 'win32')('creates files that only their owner can read', async () => {
+  const { storage } = await TestMachine.open();
   const modes = await Promise.all(
     (await readdir(directory)).map(async (name) => (await stat(join(directory, name))).mode & 0o777),
   );
@@ -70,27 +70,27 @@ it.skipIf(process.platform === 'win32')('makes files that no other user of the m
 describe('the key-value machine over LMDB', () => {
   it('continues from its last checkpoint with the same bytes (R29 T4)', async () => {
     const memory = new KvStateMachine();
-    const subject = await Subject.open();
+    const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++)
       for (const machine of [memory, subject.machine]) machine.apply(put(index));
-    const at20 = bytesOf(memory);
+    const at20 = serialize(memory);
     await subject.do((machine) => machine.checkpoint(2, 3));
     for (let index = 21; index <= 30; index++)
       for (const machine of [memory, subject.machine]) machine.apply(put(index));
-    expect(bytesOf(subject.machine)).toEqual(bytesOf(memory));
+    expect(serialize(subject.machine)).toEqual(serialize(memory));
     await subject.storage.close();
 
-    const again = await Subject.open();
-    expect(again.machine.durable).toEqual({ index: 20, term: 3 });
-    expect(bytesOf(again.machine)).toEqual(at20);
-    for (let index = 21; index <= 30; index++) again.machine.apply(put(index));
-    expect(bytesOf(again.machine)).toEqual(bytesOf(memory));
-    await again.storage.close();
+    const reopened = await TestMachine.open();
+    expect(reopened.machine.durable).toEqual({ index: 20, term: 3 });
+    expect(serialize(reopened.machine)).toEqual(at20);
+    for (let index = 21; index <= 30; index++) reopened.machine.apply(put(index));
+    expect(serialize(reopened.machine)).toEqual(serialize(memory));
+    await reopened.storage.close();
   });
 
-  it('gives the file a table for large values only with the first one, because older programs reject it (T9)', async () => {
+  it('creates the table for large values lazily, because older releases reject it (T9)', async () => {
     const memory = new KvStateMachine();
-    let subject = await Subject.open();
+    let subject = await TestMachine.open();
     const apply = (command: Uint8Array): void => {
       const next = { ...put(memory.appliedIndex() + 1), command };
       for (const machine of [memory, subject.machine]) machine.apply(next);
@@ -106,20 +106,20 @@ describe('the key-value machine over LMDB', () => {
     for (const byte of [2, 3]) {
       putLarge(byte);
       await subject.do((machine) => machine.checkpoint(2, 3));
-      expect(bytesOf(subject.machine)).toEqual(bytesOf(memory));
+      expect(serialize(subject.machine)).toEqual(serialize(memory));
     }
     expect(await hasTable()).toBe(true);
     expect(before.rest()).toEqual(opened.rest());
     before.close();
     await subject.storage.close();
-    subject = await Subject.open();
-    expect(bytesOf(subject.machine)).toEqual(bytesOf(memory));
+    subject = await TestMachine.open();
+    expect(serialize(subject.machine)).toEqual(serialize(memory));
     await subject.storage.close();
   });
 
   it('can still be read when the table for large values is created right after another checkpoint (T9)', async () => {
     const memory = new KvStateMachine();
-    const subject = await Subject.open();
+    const subject = await TestMachine.open();
     const large = encodeKvRequest({ type: 'put', key: utf8('k'), value: new Uint8Array(10_000) });
     for (const machine of [memory, subject.machine]) {
       machine.apply(put(1));
@@ -130,7 +130,7 @@ describe('the key-value machine over LMDB', () => {
     for (const machine of [memory, subject.machine]) machine.apply({ ...put(3), command: large });
     await subject.do((machine) => {
       machine.checkpoint(2, 3);
-      expect(bytesOf(machine)).toEqual(bytesOf(memory));
+      expect(serialize(machine)).toEqual(serialize(memory));
     });
     expect(before.rest()).toEqual(opened.rest());
     before.close();
@@ -140,7 +140,7 @@ describe('the key-value machine over LMDB', () => {
   it('adopts a peer’s snapshot as a new file, and removes the previous one (R29 T5)', async () => {
     const peer = new KvStateMachine();
     for (let index = 1; index <= 20; index++) peer.apply(put(index));
-    const subject = await Subject.open();
+    const subject = await TestMachine.open();
     subject.machine.apply(put(1));
     const source = peer.openSnapshot();
     await subject.do((machine) => machine.stage(3, 'store-20-3'));
@@ -150,20 +150,20 @@ describe('the key-value machine over LMDB', () => {
     await subject.do((machine) => machine.finishStage(5, 3));
     expect(subject.machine.appliedIndex()).toBe(1);
     subject.machine.adopt();
-    expect(bytesOf(subject.machine)).toEqual(bytesOf(peer));
+    expect(serialize(subject.machine)).toEqual(serialize(peer));
     subject.machine.apply(put(21));
     await subject.do((machine) => machine.checkpoint(4, 3));
     await subject.storage.close();
     expect((await readdir(directory)).toSorted()).toEqual(['store-20-3', 'store-20-3-lock']);
-    const again = await Subject.open('store-20-3');
-    expect(again.machine.durable).toEqual({ index: 21, term: 3 });
-    await again.storage.close();
+    const reopened = await TestMachine.open('store-20-3');
+    expect(reopened.machine.durable).toEqual({ index: 21, term: 3 });
+    await reopened.storage.close();
   });
 
   it('uses no space for an abandoned snapshot of a peer (T5 T8)', async () => {
     const peer = new KvStateMachine();
     for (let index = 1; index <= 20; index++) peer.apply(put(index));
-    const subject = await Subject.open();
+    const subject = await TestMachine.open();
     await subject.do((machine) => machine.stage(3, 'store-20-3'));
     subject.machine.staging.write(peer.openSnapshot().read(100));
     await subject.do((machine) => machine.flushStage(4));
@@ -172,8 +172,8 @@ describe('the key-value machine over LMDB', () => {
     expect((await readdir(directory)).toSorted()).toEqual(['store-0-0', 'store-0-0-lock']);
   });
 
-  it('ends the reading of a snapshot with an error if a newer state replaces its own (T5)', async () => {
-    const subject = await Subject.open();
+  it('fails reads of an open snapshot once a newer state has replaced the store (T5)', async () => {
+    const subject = await TestMachine.open();
     for (let index = 1; index <= 20; index++) subject.machine.apply(put(index));
     await subject.do((machine) => machine.checkpoint(1, 3));
     const read = subject.machine.openSnapshot();

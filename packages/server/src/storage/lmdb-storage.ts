@@ -38,7 +38,7 @@ export interface MemberStorage extends Storage {
 export class LmdbStorage implements MemberStorage {
   readonly #options: LmdbStorageOptions;
   readonly #engines = new Map<string, LmdbEngine>();
-  /** Opening, closing and removing stores happens one after the other. */
+  /** Serializes the opening, closing and removal of stores. */
   #work: Promise<void> = Promise.resolve();
 
   constructor(options: LmdbStorageOptions) {
@@ -66,7 +66,7 @@ export class LmdbStorage implements MemberStorage {
     const { directory } = this.#options;
     this.#queue(token, async () => {
       await this.#close(name);
-      if (keeps) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(unlessMissing);
+      if (keeps) await rename(join(directory, name), join(directory, DAMAGED_STORE)).catch(ignoreMissing);
       await this.#remove(name);
       await syncDirectory(directory);
     });
@@ -98,14 +98,14 @@ export class LmdbStorage implements MemberStorage {
     for (const name of [...this.#engines.keys()]) await this.#close(name);
   }
 
-  #queue(token: number, work: () => Promise<void>, noRoom = 'DiskFull'): void {
+  #queue(token: number, work: () => Promise<void>, diskFullCode = 'DiskFull'): void {
     this.#work = this.#work.then(async () => {
       let result: DiskResult = { type: 'done' };
       try {
         await work();
       } catch (error) {
         const { code, message } = error instanceof PolderError ? error : { code: 'DiskError', message: String(error) };
-        result = { type: 'error', code: code === 'DiskFull' ? noRoom : code, message };
+        result = { type: 'error', code: code === 'DiskFull' ? diskFullCode : code, message };
       }
       this.#options.deliver(token, result);
     });
@@ -126,7 +126,7 @@ export class LmdbStorage implements MemberStorage {
     this.#engines.set(name, engine);
   }
 
-  /** Stops using the store before it begins to close. */
+  /** Unregisters the store before closing it, so that nothing uses it meanwhile. */
   async #close(name: string): Promise<void> {
     const engine = this.#engines.get(name);
     this.#engines.delete(name);
@@ -143,6 +143,6 @@ export class LmdbStorage implements MemberStorage {
   }
 }
 
-function unlessMissing(error: NodeJS.ErrnoException): void {
+function ignoreMissing(error: NodeJS.ErrnoException): void {
   if (error.code !== 'ENOENT') throw error;
 }

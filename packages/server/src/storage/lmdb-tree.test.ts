@@ -3,7 +3,7 @@ import { compareBytes, type DiskResult } from '@polder/core';
 import { temporaryDirectory } from '@polder/test-support/directories';
 import { expect, onTestFinished, test } from 'vitest';
 import { LmdbEngine } from './lmdb-engine.ts';
-import { LINK_BYTES, levelBehind, TOP } from './long-keys.ts';
+import { LINK_BYTES, levelBehind, TOP_LEVEL } from './long-keys.ts';
 
 const EMPTY = new Uint8Array(0);
 const SHORT = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => Uint8Array.from(bytes));
@@ -11,7 +11,7 @@ const SHORT = [[0], [1], [1, 0], [1, 1], [2], [255], [255, 255]].map((bytes) => 
 /** Returns a link whose level ends with this byte, so that the neighbouring level's name needs a carry. */
 function linkToLevelEndingWith(byte: number): Uint8Array {
   const link = new Uint8Array(LINK_BYTES).fill(1);
-  for (let nonce = 0; levelBehind(TOP, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
+  for (let nonce = 0; levelBehind(TOP_LEVEL, link).at(-1) !== byte; nonce++) link.set([nonce >> 8, nonce], 2);
   return link;
 }
 
@@ -19,7 +19,7 @@ const LONG = [0, 0xff]
   .map(linkToLevelEndingWith)
   .flatMap((link) => [[], [0], [255], [...link, 1]].map((rest) => Uint8Array.from([...link, ...rest])));
 
-async function treeOf(keys: readonly Uint8Array[]) {
+async function createTree(keys: readonly Uint8Array[]) {
   const { promise, resolve } = Promise.withResolvers<DiskResult>();
   const path = join(temporaryDirectory(), 'store-0-0');
   const engine = await LmdbEngine.open({ path, owner: 'me', trees: ['tree'], deliver: (_, result) => resolve(result) });
@@ -39,7 +39,7 @@ test.each([
   ['short keys', SHORT],
   ['short and long keys', [...SHORT, ...LONG].sort(compareBytes)],
 ])('a tree of %s skips, counts and scans backward like a sorted array', async (_, keys) => {
-  const tree = await treeOf(keys);
+  const tree = await createTree(keys);
   const bounds = [...SHORT, ...LONG];
   const positionOf = (key: Uint8Array | null) => key && keys.findIndex((each) => compareBytes(each, key) === 0);
   for (const [fromAt, from] of [EMPTY, ...bounds].entries()) {

@@ -2,8 +2,8 @@ import { compareBytes } from '@polder/core';
 import { corruptStore, type Tree, type Visit } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
 import { readFailure } from './lmdb-errors.ts';
-import { type Table, tablesOf } from './lmdb-file.ts';
-import { afterLevel, boundBehind, inLevel, LINK_BYTES, levelBehind, locateKey, TOP } from './long-keys.ts';
+import { type Table, treeTableNames } from './lmdb-file.ts';
+import { afterLevel, boundBehind, withLevel, LINK_BYTES, levelBehind, locateKey, TOP_LEVEL } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 
 export interface TreeSize {
@@ -12,16 +12,16 @@ export interface TreeSize {
   readonly longKeys: number;
 }
 
-/** Makes `doesExist` ignore the value, which its types do not allow. */
-const ANY = undefined as unknown as Uint8Array;
+/** Makes `doesExist` ignore the value. The library's types do not allow `undefined` there. */
+const ANY_VALUE = undefined as unknown as Uint8Array;
 
 /** For descending ranges. Without it the LMDB library omits a key that is a single zero byte. */
 const NO_END = { end: undefined } as unknown as { end: Uint8Array };
 
 type Direction = 'ascending' | 'descending';
 
-const NOTHING = new Uint8Array(0);
-/** The lowest key. LMDB accepts no empty one. */
+const EMPTY_KEY = new Uint8Array(0);
+/** The lowest possible key, because LMDB rejects empty keys. */
 const FIRST_KEY = new Uint8Array(1);
 /** Sorts after all pieces. */
 const LAST_PIECE = new Uint8Array(LINK_BYTES + 1).fill(0xff);
@@ -35,7 +35,7 @@ export class LmdbTree implements Tree {
 
   constructor(name: string, view: ReadView, size: TreeSize) {
     this.#name = name;
-    this.#tables = tablesOf(name);
+    this.#tables = treeTableNames(name);
     this.#view = view.share();
     this.#size = size;
   }
@@ -47,7 +47,7 @@ export class LmdbTree implements Tree {
   get(key: Uint8Array): Uint8Array | undefined {
     const { level, piece } = locateKey(key);
     try {
-      return this.#table(level).get(inLevel(level, piece), this.#view.options);
+      return this.#table(level).get(withLevel(level, piece), this.#view.options);
     } catch (error) {
       throw readFailure(this.#view.path, error);
     }
@@ -55,17 +55,17 @@ export class LmdbTree implements Tree {
 
   has(key: Uint8Array): boolean {
     const { level, piece } = locateKey(key);
-    return this.#read(() => this.#table(level).doesExist(inLevel(level, piece), ANY, this.#view.options));
+    return this.#read(() => this.#table(level).doesExist(withLevel(level, piece), ANY_VALUE, this.#view.options));
   }
 
   scan(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
-    this.#read(() => this.#walk(TOP, [], { from, to, direction: 'ascending' }, visit));
+    this.#read(() => this.#walk(TOP_LEVEL, [], { from, to, direction: 'ascending' }, visit));
   }
 
   scanBackward(from: Uint8Array, to: Uint8Array | null, visit: Visit<Uint8Array>): void {
     if (to !== null && compareBytes(from, to) >= 0) return;
-    this.#read(() => this.#walk(TOP, [], { from, to, direction: 'descending' }, visit));
+    this.#read(() => this.#walk(TOP_LEVEL, [], { from, to, direction: 'descending' }, visit));
   }
 
   /**
@@ -75,7 +75,7 @@ export class LmdbTree implements Tree {
   count(from: Uint8Array, to: Uint8Array | null): number {
     if (to !== null && compareBytes(from, to) >= 0) return 0;
     if (this.#size.longKeys === 0) {
-      return this.#read(() => this.#table(TOP).getKeysCount({ ...shortRange(from, to), ...this.#view.options }));
+      return this.#read(() => this.#table(TOP_LEVEL).getKeysCount({ ...shortRange(from, to), ...this.#view.options }));
     }
     let count = 0;
     this.scan(from, to, () => {
@@ -90,7 +90,7 @@ export class LmdbTree implements Tree {
     let next: Uint8Array | null = null;
     if (this.#size.longKeys === 0) {
       const range = { ...shortRange(from, to), ...this.#view.options };
-      return this.#read(() => [...this.#table(TOP).getKeys({ ...range, offset: keys, limit: 1 })][0] ?? null);
+      return this.#read(() => [...this.#table(TOP_LEVEL).getKeys({ ...range, offset: keys, limit: 1 })][0] ?? null);
     }
     let left = keys;
     this.scan(from, to, (key) => {
@@ -109,7 +109,7 @@ export class LmdbTree implements Tree {
   }
 
   #table(level: Uint8Array): Table {
-    return this.#view.file.table(this.#tables[level === TOP ? 0 : 1]);
+    return this.#view.file.table(this.#tables[level === TOP_LEVEL ? 0 : 1]);
   }
 
   #read<Result>(read: () => Result): Result {
@@ -142,7 +142,7 @@ export class LmdbTree implements Tree {
         throw corruptStore(this.#view.path, `keys are out of order in the tree "${this.#name}"`);
       }
       unchecked = undefined;
-      const piece = level === TOP ? key : key.subarray(level.length);
+      const piece = level === TOP_LEVEL ? key : key.subarray(level.length);
       if (piece.length < LINK_BYTES) {
         const ends = direction === 'ascending' ? isBeyond(piece, to) : compareBytes(piece, from) < 0;
         if (ends) return true;
@@ -159,7 +159,7 @@ export class LmdbTree implements Tree {
         continue;
       }
       const inner = {
-        from: below === 'below' ? NOTHING : below,
+        from: below === 'below' ? EMPTY_KEY : below,
         to: above === 'above' ? null : above,
         direction,
       };
@@ -171,7 +171,7 @@ export class LmdbTree implements Tree {
   }
 }
 
-/** Keys in the first table are shorter than a link, so the beginning of a longer bound is enough. */
+/** Keys in the first table are shorter than a link, so longer bounds can be truncated. */
 function shortRange(from: Uint8Array, to: Uint8Array | null): { start: Uint8Array; end?: Uint8Array } {
   const start = from.length === 0 ? FIRST_KEY : from.subarray(0, LINK_BYTES);
   return to === null ? { start } : { start, end: to.subarray(0, LINK_BYTES) };
@@ -197,19 +197,19 @@ function walkFrom(
   { from, to, direction }: { readonly from: Uint8Array; readonly to: Uint8Array | null; readonly direction: Direction },
 ): { start?: Uint8Array; end?: Uint8Array; reverse?: boolean } {
   if (direction === 'ascending') {
-    const start = inLevel(level, from.subarray(0, LINK_BYTES));
-    return { start: start.length === 0 ? FIRST_KEY : start, ...(level === TOP ? {} : { end: afterLevel(level) }) };
+    const start = withLevel(level, from.subarray(0, LINK_BYTES));
+    return { start: start.length === 0 ? FIRST_KEY : start, ...(level === TOP_LEVEL ? {} : { end: afterLevel(level) }) };
   }
-  const start = to === null ? (level === TOP ? null : afterLevel(level)) : inLevel(level, to.subarray(0, LINK_BYTES));
-  const end = level === TOP ? NO_END : { end: before(level) };
+  const start = to === null ? (level === TOP_LEVEL ? null : afterLevel(level)) : withLevel(level, to.subarray(0, LINK_BYTES));
+  const end = level === TOP_LEVEL ? NO_END : { end: beforeLevel(level) };
   return { reverse: true, ...(start === null ? {} : { start }), ...end };
 }
 
 /** Returns a position before the level's first key and after all earlier levels. */
-function before(level: Uint8Array): Uint8Array {
+function beforeLevel(level: Uint8Array): Uint8Array {
   const previous = level.slice();
   let at = previous.length - 1;
   while (previous[at] === 0) previous[at--] = 0xff;
   previous[at] = (previous[at] as number) - 1;
-  return inLevel(previous, LAST_PIECE);
+  return withLevel(previous, LAST_PIECE);
 }

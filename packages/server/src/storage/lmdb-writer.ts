@@ -10,7 +10,7 @@ import { performance } from 'node:perf_hooks';
 import { assert, utf8 } from '@polder/core';
 import type { RootDatabase } from 'lmdb';
 import { yieldToEventLoop } from '../base/yield-to-event-loop.ts';
-import { causeOf } from './lmdb-errors.ts';
+import { resolveCause } from './lmdb-errors.ts';
 
 /** The part of LMDB's environment that its types lack. */
 interface Env {
@@ -18,15 +18,15 @@ interface Env {
 }
 
 /**
- * The LMDB options that this needs, which its types lack. With more than 300,000 queued operations it would otherwise
- * block the event loop to wait for its thread.
+ * LMDB options that the writer needs and the library's types lack. Without them, LMDB blocks the event loop to wait for
+ * its thread once 300,000 operations are queued.
  */
 export const QUEUE_OPTIONS: object = { eventTurnBatching: false, batchStartThreshold: Number.POSITIVE_INFINITY };
 
 /**
- * A put takes several event loop iterations, and waits for a step in each. So steps are short, unless the member is so
- * busy that they would fall behind. Between these limits, a step lasts as long as the other work since the previous
- * step.
+ * Bounds on the duration of one step. A put request spans several event loop iterations and is delayed by one step in
+ * each, so steps are short. On a busy member they grow to match the time spent on other work, so that the writer keeps
+ * up.
  */
 const STEP_MS = { min: 0.5, max: 2 } as const;
 
@@ -59,12 +59,12 @@ export class LmdbWriter {
     const written: Promise<boolean>[] = [];
     let failure: unknown = null;
     try {
-      for (let more = true, pausedMs = performance.now(); more; ) {
+      for (let hasMore = true, pausedMs = performance.now(); hasMore; ) {
         const stepMs = Math.min(Math.max(performance.now() - pausedMs, STEP_MS.min), STEP_MS.max);
-        const step = (): void => void (more = queueStep(operations, stepMs));
+        const step = (): void => void (hasMore = queueStep(operations, stepMs));
         written.push(this.#root.batch(step));
         pausedMs = performance.now();
-        if (more) await yieldToEventLoop();
+        if (hasMore) await yieldToEventLoop();
       }
     } catch (error) {
       failure = error;
@@ -72,7 +72,7 @@ export class LmdbWriter {
     }
     complete();
     await Promise.all(written).catch(async (error: unknown) => {
-      const cause = await causeOf(error);
+      const cause = await resolveCause(error);
       throw failure instanceof Error ? failure : cause;
     });
   }

@@ -13,7 +13,7 @@ import { createHash } from 'node:crypto';
 /** Size of a link. With a level's hash of 32 bytes it stays below LMDB's limit of 1,978 bytes. */
 export const LINK_BYTES = 1_900;
 /** The level of keys without links. */
-export const TOP = new Uint8Array(0);
+export const TOP_LEVEL = new Uint8Array(0);
 
 /** Position of a key: its level, its last piece, and the links that lead there, outermost first. */
 export interface KeyLocation {
@@ -23,9 +23,9 @@ export interface KeyLocation {
 }
 
 export function locateKey(key: Uint8Array): KeyLocation {
-  if (key.length < LINK_BYTES) return { level: TOP, piece: key, links: [] };
+  if (key.length < LINK_BYTES) return { level: TOP_LEVEL, piece: key, links: [] };
   const links: { level: Uint8Array; piece: Uint8Array }[] = [];
-  let level: Uint8Array = TOP;
+  let level: Uint8Array = TOP_LEVEL;
   let rest = key;
   while (rest.length >= LINK_BYTES) {
     const piece = rest.subarray(0, LINK_BYTES);
@@ -41,7 +41,7 @@ export function levelBehind(level: Uint8Array, link: Uint8Array): Uint8Array {
 }
 
 /** Adds the level to a piece, as the table of long keys stores it. */
-export function inLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
+export function withLevel(level: Uint8Array, piece: Uint8Array): Uint8Array {
   if (level.length === 0) return piece;
   const bytes = new Uint8Array(level.length + piece.length);
   bytes.set(level);
@@ -58,7 +58,7 @@ export function boundBehind(bound: Uint8Array, link: Uint8Array): Uint8Array | '
   return bound.length < LINK_BYTES ? 'below' : bound.subarray(LINK_BYTES);
 }
 
-/** Returns the first position after this level. A level is a hash, which never consists of ones only. */
+/** Returns the first position after this level. A level is a hash, so in practice it is never all 0xff. */
 export function afterLevel(level: Uint8Array): Uint8Array {
   const next = level.slice();
   let at = next.length - 1;

@@ -20,30 +20,30 @@ const operation: fc.Arbitrary<DiskOperation> = fc.oneof(
 );
 
 /** Returns the result of each operation. Errors are reduced to their code, because messages depend on the system. */
-async function outcomes(disk: MemoryDisk | FileDisk, operations: readonly DiskOperation[]): Promise<unknown[]> {
+async function runOperations(disk: MemoryDisk | FileDisk, operations: readonly DiskOperation[]): Promise<unknown[]> {
   const results: unknown[] = [];
-  let inside = true;
+  let isSubmitting = true;
   await new Promise<void>((resolve) => {
     disk.onComplete((token, result: DiskResult) => {
-      expect(inside, 'nothing completes inside submit').toBe(false);
+      expect(isSubmitting, 'nothing completes inside submit').toBe(false);
       results[token] = result.type === 'error' ? result.code : result;
       if (results.filter((each) => each !== undefined).length === operations.length) resolve();
     });
     for (const [token, each] of operations.entries()) disk.submit(token, each);
-    inside = false;
+    isSubmitting = false;
     if (operations.length === 0) resolve();
   });
   await disk.close();
   return results;
 }
 
-describe('the disk in memory', () => {
+describe('MemoryDisk', () => {
   it('gives the same results as files for any operations', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { maxLength: 25 }), async (operations) => {
         const directory = temporaryDirectory();
         const files = await FileDisk.open(directory, { cluster: 'test', member: 'a' });
-        expect(await outcomes(new MemoryDisk(), operations)).toEqual(await outcomes(files, operations));
+        expect(await runOperations(new MemoryDisk(), operations)).toEqual(await runOperations(files, operations));
       }),
       { numRuns: 60, seed: 1 },
     );

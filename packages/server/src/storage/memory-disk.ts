@@ -6,7 +6,7 @@ import { assert, type Disk, type DiskOperation, type DiskResult } from '@polder/
 type Pieces = Uint8Array[];
 
 export class MemoryDisk implements Disk {
-  /** Random for each process, because a member without a directory cannot come back as itself (zoo rule R26). */
+  /** Random per process, because a member without a directory cannot resume its old identity (zoo rule R26). */
   readonly identity = { directory: randomInt(1, 2 ** 48 - 1) };
   readonly #files = new Map<string, Pieces>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
@@ -73,7 +73,7 @@ export class MemoryDisk implements Disk {
       case 'read':
         return { type: 'bytes', bytes: read(pieces, operation.offset, operation.length) };
       case 'truncate':
-        this.#files.set(file, [truncated(pieces, operation.length)]);
+        this.#files.set(file, [resize(pieces, operation.length)]);
         return { type: 'done' };
       case 'rename':
         this.#files.delete(file);
@@ -104,7 +104,7 @@ function read(pieces: Pieces, offset: number, length: number): Uint8Array {
 }
 
 /** Fills added bytes with zeros, as ftruncate does. */
-function truncated(pieces: Pieces, length: number): Uint8Array {
+function resize(pieces: Pieces, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   bytes.set(read(pieces, 0, length));
   return bytes;

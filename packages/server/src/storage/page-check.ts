@@ -55,10 +55,10 @@ export class PageCheck {
       if (size === 0) return;
       this.#hasFoundFile = true;
       const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
-      const isWhole = size <= this.#smallBytes || marker === this.#markerOf('checking');
-      await runSteps(verifyPages(this.#path, file.fd, isWhole ? 'all' : 'catalog'), yieldToEventLoop);
-      this.#isPending = !isWhole && marker !== this.#markerOf('closed');
-      if (this.#isPending || marker !== '') await this.#mark(this.#isPending ? 'checking' : null);
+      const verifiesAll = size <= this.#smallBytes || marker === this.#markerText('checking');
+      await runSteps(verifyPages(this.#path, file.fd, verifiesAll ? 'all' : 'catalog'), yieldToEventLoop);
+      this.#isPending = !verifiesAll && marker !== this.#markerText('closed');
+      if (this.#isPending || marker !== '') await this.#writeMarker(this.#isPending ? 'checking' : null);
     } finally {
       await file.close();
     }
@@ -69,31 +69,31 @@ export class PageCheck {
     const steps = verifyPages(this.#path, file.fd, 'all');
     await runSteps(steps, () => setTimeout(STEP_MS, undefined, { signal, ref: false }));
     this.#isPending = false;
-    await this.#mark(null);
+    await this.#writeMarker(null);
   }
 
   /** Makes the next start verify the whole file. */
   onDamage(): Promise<void> {
-    return this.#mark('checking');
+    return this.#writeMarker('checking');
   }
 
-  /** A check that was cut short leaves no marker, so the next start repeats it in the background. */
+  /** An interrupted check leaves no marker, so the next start repeats it in the background. */
   async onClosed(sizeBytes: number): Promise<void> {
-    if (this.#isPending) await this.#mark(null);
-    else if (sizeBytes > this.#smallBytes) await this.#mark('closed');
+    if (this.#isPending) await this.#writeMarker(null);
+    else if (sizeBytes > this.#smallBytes) await this.#writeMarker('closed');
   }
 
   /** Must be called when the file is removed, because a new store may get its name. Keeps the marker of another store. */
   async onRemoved(): Promise<void> {
     const marker = await readFile(this.#markerPath, 'utf8').catch(() => '');
-    if (marker === this.#markerOf('closed') || marker === this.#markerOf('checking')) await this.#mark(null);
+    if (marker === this.#markerText('closed') || marker === this.#markerText('checking')) await this.#writeMarker(null);
   }
 
   /** The marker is not synced, and failures are ignored: without it a start only verifies in the background. */
-  async #mark(state: 'closed' | 'checking' | null): Promise<void> {
+  async #writeMarker(state: 'closed' | 'checking' | null): Promise<void> {
     const path = this.#markerPath;
     const done =
-      state === null ? rm(path, { force: true }) : writeFile(path, this.#markerOf(state), { mode: FILE_MODE });
+      state === null ? rm(path, { force: true }) : writeFile(path, this.#markerText(state), { mode: FILE_MODE });
     await done.catch(() => undefined);
   }
 
@@ -101,7 +101,7 @@ export class PageCheck {
     return join(dirname(this.#path), MARKER_FILE);
   }
 
-  #markerOf(state: 'closed' | 'checking'): string {
+  #markerText(state: 'closed' | 'checking'): string {
     return `${basename(this.#path)} ${state}\n`;
   }
 }

@@ -1,4 +1,4 @@
-/** Flips bits in the pages of an open store, where no check of the pages at the start can find them. */
+/** Flips bits in the pages of an open store, after the startup check could have found them. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { defined, encodeRaise, utf8 } from '@polder/core';
@@ -9,7 +9,7 @@ import { TestStore } from './test-store.test-support.ts';
 
 const corrupt = expect.objectContaining({ code: 'CorruptStore' });
 const PAGE_BYTES = 4_096;
-/** Offsets in a page: its flags, twice its number of nodes, and the offsets of these nodes. */
+/** Offsets of three page fields: the flags, the node count (times two), and the array of node offsets. */
 const [FLAGS, COUNT, NODES] = [18, 20, 24];
 const [BRANCH, LEAF] = [1, 2];
 const keyOf = (n: number): string => `inv/${String(n).padStart(6, '0')}`;
@@ -18,12 +18,12 @@ interface Page {
   readonly number: number;
   readonly at: number;
   readonly flags: number;
-  /** A branch's node begins with the number of its child. */
+  /** In a branch page, each node begins with its child's page number. */
   readonly nodes: readonly { readonly at: number; readonly key: string }[];
 }
 
 /** Returns live and free pages alike. */
-function pagesOf(file: Buffer): Page[] {
+function parsePages(file: Buffer): Page[] {
   return Array.from({ length: file.length / PAGE_BYTES }, (_, number) => {
     const at = number * PAGE_BYTES;
     const flags = file.readUInt16LE(at + FLAGS);
@@ -37,7 +37,7 @@ function pagesOf(file: Buffer): Page[] {
 }
 
 /** Updates one key in a second transaction, so that the file has both copies of its leaf. */
-async function filled() {
+async function openFilledStore() {
   const path = join(temporaryDirectory(), 'store-0-0');
   const store = await TestStore.open(path);
   store.apply(encodeRaise(CHECKSUM_RULES));
@@ -46,7 +46,7 @@ async function filled() {
   store.apply({ type: 'put', key: utf8(keyOf(200)), value: utf8('balance-2') });
   await store.checkpoint();
   const file = readFileSync(path);
-  const pages = pagesOf(file);
+  const pages = parsePages(file);
   const copies = pages.filter(({ flags, nodes }) => flags === LEAF && nodes.some(({ key }) => key === keyOf(200)));
   const isLive = ({ at }: Page): boolean => file.subarray(at, at + PAGE_BYTES).includes('balance-2');
   const leaf = defined(copies.find(isLive), 'the file has the new leaf');
@@ -69,16 +69,16 @@ async function filled() {
     leaf,
     oldLeaf,
     branch,
-    /** Clears the lowest set bit of the page's number of nodes. */
+    /** Clears the lowest set bit of the page's node count. */
     hideNodes: ({ at, nodes }: Page) => write(at + COUNT, Uint8Array.of(2 * (nodes.length & (nodes.length - 1) || 1))),
     redirect: (to: number) => write(defined(branch.nodes.find(pointsToLeaf), 'it was found').at, Uint8Array.of(to)),
   };
 }
 
-type Filled = Awaited<ReturnType<typeof filled>>;
+type FilledStore = Awaited<ReturnType<typeof openFilledStore>>;
 
 /** Each function damages the file and returns an affected key. */
-const DAMAGE: Record<string, (file: Filled) => string> = {
+const DAMAGE: Record<string, (file: FilledStore) => string> = {
   'a leaf has lost entries': ({ leaf, hideNodes }) => {
     hideNodes(leaf);
     return leaf.nodes.at(-1)?.key ?? '';
@@ -98,7 +98,7 @@ const DAMAGE: Record<string, (file: Filled) => string> = {
 };
 
 test.each(Object.entries(DAMAGE))('reads, writes, snapshots and the scrub fail if %s (T10)', async (_, damage) => {
-  const file = await filled();
+  const file = await openFilledStore();
   const { store } = file;
   const { machine, checksums } = store.store;
   const key = utf8(damage(file));

@@ -13,7 +13,7 @@ export class ReadView {
   readonly #onEnd: () => void;
   #file: LmdbFile;
   #options: { readonly transaction: Transaction };
-  #sharers = 1;
+  #refCount = 1;
   #ended = false;
 
   /** Shows the last finished transaction of `file`. */
@@ -34,7 +34,7 @@ export class ReadView {
     throw stateReplaced();
   }
 
-  /** Continues in a file that has the same contents. */
+  /** Switches the view to another file with the same contents. */
   moveTo(file: LmdbFile): void {
     const { transaction } = this.options;
     this.#options = beginRead(file);
@@ -44,13 +44,13 @@ export class ReadView {
 
   share(): ReadView {
     assert(!this.#ended, 'a view that has ended is not read');
-    this.#sharers++;
+    this.#refCount++;
     return this;
   }
 
   release(): void {
-    this.#sharers--;
-    if (this.#sharers === 0) this.end();
+    this.#refCount--;
+    if (this.#refCount === 0) this.end();
   }
 
   /** Ends the transaction for all trees, because the store closes. */

@@ -11,7 +11,7 @@ export interface DiskSpace {
 export interface SpaceMonitorOptions {
   /** The data directory, or null if everything is in memory. */
   readonly directory: string | null;
-  /** Returns the size of all data: all versions of the keys, and what is stored beside them. */
+  /** Returns the size of all data: every version of every key, plus metadata. */
   readonly usedBytes: () => number;
   /** Returns the size of applied data that is not in the store's file yet and will need space. Default: 0. */
   readonly unwrittenBytes?: () => number;
@@ -22,7 +22,7 @@ export interface SpaceMonitorOptions {
   readonly isAlarmed?: () => boolean;
   /** Returns whether the member is replacing its damaged store. Default: never. */
   readonly isRepairing?: () => boolean;
-  /** Called once in each repair during which the disk lacks space. */
+  /** Called once per repair if the disk runs out of space during it. */
   readonly onRepairShort?: () => void;
   /** Called when the disk is nearly full, and when it has space again. */
   readonly onDisk?: (isShort: boolean) => void;
@@ -39,41 +39,41 @@ export interface SpaceMonitorOptions {
 /** etcd's default `--quota-backend-bytes`. */
 export const QUOTA_BYTES = 2 * 1024 * 1024 * 1024;
 /**
- * Writes are rejected when less than this is free, or less than a twentieth of a small disk. Elections, deletions and
- * compactions still need space, and a member whose log has none stops.
+ * Writes are rejected when less than this is free (or less than 5% of a small disk). Elections, deletions and
+ * compactions still need space, and a member stops if its log cannot grow.
  */
 export const RESERVE_BYTES = 64 * 1024 * 1024;
-const EVERY_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 /**
  * The disk is also checked after this member's requests have used 1/N of the reserve. Each request is written to the
  * log, to the store, and perhaps by other members on the same disk.
  */
-const CHECK_SHARE = 8;
+const CHECKS_PER_RESERVE = 8;
 /** Accepted data is written to the log and to the store. */
 const COPIES = 2;
 
 /**
  * Hysteresis: the quota counts as free again below this fraction. Otherwise a store near the limit would flood the log.
  */
-const FREE_AGAIN_SHARE = 0.95;
+const QUOTA_RESUME_FRACTION = 0.95;
 
-const DISK = 'the disk is nearly full; free some space';
-const STORE = 'the store’s last write found no space on the disk; free some space';
-const ALARM = 'a client raised the alarm NOSPACE; end it with "etcdctl alarm disarm"';
+const DISK_FULL_REASON = 'the disk is nearly full; free some space';
+const STORE_FULL_REASON = 'the store’s last write found no space on the disk; free some space';
+const ALARM_REASON = 'a client raised the alarm NOSPACE; end it with "etcdctl alarm disarm"';
 
-/** Decides whether there is space for a request. It reports when there is none, and when there is again. */
+/** Admits or rejects requests by the available space, and reports when space runs out or becomes available again. */
 export class SpaceMonitor {
   readonly #options: SpaceMonitorOptions;
   readonly #timer: NodeJS.Timeout;
   #diskIsShort = false;
   #reserveBytes = RESERVE_BYTES;
-  /** Free space at the last check, without what was still to be written. */
+  /** Free space at the last check, minus the bytes that were still to be written. */
   #freeBytes = Number.POSITIVE_INFINITY;
   /** Size of the requests accepted since that check began. */
   #admittedBytes = 0;
-  #checking: Promise<void> | null = null;
+  #pendingCheck: Promise<void> | null = null;
   /** Last value that `onFull` was called with. */
-  #reported: string | null = null;
+  #reportedReason: string | null = null;
   #hasReportedRepair = false;
 
   constructor(options: SpaceMonitorOptions) {
@@ -82,7 +82,7 @@ export class SpaceMonitor {
       this.#report();
       this.#reportRepair();
       void this.check();
-    }, options.everyMs ?? EVERY_MS);
+    }, options.everyMs ?? CHECK_INTERVAL_MS);
     this.#timer.unref();
   }
 
@@ -93,12 +93,12 @@ export class SpaceMonitor {
   /** Returns whether the request may be proposed, and counts it if so. */
   admits(request: KvRequest): boolean {
     const bytes = requestGrowthBytes(request);
-    if (bytes > 0 && (this.isFull || this.#mayFill(bytes))) {
+    if (bytes > 0 && (this.isFull || this.#mayFillDisk(bytes))) {
       this.#report();
       return false;
     }
     this.#admittedBytes += bytes;
-    if (this.#admittedBytes * CHECK_SHARE > this.#reserveBytes) void this.check();
+    if (this.#admittedBytes * CHECKS_PER_RESERVE > this.#reserveBytes) void this.check();
     return true;
   }
 
@@ -108,25 +108,25 @@ export class SpaceMonitor {
 
   /** Why writes are rejected and what to do about it, or null. */
   get whyFull(): string | null {
-    return this.shortage ?? (this.#options.isAlarmed?.() === true ? ALARM : null);
+    return this.shortage ?? (this.#options.isAlarmed?.() === true ? ALARM_REASON : null);
   }
 
   /** Like `whyFull`, but ignoring an alarm that a client raised. */
   get shortage(): string | null {
     const { usedBytes, quotaBytes, storeIsFull } = this.#options;
-    if (this.#diskIsShort) return DISK;
-    if (storeIsFull()) return STORE;
+    if (this.#diskIsShort) return DISK_FULL_REASON;
+    if (storeIsFull()) return STORE_FULL_REASON;
     return usedBytes() >= quotaBytes ? quotaReached(quotaBytes) : null;
   }
 
   #report(): void {
     const { onFull, usedBytes, quotaBytes } = this.#options;
-    // `onDisk` reports the disk.
-    const why = this.#diskIsShort ? this.#reported : this.whyFull;
-    if (why === this.#reported) return;
-    const wasQuota = this.#reported === quotaReached(quotaBytes);
-    if (why === null && wasQuota && usedBytes() >= quotaBytes * FREE_AGAIN_SHARE) return;
-    this.#reported = why;
+    // A full disk is reported through `onDisk` instead.
+    const why = this.#diskIsShort ? this.#reportedReason : this.whyFull;
+    if (why === this.#reportedReason) return;
+    const wasQuota = this.#reportedReason === quotaReached(quotaBytes);
+    if (why === null && wasQuota && usedBytes() >= quotaBytes * QUOTA_RESUME_FRACTION) return;
+    this.#reportedReason = why;
     onFull?.(why);
   }
 
@@ -139,8 +139,8 @@ export class SpaceMonitor {
     }
   }
 
-  /** On a busy machine a check may be late. Until then, accept no more than the last one found space for. */
-  #mayFill(bytes: number): boolean {
+  /** On a busy machine the next check may be late, so admit only as much as the last check found space for. */
+  #mayFillDisk(bytes: number): boolean {
     return this.#freeBytes - COPIES * (this.#admittedBytes + bytes) < this.#reserveBytes / 2;
   }
 
@@ -149,10 +149,10 @@ export class SpaceMonitor {
    * writes are accepted again.
    */
   check(): Promise<void> {
-    this.#checking ??= this.#checkDisk().finally(() => {
-      this.#checking = null;
+    this.#pendingCheck ??= this.#checkDisk().finally(() => {
+      this.#pendingCheck = null;
     });
-    return this.#checking;
+    return this.#pendingCheck;
   }
 
   async #checkDisk(): Promise<void> {
@@ -180,8 +180,8 @@ function quotaReached(quotaBytes: number): string {
 }
 
 /**
- * Returns how much a request may add to the data. 0 means that it frees space. Such requests are always accepted,
- * because otherwise there would never be space again.
+ * Returns the maximum number of bytes that a request adds. Requests that add none are always accepted, because
+ * otherwise space could never be freed.
  */
 function requestGrowthBytes(request: KvRequest): number {
   switch (request.type) {

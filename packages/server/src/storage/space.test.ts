@@ -89,8 +89,8 @@ async function alarms(): Promise<number[]> {
   return AlarmResponse.decode(await call('Maintenance/Alarm', request)).alarms.map((each) => each.alarm);
 }
 
-/** Storage whose writes fail with "disk full" while `isFull` is set. */
-function fullable(): { createStorage: (options: LmdbStorageOptions) => MemberStorage; full: boolean } {
+/** Storage whose commits fail with ENOSPC while `full` is set. */
+function createFillableStorage(): { createStorage: (options: LmdbStorageOptions) => MemberStorage; full: boolean } {
   const state = { full: false, createStorage };
   function createStorage(options: LmdbStorageOptions): MemberStorage {
     const inner = new LmdbStorage(options);
@@ -158,8 +158,8 @@ describe('a member without space', () => {
     await untilAccepted('after');
   });
 
-  it('continues if its store finds no space, and has all data when there is space and it restarts (T8 R29)', async () => {
-    const fullness = fullable();
+  it('keeps running when its store hits ENOSPC, and has all data after a restart (T8 R29)', async () => {
+    const fullness = createFillableStorage();
     await start({}, { createStorage: (options) => fullness.createStorage(options), sizes: QUICK_CHECKPOINTS });
     await put('before');
     fullness.full = true;
@@ -175,36 +175,36 @@ describe('a member without space', () => {
   });
 });
 
-describe('the space in a quota', () => {
-  it('is reported once by the next refusal, and once when there is clearly space again (T8)', () => {
+describe('an exhausted quota', () => {
+  it('is reported only once while usage hovers around the limit (T8)', () => {
     let used = 99;
-    const heard: (string | null)[] = [];
+    const reports: (string | null)[] = [];
     const space = new SpaceMonitor({
       directory: null,
       usedBytes: () => used,
       quotaBytes: 100,
       storeIsFull: () => false,
-      onFull: (why) => heard.push(why),
+      onFull: (why) => reports.push(why),
       everyMs: 1_000_000,
     });
     const put: KvRequest = { type: 'put', key: utf8('k') };
     expect(space.admits(put)).toBe(true);
     for (used of [100, 99, 100, 101]) space.admits(put);
-    expect(heard).toEqual([expect.stringMatching(/quota of 100 bytes; compact/)]);
+    expect(reports).toEqual([expect.stringMatching(/quota of 100 bytes; compact/)]);
     space.stop();
   });
 });
 
-describe('the space on a disk', () => {
+describe('free disk space', () => {
   it('is low below the reserve, and sufficient again only with twice as much (T8)', async () => {
     let free = RESERVE_BYTES;
-    const heard: boolean[] = [];
+    const reports: boolean[] = [];
     const space = new SpaceMonitor({
       directory,
       usedBytes: () => 0,
       quotaBytes: 1,
       storeIsFull: () => false,
-      onDisk: (isShort) => heard.push(isShort),
+      onDisk: (isShort) => reports.push(isShort),
       spaceOf: async () => ({ freeBytes: free, totalBytes: 2 ** 40 }),
     });
     for (const [bytes, isFull] of [
@@ -218,11 +218,11 @@ describe('the space on a disk', () => {
       await space.check();
       expect(space.isFull, `${bytes} bytes free`).toBe(isFull);
     }
-    expect(heard).toEqual([true, false]);
+    expect(reports).toEqual([true, false]);
     space.stop();
   });
 
-  it('counts as used up when requests since the last check may have filled the disk, however late the next check is (T8)', async () => {
+  it('counts as exhausted once admitted requests may have filled it, even if the next check hangs (T8)', async () => {
     let space = Promise.resolve({ freeBytes: 3 * RESERVE_BYTES, totalBytes: 2 ** 40 });
     const monitor = new SpaceMonitor({
       directory,
@@ -237,16 +237,16 @@ describe('the space on a disk', () => {
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 8) };
     let admitted = 0;
     while (admitted < 100 && monitor.admits(put)) admitted++;
-    // There was space for two reserves, of which half of one is kept. Each request is written twice, to the log and to
-    // the store.
+    // Two reserves were free, and half a reserve must stay free. Each request counts twice: for the log and for the
+    // store.
     expect(admitted).toBe(5);
     expect(monitor.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);
     monitor.stop();
   });
 
-  it('is checked again as soon as many bytes were accepted, and by one check at a time (T8)', async () => {
-    let looks = 0;
-    let answer: (space: DiskSpace) => void = () => {};
+  it('is rechecked after many admitted bytes, with at most one check in flight (T8)', async () => {
+    let checks = 0;
+    let resolveSpace: (space: DiskSpace) => void = () => {};
     const space = new SpaceMonitor({
       directory,
       usedBytes: () => 0,
@@ -254,20 +254,20 @@ describe('the space on a disk', () => {
       storeIsFull: () => false,
       everyMs: 1_000_000,
       spaceOf: () => {
-        looks++;
+        checks++;
         return new Promise((resolve) => {
-          answer = resolve;
+          resolveSpace = resolve;
         });
       },
     });
     const put: KvRequest = { type: 'put', key: utf8('k'), value: new Uint8Array(RESERVE_BYTES / 16) };
-    expect([space.admits(put), looks]).toEqual([true, 0]);
-    expect([space.admits(put), looks]).toEqual([true, 1]);
+    expect([space.admits(put), checks]).toEqual([true, 0]);
+    expect([space.admits(put), checks]).toEqual([true, 1]);
     for (let i = 0; i < 3; i++) space.admits(put);
-    expect(looks).toBe(1);
-    const look = space.check();
-    answer({ freeBytes: RESERVE_BYTES - 1, totalBytes: 2 ** 40 });
-    await look;
+    expect(checks).toBe(1);
+    const pendingCheck = space.check();
+    resolveSpace({ freeBytes: RESERVE_BYTES - 1, totalBytes: 2 ** 40 });
+    await pendingCheck;
     expect(space.admits(put)).toBe(false);
     expect(space.admits({ type: 'txn', compare: [], success: [], failure: [put] })).toBe(false);
     expect(space.admits({ type: 'deleteRange', key: utf8('k') })).toBe(true);

@@ -1,6 +1,7 @@
 /**
- * Copies a store into a new file without free pages, while the store keeps changing. Entries are copied as they are, with their
- * checksums, so damage stays detectable. Each round copies the next entries in order, and again those that have changed since.
+ * Copies a store into a new file without free pages, while the store keeps changing. Entries are copied verbatim with
+ * their checksums, so damage stays detectable. Each round copies the next entries in key order, and recopies earlier
+ * ones that have changed.
  */
 import { rm } from 'node:fs/promises';
 import { compareBytes } from '@polder/core';
@@ -10,17 +11,17 @@ import { LmdbFile, type Table } from './lmdb-file.ts';
 import type { ReadView } from './read-view.ts';
 
 const ROUND_BYTES = 8 * 1024 * 1024;
-/** Size that is counted for each entry besides its key and value. */
+/** Overhead counted for each entry, in addition to its key and value. */
 const ENTRY_BYTES = 200;
-/** The lowest key. LMDB accepts no empty one. */
+/** The lowest possible key, because LMDB rejects empty keys. */
 const FIRST_KEY = new Uint8Array(1);
 
-export function copyPathOf(path: string): string {
+export function defragPath(path: string): string {
   return `${path}.defrag`;
 }
 
 export async function removeCopy(path: string): Promise<void> {
-  for (const suffix of ['', '-lock']) await rm(`${copyPathOf(path)}${suffix}`, { force: true });
+  for (const suffix of ['', '-lock']) await rm(`${defragPath(path)}${suffix}`, { force: true });
 }
 
 type Location = readonly [table: string, key: Uint8Array];
@@ -38,7 +39,7 @@ export class StoreCopy {
   /** `path` is the path of the original. */
   constructor(path: string, trees: readonly string[]) {
     this.#path = path;
-    this.file = new LmdbFile(copyPathOf(path), trees);
+    this.file = new LmdbFile(defragPath(path), trees);
   }
 
   onWrite(table: string, key: Uint8Array): void {
@@ -50,12 +51,15 @@ export class StoreCopy {
     this.#unsettled = [];
   }
 
-  /** Whether only changes remain to be copied. */
+  /** Whether the first pass over all tables is complete, so that only later changes remain to be copied. */
   hasPassed(tables: readonly string[]): boolean {
     return tables.every((table) => this.#cursors.get(table) === null);
   }
 
-  /** `view` shows the last settled transaction, which has `tables`. Throws `CorruptStore`, `NoSpace` or LMDB's errors. */
+  /**
+   * `view` must show the last settled transaction, and `tables` are its tables. Throws `CorruptStore`, `NoSpace` or
+   * LMDB's errors.
+   */
   async copyRound(view: ReadView, tables: readonly string[]): Promise<void> {
     const changed = this.#changed;
     this.#changed = [];
@@ -83,7 +87,7 @@ export class StoreCopy {
     }
   }
 
-  /** Copies about `maxBytes` of a table. Returns how many of them are left. */
+  /** Copies about `maxBytes` of a table, and returns the unused part of that budget. */
   *#append(view: ReadView, name: string, maxBytes: number): Generator<void, number> {
     const target: Table = this.file.table(name);
     let last = this.#cursors.get(name) ?? null;

@@ -1,11 +1,11 @@
 /**
- * Damages copies of a real store at random, and prints what each one gives. It runs as a process of its own, because a mistake
- * kills it. Arguments: an empty directory, the first seed, and the number of seeds.
+ * Damages copies of a real store at random, and prints the outcome for each. It runs in a separate process, because
+ * undetected damage can crash it. Arguments: an empty directory, the first seed, and the number of seeds.
  */
 import { readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { PolderError } from '@polder/core';
-import { fillStore, randomOf, TestStore } from './test-store.test-support.ts';
+import { fillStore, createRandom, TestStore } from './test-store.test-support.ts';
 
 const PAGE_BYTES = 4_096;
 const [directory = '', firstSeed = '0', seeds = '0'] = process.argv.slice(2);
@@ -25,7 +25,10 @@ function damage(original: Buffer, random: (below: number) => number): Buffer {
   return flip(page + PAGE_BYTES - 1 - random(1 + random(PAGE_BYTES)));
 }
 
-/** Reads, writes and reads again. A start with the previous transaction is as good as one after a crash: the log has the rest. */
+/**
+ * Reads, writes and reads again. Falling back to the previous transaction is acceptable, as after a crash: the log has
+ * the rest.
+ */
 async function use(): Promise<string> {
   const store = await TestStore.open(path);
   try {
@@ -47,7 +50,7 @@ const expected = await use();
 for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(seeds); seed++) {
   writeSync(1, `${seed} `);
   for (const file of [path, `${path}-lock`]) rmSync(file, { force: true });
-  writeFileSync(path, damage(original, randomOf(seed)));
+  writeFileSync(path, damage(original, createRandom(seed)));
   const outcome = await use().then(
     (found) => (found === expected ? 'intact' : 'wrong data'),
     (error: unknown) => (error instanceof PolderError && error.code === 'CorruptStore' ? error.code : String(error)),

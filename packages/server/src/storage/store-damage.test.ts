@@ -9,7 +9,7 @@ import { fillStore, TestStore } from './test-store.test-support.ts';
 
 const corrupt = { code: 'CorruptStore' };
 
-async function filledFile(options = {}): Promise<string> {
+async function createStoreFile(options = {}): Promise<string> {
   const path = join(temporaryDirectory(), 'store-0-0');
   const store = await TestStore.open(path, options);
   await fillStore(store, 1, 3);
@@ -20,9 +20,9 @@ async function filledFile(options = {}): Promise<string> {
 function flipAll(path: string, text: string, offset: number, bit = 1): void {
   const bytes = readFileSync(path);
   expect(bytes.includes(text)).toBe(true);
-  const places: number[] = [];
-  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + text.length)) places.push(at + offset);
-  for (const at of places) bytes.writeUInt8(bytes.readUInt8(at) ^ bit, at);
+  const offsets: number[] = [];
+  for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + text.length)) offsets.push(at + offset);
+  for (const at of offsets) bytes.writeUInt8(bytes.readUInt8(at) ^ bit, at);
   writeFileSync(path, bytes);
 }
 
@@ -46,13 +46,13 @@ test.each([
   ['the key of the state record', 'state', 4],
   ['the name of a table', 'leased long', 10],
 ])('a flipped bit in %s is damage, not somebody else’s store (T7 T10)', async (_, text, offset) => {
-  const path = await filledFile();
+  const path = await createStoreFile();
   flipAll(path, text, offset);
   await expect(TestStore.open(path)).rejects.toMatchObject(corrupt);
 });
 
 test('a flipped bit in the link of a long key does not hide the keys behind it (T10)', async () => {
-  const path = await filledFile();
+  const path = await createStoreFile();
   flipAll(path, '0/xxxxxxxx', 100);
   const store = await TestStore.open(path);
   expect(() => store.digest()).toThrow(expect.objectContaining(corrupt));
@@ -77,8 +77,8 @@ describe('a file that is too large to verify at every start', () => {
   const large = { smallFileBytes: 0 };
   const markerOf = (path: string): string => join(dirname(path), 'page-check');
 
-  test('has invalid pages found in the background after a kill, and before it is opened from then on (T11)', async () => {
-    const path = await filledFile(large);
+  test('is verified in the background after a kill, and before opening once damage was found (T11)', async () => {
+    const path = await createStoreFile(large);
     flipAll(path, 'key/015/', 4, 0x40);
     await (await TestStore.open(path, large)).close();
     rmSync(markerOf(path));
@@ -92,7 +92,7 @@ describe('a file that is too large to verify at every start', () => {
   test.each([
     ['duplicates', -4, 0x04],
     ['a table', -4, 0x02],
-  ])('reports CorruptStore if a flipped bit makes LMDB take a node for %s (T10)', async (_, offset, bit) => {
+  ])('reports CorruptStore if a flipped bit makes LMDB read a node as %s (T10)', async (_, offset, bit) => {
     const path = join(temporaryDirectory(), 'store-0-0');
     const key = utf8('the only key');
     let onResult = (_result: DiskResult): void => undefined;
@@ -119,8 +119,8 @@ describe('a file that is too large to verify at every start', () => {
     await expect(scanAndWrite()).rejects.toMatchObject(corrupt);
   });
 
-  test('is not called damaged after a kill, while it is written during the check (T11)', async () => {
-    const path = await filledFile(large);
+  test('is not reported as damaged when it is written during the background check (T11)', async () => {
+    const path = await createStoreFile(large);
     rmSync(markerOf(path));
     const store = await TestStore.open(path, large);
     await fillStore(store, 2, 8);

@@ -1,4 +1,4 @@
-/** Encodes the records beside a store's trees: its owner, and what each transaction stores with its data. */
+/** Encodes a store's metadata records: its owner, and the state that each transaction writes along with its data. */
 import { ByteReader, ByteWriter, equalBytes, PolderError, utf8 } from '@polder/core';
 import { corruptStore } from '@polder/core/kv';
 import { FOREIGN_STORE_ADVICE } from './lmdb-errors.ts';
@@ -48,8 +48,8 @@ export function checkOwner(path: string, owner: string, bytes: Uint8Array | unde
 }
 
 function isDamagedOwner(stored: Uint8Array, expected: Uint8Array): boolean {
-  const isCut = stored.length < expected.length && equalBytes(stored, expected.subarray(0, stored.length));
-  return isCut || differInOneBit(stored, expected);
+  const isTruncated = stored.length < expected.length && equalBytes(stored, expected.subarray(0, stored.length));
+  return isTruncated || differInOneBit(stored, expected);
 }
 
 export function differInOneBit(a: Uint8Array, b: Uint8Array): boolean {
@@ -98,10 +98,10 @@ export function decodeCount(bytes: Uint8Array): number {
 }
 
 /** LMDB adds a zero byte to a table's name. */
-export function tableKeyOf(name: string): Uint8Array {
+export function encodeTableName(name: string): Uint8Array {
   return utf8(`${name}\0`);
 }
 
 export function isNameAmong(bytes: Uint8Array, names: readonly string[]): boolean {
-  return names.some((name) => equalBytes(bytes, tableKeyOf(name)));
+  return names.some((name) => equalBytes(bytes, encodeTableName(name)));
 }

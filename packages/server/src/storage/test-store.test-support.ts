@@ -24,11 +24,11 @@ export class TestStore {
     this.store = new OpenStore('store', engine, { supportedRules: CHECKSUM_RULES, onDamage: () => undefined });
   }
 
-  static async open(path: string, more: Partial<LmdbEngineOptions> = {}): Promise<TestStore> {
+  static async open(path: string, overrides: Partial<LmdbEngineOptions> = {}): Promise<TestStore> {
     const results: { deliver: (result: DiskResult) => void } = { deliver: () => undefined };
     const deliver = (_: number, result: DiskResult): void => results.deliver(result);
     const trees = { trees: KV_TREES, lateTrees: [LARGE_VALUES_TREE] };
-    const engine = await LmdbEngine.open({ path, owner: 'test/m1#123456789', ...trees, deliver, ...more });
+    const engine = await LmdbEngine.open({ path, owner: 'test/m1#123456789', ...trees, deliver, ...overrides });
     try {
       return new TestStore(engine, results);
     } catch (error) {
@@ -83,7 +83,7 @@ export class TestStore {
 }
 
 /** Returns a generator of integers below a bound. */
-export function randomOf(seed: number): (below: number) => number {
+export function createRandom(seed: number): (below: number) => number {
   let count = 0;
   return (below) => createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32LE() % below;
 }
@@ -96,7 +96,7 @@ function keyOf(n: number): Uint8Array {
 
 /** Writes random changes to all trees, with a checkpoint after each round. */
 export async function fillStore(store: TestStore, seed: number, rounds: number): Promise<void> {
-  const random = randomOf(seed);
+  const random = createRandom(seed);
   store.apply(encodeRaise(CHECKSUM_RULES));
   store.apply({ type: 'leaseGrant', id: 7n, ttlSeconds: 60 });
   for (let round = 0; round < rounds; round++) {

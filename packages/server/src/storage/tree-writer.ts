@@ -1,8 +1,8 @@
 import { type Change, corruptStore } from '@polder/core/kv';
 import { verifyLink } from './link-counts.ts';
-import { tablesOf } from './lmdb-file.ts';
+import { treeTableNames } from './lmdb-file.ts';
 import type { TreeSize } from './lmdb-tree.ts';
-import { inLevel, levelBehind, locateKey, TOP } from './long-keys.ts';
+import { withLevel, levelBehind, locateKey, TOP_LEVEL } from './long-keys.ts';
 import type { ReadView } from './read-view.ts';
 import { decodeCount, encodeCount } from './store-state.ts';
 
@@ -19,7 +19,7 @@ export class TreeWriter {
   #longKeys: number;
 
   constructor(tree: string, view: ReadView, size: TreeSize, write: WriteEntry) {
-    this.#tables = tablesOf(tree);
+    this.#tables = treeTableNames(tree);
     this.#view = view;
     this.#write = write;
     this.#keys = size.keys;
@@ -28,7 +28,7 @@ export class TreeWriter {
 
   write({ key, bytes, existed }: Change): void {
     const { level, piece, links } = locateKey(key);
-    this.#write(this.#table(level), inLevel(level, piece), bytes);
+    this.#write(this.#table(level), withLevel(level, piece), bytes);
     const more = bytes === null ? (existed ? -1 : 0) : existed ? 0 : 1;
     this.#keys += more;
     if (links.length === 0 || more === 0) return;
@@ -44,11 +44,11 @@ export class TreeWriter {
   *writeLinks(): Generator<void> {
     const view = this.#view;
     for (const { level, piece, more } of this.#links.values()) {
-      const [table, key] = [this.#table(level), inLevel(level, piece)];
+      const [table, key] = [this.#table(level), withLevel(level, piece)];
       const old = view.file.table(table).get(key, view.options);
       const count = (old === undefined ? 0 : decodeCount(old)) + more;
       if (!(count >= 0)) throw corruptStore(view.path, 'the link of a long key has a wrong count');
-      // A count that is too low would remove the link while keys remain behind it.
+      // A count that is too low would remove the link while keys below it still exist.
       if (count === 0 && old !== undefined) verifyLink(view, this.#tables[1], levelBehind(level, piece), old);
       this.#write(table, key, count === 0 ? null : encodeCount(count));
       yield;
@@ -56,11 +56,11 @@ export class TreeWriter {
   }
 
   #table(level: Uint8Array): string {
-    return this.#tables[level === TOP ? 0 : 1];
+    return this.#tables[level === TOP_LEVEL ? 0 : 1];
   }
 
   #count(level: Uint8Array, piece: Uint8Array, more: number): void {
-    const name = Buffer.from(inLevel(level, piece)).toString('latin1');
+    const name = Buffer.from(withLevel(level, piece)).toString('latin1');
     const link = this.#links.get(name);
     if (link === undefined) this.#links.set(name, { level, piece, more });
     else link.more += more;

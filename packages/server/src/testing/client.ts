@@ -1,4 +1,4 @@
-/** A client with a user name, and a cluster's users for tests. */
+/** A test client that can authenticate, and helpers that set up users and roles. */
 
 import { Permission_Type as Type } from '@polder/client/generated/authpb/auth';
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
@@ -10,7 +10,7 @@ import type { Member } from '../embed/member/member.ts';
 const TIMEOUT_MS = 30_000;
 const NONE = new Uint8Array(0);
 
-/** A client of one member, with or without a user name. */
+/** A client of one member, authenticated or anonymous. */
 export class Client {
   readonly #client: GrpcClient;
   readonly #url: string;
@@ -43,7 +43,7 @@ export class Client {
     ).token;
   }
 
-  /** Returns a client with this name on the same connection. */
+  /** Logs in, and returns a client for that user on the same connection. */
   async as(name: string, password = name): Promise<Client> {
     return new Client(this.#client, this.#url, await this.login(name, password));
   }
@@ -58,16 +58,16 @@ export class Client {
   }
 
   async get(key: string, more: object = {}): Promise<string[]> {
-    const answer = await this.call('KV/Range', rpc.RangeRequest, { key: utf8(key), ...more });
-    return rpc.RangeResponse.decode(answer).kvs.map((kv) => text(kv.value));
+    const response = await this.call('KV/Range', rpc.RangeRequest, { key: utf8(key), ...more });
+    return rpc.RangeResponse.decode(response).kvs.map((kv) => text(kv.value));
   }
 
   async *watch(key: string, fields: object = {}): AsyncGenerator<rpc.WatchResponse> {
     const create = { ...rpc.WatchCreateRequest.decode(NONE), key: utf8(key), ...fields };
     const message = rpc.WatchRequest.encode({ requestUnion: { $case: 'createRequest', value: create } }).finish();
     const options = { signal: AbortSignal.timeout(TIMEOUT_MS), metadata: this.#metadata };
-    for await (const answer of this.#client.stream('/etcdserverpb.Watch/Watch', message, options)) {
-      yield rpc.WatchResponse.decode(answer);
+    for await (const response of this.#client.stream('/etcdserverpb.Watch/Watch', message, options)) {
+      yield rpc.WatchResponse.decode(response);
     }
   }
 

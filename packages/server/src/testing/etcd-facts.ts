@@ -1,5 +1,5 @@
 /**
- * etcd 3.4.23's answers to `watchFacts`. A pair contains the revisions of a key's creation and last change, and its
+ * etcd 3.4.23's responses to `watchFacts`. The numbers in parentheses are the create revision, mod revision and
  * version.
  */
 export const ETCD_FACTS: Readonly<Record<string, readonly string[]>> = {

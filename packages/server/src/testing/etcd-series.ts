@@ -40,7 +40,7 @@ export const DASHBOARD: readonly Series[] = [
   { name: 'etcd_server_proposals_failed_total', type: 'counter', moves: 'steady' },
 ];
 
-/** Metrics of older dashboards, and of queries that people write themselves. */
+/** Metrics used by older dashboards and hand-written queries. */
 export const LEGACY: readonly Series[] = [
   { name: 'etcd_server_proposals_committed_total', type: 'gauge', moves: 'up' },
   { name: 'etcd_server_proposals_applied_total', type: 'gauge', moves: 'up' },

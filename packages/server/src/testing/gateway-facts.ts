@@ -1,4 +1,4 @@
-/** Requests to the JSON gateway of an empty server of etcd's API, and etcd's answers. */
+/** Requests for the JSON gateway of an empty etcd-compatible server, and etcd's responses. */
 const b = (text: string): string => Buffer.from(text).toString('base64');
 const LEASE = '7587862072907233792';
 const HOLDER = BigInt(LEASE).toString(16);
@@ -52,15 +52,15 @@ export async function gatewayFacts(address: string): Promise<readonly string[]> 
   const facts: string[] = [];
   for (const [path, request, lines] of REQUESTS) {
     const body = typeof request === 'string' ? request : JSON.stringify(request);
-    const left = new AbortController();
-    const response = await fetch(`http://${address}${path}`, { method: 'POST', body, signal: left.signal });
-    facts.push(`${path} ${response.status} ${anonymous(await heard(response, lines))}`);
-    left.abort();
+    const abort = new AbortController();
+    const response = await fetch(`http://${address}${path}`, { method: 'POST', body, signal: abort.signal });
+    facts.push(`${path} ${response.status} ${stripClusterFields(await readLines(response, lines))}`);
+    abort.abort();
   }
   return facts;
 }
 
-async function heard({ body }: Response, lines = Number.POSITIVE_INFINITY): Promise<string> {
+async function readLines({ body }: Response, lines = Number.POSITIVE_INFINITY): Promise<string> {
   let text = '';
   for await (const chunk of body ?? []) {
     text += Buffer.from(chunk).toString();
@@ -69,12 +69,12 @@ async function heard({ body }: Response, lines = Number.POSITIVE_INFINITY): Prom
   return text;
 }
 
-/** Removes what differs between clusters. */
-function anonymous(text: string): string {
+/** Removes the fields that differ between clusters. */
+function stripClusterFields(text: string): string {
   return text.replace(/"cluster_id":"\d+","member_id":"\d+"(,?)/g, '').replace(/,?"raft_term":"\d+"/g, '');
 }
 
-/** The answers of etcd 3.4.23. */
+/** The responses of etcd 3.4.23. */
 export const ETCD_GATEWAY_FACTS: readonly string[] = [
   '/v3/kv/put 200 {"header":{"revision":"2"}}',
   '/v3/kv/put 200 {"header":{"revision":"3"},"prev_kv":{"key":"Zm9v","create_revision":"2","mod_revision":"2","version":"1","value":"YmFy"}}',

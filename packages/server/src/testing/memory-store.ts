@@ -18,7 +18,7 @@ import type {
   StoreStatus,
 } from '../store/store.ts';
 
-/** Above 2^53, as etcd's ids are. So tests notice if a client or handler converts them to doubles. */
+/** The ids exceed 2^53, like etcd's, so that tests notice if a client or handler converts them to doubles. */
 export const CLUSTER_ID = 0xcdf818194e3a8c33n;
 export const MEMBER_ID = 0x8e9e05c52164694dn;
 
@@ -38,7 +38,7 @@ export class MemoryStore implements Store {
   #index = 0;
   /** If set, every request fails with this code. */
   failure: string | null = null;
-  /** If set, the member reports that it refuses writes for this reason. */
+  /** If set, the member reports that it rejects writes for this reason. */
   whyNoSpace: string | null = null;
   catchUp: StoreStatus['catchUp'] = 'done';
   /** If set, requests wait for their deadline. */
@@ -61,8 +61,8 @@ export class MemoryStore implements Store {
   }
 
   async read(request: KvRequest, options: StoreReadOptions = {}): Promise<StoreResponse> {
-    const { result, ...place } = await this.begin(request, options);
-    return { ...place, result: result.type === 'long' ? await readWholeRange(result, options) : result };
+    const { result, ...position } = await this.begin(request, options);
+    return { ...position, result: result.type === 'long' ? await readWholeRange(result, options) : result };
   }
 
   async begin(request: KvRequest, { serializable = false, signal }: StoreReadOptions = {}): Promise<StoreReading> {

@@ -1,6 +1,6 @@
 /**
- * Asks any server of etcd's API about its leases, members and maintenance, mostly what it refuses, and returns each
- * answer as a line.
+ * Sends lease, membership and maintenance requests, mostly invalid ones, to an etcd-compatible server, and returns one
+ * line per response.
  */
 import * as rpc from '@polder/client/generated/etcdserverpb/rpc';
 import { GrpcClient } from '@polder/client/grpc/client';
@@ -12,27 +12,27 @@ const TIMEOUT_MS = 30_000;
 const NONE = new Uint8Array(0);
 const UNKNOWN = 5n;
 const LEASE = 7n;
-const LONGEST_TTL = 9_000_000_000n;
+const MAX_TTL = 9_000_000_000n;
 
-/** `what`: names the request in the line. */
-type Ask = <Request extends object>(
+/** Sends a request and records its response. `what` labels the recorded line. */
+type Probe = <Request extends object>(
   what: string,
   path: string,
   requests: rpc.MessageFns<Request>,
   fields?: object,
-  show?: (answer: Uint8Array) => unknown,
+  show?: (response: Uint8Array) => unknown,
 ) => Promise<Uint8Array>;
 
 /** The server must be the only member of a new cluster. */
 export async function operationFacts(host: string, port: number): Promise<string[]> {
   const client = await GrpcClient.connect(host, port, TIMEOUT_MS);
   const facts: string[] = [];
-  const ask: Ask = async (what, path, requests, fields = {}, show = () => 'done') => {
+  const probe: Probe = async (what, path, requests, fields = {}, show = () => 'done') => {
     const message = requests.encode({ ...requests.decode(NONE), ...fields }).finish();
     try {
-      const answer = await client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: {} });
-      facts.push(`${what}: ${String(show(answer))}`);
-      return answer;
+      const response = await client.call(`/etcdserverpb.${path}`, message, { timeoutMs: TIMEOUT_MS, metadata: {} });
+      facts.push(`${what}: ${String(show(response))}`);
+      return response;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       facts.push(`${what}: ${error.code} ${error.message}`);
@@ -40,22 +40,22 @@ export async function operationFacts(host: string, port: number): Promise<string
     }
   };
   try {
-    await askLeases(ask);
-    await askMaintenance(ask);
-    await askMembers(ask);
+    await probeLeases(probe);
+    await probeMaintenance(probe);
+    await probeMembers(probe);
     return facts;
   } finally {
     await client.close();
   }
 }
 
-async function askLeases(ask: Ask): Promise<void> {
+async function probeLeases(probe: Probe): Promise<void> {
   const grant = (what: string, fields: object): Promise<Uint8Array> =>
-    ask(what, 'Lease/LeaseGrant', rpc.LeaseGrantRequest, fields);
+    probe(what, 'Lease/LeaseGrant', rpc.LeaseGrantRequest, fields);
   await grant('a lease without a time', { ID: 1n });
   await grant('a lease with a negative time', { ID: 2n, TTL: -5n });
-  await grant('a lease with the longest time', { ID: 3n, TTL: LONGEST_TTL });
-  await grant('a lease with a longer time', { ID: 4n, TTL: LONGEST_TTL + 1n });
+  await grant('a lease with the longest time', { ID: 3n, TTL: MAX_TTL });
+  await grant('a lease with a longer time', { ID: 4n, TTL: MAX_TTL + 1n });
   await grant('a lease with a negative id', { ID: -1n, TTL: 60n });
   await grant('a lease', { ID: LEASE, TTL: 60n });
   await grant('the same lease again', { ID: LEASE, TTL: 60n });
@@ -63,60 +63,60 @@ async function askLeases(ask: Ask): Promise<void> {
     ['an unknown lease', UNKNOWN],
     ['lease 0', 0n],
   ]) {
-    await ask(`revoke ${what}`, 'Lease/LeaseRevoke', rpc.LeaseRevokeRequest, { ID });
-    await ask(
+    await probe(`revoke ${what}`, 'Lease/LeaseRevoke', rpc.LeaseRevokeRequest, { ID });
+    await probe(
       `time of ${what}`,
       'Lease/LeaseTimeToLive',
       rpc.LeaseTimeToLiveRequest,
       { ID, keys: true },
-      (answer) => rpc.LeaseTimeToLiveResponse.decode(answer).TTL,
+      (response) => rpc.LeaseTimeToLiveResponse.decode(response).TTL,
     );
-    await ask(
+    await probe(
       `renew ${what}`,
       'Lease/LeaseKeepAlive',
       rpc.LeaseKeepAliveRequest,
       { ID },
-      (answer) => rpc.LeaseKeepAliveResponse.decode(answer).TTL,
+      (response) => rpc.LeaseKeepAliveResponse.decode(response).TTL,
     );
-    await ask(`put with ${what}`, 'KV/Put', rpc.PutRequest, { key: utf8('k'), lease: ID });
+    await probe(`put with ${what}`, 'KV/Put', rpc.PutRequest, { key: utf8('k'), lease: ID });
   }
 }
 
-async function askMaintenance(ask: Ask): Promise<void> {
+async function probeMaintenance(probe: Probe): Promise<void> {
   const hash = (revision: bigint): Promise<Uint8Array> =>
-    ask(`hash at ${revision}`, 'Maintenance/HashKV', rpc.HashKVRequest, { revision }, (answer) => {
-      const { header, compactRevision } = rpc.HashKVResponse.decode(answer);
+    probe(`hash at ${revision}`, 'Maintenance/HashKV', rpc.HashKVRequest, { revision }, (response) => {
+      const { header, compactRevision } = rpc.HashKVResponse.decode(response);
       return `at ${header?.revision}, compacted ${compactRevision}`;
     });
   for (const value of ['1', '2', '3', '4']) {
-    await ask('put', 'KV/Put', rpc.PutRequest, { key: utf8('k'), value: utf8(value) });
+    await probe('put', 'KV/Put', rpc.PutRequest, { key: utf8('k'), value: utf8(value) });
   }
   await hash(1n);
-  await ask('compact', 'KV/Compact', rpc.CompactionRequest, { revision: 4n, physical: true });
-  await ask('compact again', 'KV/Compact', rpc.CompactionRequest, { revision: 4n });
-  await ask('compact to the future', 'KV/Compact', rpc.CompactionRequest, { revision: 99n });
+  await probe('compact', 'KV/Compact', rpc.CompactionRequest, { revision: 4n, physical: true });
+  await probe('compact again', 'KV/Compact', rpc.CompactionRequest, { revision: 4n });
+  await probe('compact to the future', 'KV/Compact', rpc.CompactionRequest, { revision: 99n });
   for (const revision of [-1n, 0n, 3n, 4n, 5n, 99n]) await hash(revision);
   const alarm = (what: string, fields: object): Promise<Uint8Array> =>
-    ask(what, 'Maintenance/Alarm', rpc.AlarmRequest, fields, (answer) => {
-      const { alarms } = rpc.AlarmResponse.decode(answer);
+    probe(what, 'Maintenance/Alarm', rpc.AlarmRequest, fields, (response) => {
+      const { alarms } = rpc.AlarmResponse.decode(response);
       return `${alarms.length} alarms`;
     });
   await alarm('alarms', {});
   await alarm('end an alarm that nobody raised', { action: 2, memberID: UNKNOWN, alarm: 1 });
   await alarm('raise an alarm', { action: 1, memberID: UNKNOWN, alarm: 1 });
-  await ask('put without space', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
-  await ask('a lease without space', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
+  await probe('put without space', 'KV/Put', rpc.PutRequest, { key: utf8('k') });
+  await probe('a lease without space', 'Lease/LeaseGrant', rpc.LeaseGrantRequest, { TTL: 60n });
   await alarm('end the alarm', { action: 2, memberID: UNKNOWN, alarm: 1 });
 }
 
-async function askMembers(ask: Ask): Promise<void> {
+async function probeMembers(probe: Probe): Promise<void> {
   const list = rpc.MemberListResponse.decode(
-    await ask('members', 'Cluster/MemberList', rpc.MemberListRequest, { linearizable: true }),
+    await probe('members', 'Cluster/MemberList', rpc.MemberListRequest, { linearizable: true }),
   );
   const own = list.members[0]?.ID ?? 0n;
   const taken = list.members.flatMap(({ peerURLs }) => peerURLs);
   const lead = (what: string, targetID: bigint): Promise<Uint8Array> =>
-    ask(`make ${what} the leader`, 'Maintenance/MoveLeader', rpc.MoveLeaderRequest, { targetID });
+    probe(`make ${what} the leader`, 'Maintenance/MoveLeader', rpc.MoveLeaderRequest, { targetID });
   await lead('the leader', own);
   await lead('an unknown member', UNKNOWN);
   await lead('nobody', 0n);
@@ -129,22 +129,22 @@ async function askMembers(ask: Ask): Promise<void> {
     ['another scheme', ['ftp://127.0.0.1:1']],
     ['the URL of another member', taken],
   ] as const) {
-    await ask(`add a member with ${what}`, 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs });
+    await probe(`add a member with ${what}`, 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs });
   }
-  await ask('move an unknown member', 'Cluster/MemberUpdate', rpc.MemberUpdateRequest, {
+  await probe('move an unknown member', 'Cluster/MemberUpdate', rpc.MemberUpdateRequest, {
     ID: UNKNOWN,
     peerURLs: [unstarted],
   });
   const promote = (what: string, ID: bigint): Promise<Uint8Array> =>
-    ask(`promote ${what}`, 'Cluster/MemberPromote', rpc.MemberPromoteRequest, { ID });
+    probe(`promote ${what}`, 'Cluster/MemberPromote', rpc.MemberPromoteRequest, { ID });
   const remove = (what: string, ID: bigint): Promise<Uint8Array> =>
-    ask(`remove ${what}`, 'Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID });
+    probe(`remove ${what}`, 'Cluster/MemberRemove', rpc.MemberRemoveRequest, { ID });
   await promote('a voter', own);
   await promote('an unknown member', UNKNOWN);
   await remove('an unknown member', UNKNOWN);
   await remove('the only member', own);
   const added = rpc.MemberAddResponse.decode(
-    await ask('add a learner', 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs: [unstarted], isLearner: true }),
+    await probe('add a learner', 'Cluster/MemberAdd', rpc.MemberAddRequest, { peerURLs: [unstarted], isLearner: true }),
   );
   const learner = added.member?.ID ?? 0n;
   await promote('a learner that has not started', learner);

@@ -9,7 +9,7 @@ import type { Member, MemberAddresses, MemberEnvironment, MemberOptions } from '
 const TIMING = { proposalTimeoutUs: 30_000_000 };
 const NOT_JOINED_YET = ['NotJoined', 'NoMajority', 'TimedOut'];
 
-/** Starts one breakable member, whose data directory is `directory/name`. */
+/** Starts one member with fault injection enabled. Its data directory is `directory/name`. */
 export function startRegistersMember(
   directory: string,
   members: readonly MemberAddresses[],
@@ -21,7 +21,10 @@ export function startRegistersMember(
   return startTrackedMember({ dataDirectory, breakable: true, timing: TIMING, ...options, name, members }, environment);
 }
 
-/** Starts three members whose registers have joined: breakable ones with sockets and files, or ones in memory. */
+/**
+ * Starts three members and waits until their registers have joined. With `tcp` they use sockets and files, and allow
+ * fault injection.
+ */
 export async function startRegistersCluster(
   transport: 'tcp' | 'memory',
   options: Partial<MemberOptions> = {},

@@ -1,6 +1,4 @@
-/**
- * A client of etcd's Watch service that other people have written. It returns what it receives, one line per answer.
- */
+/** An etcd Watch client built on the third-party grpc-js library. It formats each response as one line. */
 import { fileURLToPath } from 'node:url';
 import {
   type ClientDuplexStream,
@@ -22,7 +20,7 @@ interface KeyValue {
   readonly version: string;
 }
 
-interface Answer {
+interface WatchResponse {
   readonly header: { readonly revision: string };
   readonly watch_id: string;
   readonly created: boolean;
@@ -38,7 +36,7 @@ export type Call = (request: object) => Promise<Record<string, never>>;
 export interface WatchClient {
   /** Unary calls by the name of their KV method. */
   readonly kv: Readonly<Record<'put' | 'deleteRange' | 'txn' | 'compact', Call>>;
-  open(metadata?: Readonly<Record<string, string>>): Conversation;
+  open(metadata?: Readonly<Record<string, string>>): WatchStream;
   close(): void;
 }
 
@@ -51,15 +49,15 @@ export function watchClient(address: string): WatchClient {
   const { KV, Watch } = loaded.etcdserverpb;
   const kv = new KV(address, credentials.createInsecure(), limits) as Record<string, (...given: unknown[]) => void>;
   const watch = new Watch(address, credentials.createInsecure(), limits) as {
-    watch(metadata: Metadata): ClientDuplexStream<object, Answer>;
+    watch(metadata: Metadata): ClientDuplexStream<object, WatchResponse>;
     close(): void;
   };
   const call =
     (name: string): Call =>
     (request) =>
       new Promise((resolve, reject) => {
-        kv[name]?.(request, (error: Error | null, answer: Record<string, never>) =>
-          error === null ? resolve(answer) : reject(error),
+        kv[name]?.(request, (error: Error | null, response: Record<string, never>) =>
+          error === null ? resolve(response) : reject(error),
         );
       });
   return {
@@ -67,7 +65,7 @@ export function watchClient(address: string): WatchClient {
     open: (given = {}) => {
       const metadata = new Metadata();
       for (const [name, value] of Object.entries(given)) metadata.set(name, value);
-      return new Conversation(watch.watch(metadata));
+      return new WatchStream(watch.watch(metadata));
     },
     close: () => {
       (kv['close'] as () => void).call(kv);
@@ -76,20 +74,20 @@ export function watchClient(address: string): WatchClient {
   };
 }
 
-export class Conversation {
-  readonly #stream: ClientDuplexStream<object, Answer>;
-  readonly #heard: (Answer | ServiceError | null)[] = [];
-  #onHeard: () => void = () => undefined;
+export class WatchStream {
+  readonly #stream: ClientDuplexStream<object, WatchResponse>;
+  readonly #received: (WatchResponse | ServiceError | null)[] = [];
+  #onReceived: () => void = () => undefined;
 
-  constructor(stream: ClientDuplexStream<object, Answer>) {
+  constructor(stream: ClientDuplexStream<object, WatchResponse>) {
     this.#stream = stream;
-    const hear = (what: Answer | ServiceError | null): void => {
-      this.#heard.push(what);
-      this.#onHeard();
+    const receive = (what: WatchResponse | ServiceError | null): void => {
+      this.#received.push(what);
+      this.#onReceived();
     };
-    stream.on('data', hear);
-    stream.on('error', hear);
-    stream.on('end', () => hear(null));
+    stream.on('data', receive);
+    stream.on('error', receive);
+    stream.on('end', () => receive(null));
   }
 
   create(request: object): void {
@@ -122,60 +120,60 @@ export class Conversation {
     this.#stream.resume();
   }
 
-  /** Closes the connection without notice. */
+  /** Cancels the stream abruptly. */
   leave(): void {
     this.#stream.cancel();
   }
 
-  async next(): Promise<Answer> {
-    const heard = await this.#next();
-    if (heard === null || !('watch_id' in heard)) throw heard ?? new Error('the stream has ended');
-    return heard;
+  async next(): Promise<WatchResponse> {
+    const received = await this.#next();
+    if (received === null || !('watch_id' in received)) throw received ?? new Error('the stream has ended');
+    return received;
   }
 
-  /** Resolves with this number of events, however many answers they take. */
+  /** Resolves with `count` events, however many responses they span. */
   async events(count: number): Promise<readonly string[]> {
     const events: string[] = [];
-    while (events.length < count) events.push(...(await this.next()).events.map(eventOf));
+    while (events.length < count) events.push(...(await this.next()).events.map(formatEvent));
     return events;
   }
 
   async hear(): Promise<string> {
-    const heard = await this.#next();
-    if (heard === null) return 'the end';
-    return 'watch_id' in heard ? lineOf(heard) : `code ${heard.code}: ${heard.details}`;
+    const received = await this.#next();
+    if (received === null) return 'the end';
+    return 'watch_id' in received ? formatResponse(received) : `code ${received.code}: ${received.details}`;
   }
 
-  async #next(): Promise<Answer | ServiceError | null> {
-    while (this.#heard.length === 0) {
+  async #next(): Promise<WatchResponse | ServiceError | null> {
+    while (this.#received.length === 0) {
       await new Promise<void>((resolve) => {
-        this.#onHeard = resolve;
+        this.#onReceived = resolve;
       });
     }
-    return this.#heard.shift() ?? null;
+    return this.#received.shift() ?? null;
   }
 }
 
-function lineOf(answer: Answer): string {
-  const { header, watch_id: id, created, canceled, compact_revision: compacted, cancel_reason: reason } = answer;
+function formatResponse(response: WatchResponse): string {
+  const { header, watch_id: id, created, canceled, compact_revision: compacted, cancel_reason: reason } = response;
   const words = [
     `watch ${id} at ${header.revision}:`,
     ...(created ? ['created'] : []),
     ...(canceled ? ['canceled'] : []),
     ...(compacted === '0' ? [] : [`compacted ${compacted}`]),
     ...(reason === '' ? [] : [JSON.stringify(reason)]),
-    ...(answer.fragment ? ['fragment'] : []),
-    answer.events.map(eventOf).join(', '),
+    ...(response.fragment ? ['fragment'] : []),
+    response.events.map(formatEvent).join(', '),
   ];
   return words.filter((word) => word !== '').join(' ');
 }
 
-function eventOf({ type, kv, prev_kv: before }: Answer['events'][number]): string {
-  return `${type} ${pairOf(kv)}${before ? ` was ${pairOf(before)}` : ''}`;
+function formatEvent({ type, kv, prev_kv: before }: WatchResponse['events'][number]): string {
+  return `${type} ${formatPair(kv)}${before ? ` was ${formatPair(before)}` : ''}`;
 }
 
-/** Formats the revisions of creation and last change, and the version. */
-function pairOf({ key, value, create_revision: create, mod_revision: mod, version }: KeyValue): string {
+/** Formats a pair as `key=value (createRevision modRevision version)`. */
+function formatPair({ key, value, create_revision: create, mod_revision: mod, version }: KeyValue): string {
   const long = value.length > 20 ? `${value.length} bytes` : value.toString();
   return `${key}=${long} (${create} ${mod} ${version})`;
 }

@@ -1,12 +1,12 @@
-/** Asks an empty server of etcd's API everything about watches, and returns its answers. */
-import { type Conversation, type WatchClient, watchClient } from './watch-client.ts';
+/** Runs watch scenarios against an empty etcd-compatible server, and returns its responses. */
+import { type WatchStream, type WatchClient, watchClient } from './watch-client.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ALL = bytes('\0');
 const LARGE = 'x'.repeat(700_000);
 
-/** Makes the server send something, or returns what it has sent. */
-type Step = (stream: Conversation, store: Writer) => unknown;
+/** Triggers a server response, or returns responses that were already received. */
+type Step = (stream: WatchStream, store: Writer) => unknown;
 
 class Writer {
   readonly #kv: WatchClient['kv'];
@@ -46,7 +46,7 @@ const remove =
   (key: string, end?: string): Step =>
   (_, store) =>
     store.delete(key, end);
-const nothing: Step = () => {};
+const noop: Step = () => {};
 
 const IDS: readonly Step[] = [
   create('a'),
@@ -56,7 +56,7 @@ const IDS: readonly Step[] = [
   create('a', { watch_id: -7 }),
   (stream) => stream.cancel(1),
   (stream) => {
-    // The server does not answer the first two.
+    // The server does not respond to the first two requests.
     stream.cancel(99);
     stream.nothing();
     stream.progress();
@@ -64,8 +64,8 @@ const IDS: readonly Step[] = [
   create('a', { watch_id: 1 }),
 ];
 
-const SCENES: Readonly<Record<string, readonly Step[]>> = {
-  'a revision before the first': [create('a', { start_revision: -5 }), nothing],
+const SCENARIOS: Readonly<Record<string, readonly Step[]>> = {
+  'a revision before the first': [create('a', { start_revision: -5 }), noop],
   'changes of one key': [create('a'), put('a', '1'), put('a', '2'), remove('a')],
   'what was there before': [create('a', { prev_kv: true }), put('a', '3'), put('a', '4'), remove('a')],
   ids: IDS,
@@ -83,7 +83,7 @@ const SCENES: Readonly<Record<string, readonly Step[]>> = {
   ],
   'the past': [
     create('a', { range_end: ALL, start_revision: 2, prev_kv: true }),
-    // The server may choose the number of answers.
+    // The server may split the events over any number of responses.
     (stream) => stream.events(15),
   ],
   'the future': [
@@ -108,11 +108,11 @@ const SCENES: Readonly<Record<string, readonly Step[]>> = {
       await store.compact(18);
       stream.create({ key: bytes('h'), start_revision: 3 });
     },
-    nothing,
+    noop,
     create('h', { start_revision: 18, range_end: ALL, prev_kv: true }),
-    nothing,
+    noop,
     create('h', { start_revision: -1 }),
-    nothing,
+    noop,
   ],
   fragments: [
     async (stream, store) => {
@@ -120,7 +120,7 @@ const SCENES: Readonly<Record<string, readonly Step[]>> = {
       stream.create({ key: bytes('x'), range_end: ALL, prev_kv: true, fragment: true });
     },
     (_, store) => store.putAll(['x', 'y'], LARGE),
-    nothing,
+    noop,
   ],
 };
 
@@ -128,15 +128,15 @@ export async function watchFacts(address: string): Promise<Record<string, readon
   const client = watchClient(address);
   const store = new Writer(client.kv);
   const facts: Record<string, readonly string[]> = {};
-  for (const [name, steps] of Object.entries(SCENES)) {
+  for (const [name, steps] of Object.entries(SCENARIOS)) {
     const stream = client.open();
-    const heard: string[] = [];
+    const responses: string[] = [];
     for (const step of steps) {
       const lines = await step(stream, store);
-      heard.push(...(Array.isArray(lines) ? (lines as string[]) : [await stream.hear()]));
+      responses.push(...(Array.isArray(lines) ? (lines as string[]) : [await stream.hear()]));
     }
     stream.leave();
-    facts[name] = heard;
+    facts[name] = responses;
   }
   client.close();
   return facts;

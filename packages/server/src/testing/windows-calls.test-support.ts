@@ -1,10 +1,10 @@
-/** Functions like those of node:fs/promises that refuse on Linux what Windows refuses (libuv: src/win/fs.c). */
+/** Wrappers of node:fs/promises that emulate Windows' restrictions on Linux (libuv: src/win/fs.c). */
 import { constants } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { type FileCalls, UV_FS_O_EXLOCK } from '../storage/disk/windows-file-system.ts';
 
-interface Opened {
+interface OpenEntry {
   readonly path: string;
   readonly isLocked: boolean;
 }
@@ -17,7 +17,7 @@ function failure(code: string, call: string, path: string): Error {
 
 export class WindowsCalls {
   /** Files that are open, by any "process" that uses this object. */
-  readonly opened = new Set<Opened>();
+  readonly opened = new Set<OpenEntry>();
   /** Directories that this user may not write to. */
   readonly readOnly = new Set<string>();
   readonly refused: string[] = [];
@@ -26,7 +26,7 @@ export class WindowsCalls {
     ...fs,
     open: (async (path: string, flags: number, mode?: number) => {
       const isLocked = (flags & UV_FS_O_EXLOCK) !== 0;
-      const others = this.#at(path);
+      const others = this.#handlesAt(path);
       if (others.some((each) => each.isLocked || isLocked)) throw this.#refuse('EBUSY', 'open', path);
       const writes = (flags & (O_RDWR | O_WRONLY)) !== 0;
       if (writes && this.readOnly.has(resolve(path))) throw this.#refuse('EPERM', 'open', path);
@@ -38,21 +38,21 @@ export class WindowsCalls {
       return this.#guard(handle, { path: resolve(path), isLocked }, writes, (flags & O_APPEND) !== 0);
     }) as typeof fs.open,
     rename: (async (from: string, to: string) => {
-      if (this.#at(to).length > 0) throw this.#refuse('EPERM', 'rename', to);
+      if (this.#handlesAt(to).length > 0) throw this.#refuse('EPERM', 'rename', to);
       await fs.rename(from, to);
-      for (const each of this.#at(from)) {
+      for (const each of this.#handlesAt(from)) {
         this.opened.delete(each);
         this.opened.add(Object.assign(each, { path: resolve(to) }));
       }
     }) as typeof fs.rename,
-    // The name of an open file stays until the file is closed, and nobody can open it again.
+    // On Windows, a deleted file keeps its name until it is closed, and cannot be opened again.
     unlink: (async (path: string) => {
-      if (this.#at(path).length > 0) throw this.#refuse('EBUSY', 'unlink', path);
+      if (this.#handlesAt(path).length > 0) throw this.#refuse('EBUSY', 'unlink', path);
       await fs.unlink(path);
     }) as typeof fs.unlink,
   };
 
-  #guard(handle: fs.FileHandle, opened: Opened, writes: boolean, appends: boolean): fs.FileHandle {
+  #guard(handle: fs.FileHandle, opened: OpenEntry, writes: boolean, appends: boolean): fs.FileHandle {
     this.opened.add(opened);
     const close = handle.close.bind(handle);
     const forWriting =
@@ -72,7 +72,7 @@ export class WindowsCalls {
     });
   }
 
-  #at(path: string): Opened[] {
+  #handlesAt(path: string): OpenEntry[] {
     return [...this.opened].filter((each) => each.path === resolve(path));
   }
 

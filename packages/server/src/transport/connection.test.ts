@@ -15,8 +15,8 @@ const HELLO = encodeHello({ ...IDENTITY, member: 2, to: 1 });
 beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => void vi.useRealTimers());
 
-/** Member 1's side. */
-function connectionOf(side: 'dialled' | 'accepted') {
+/** Creates member 1's side of a connection. */
+function createConnection(side: 'dialled' | 'accepted') {
   const socket = Object.assign(new Duplex({ read() {}, write: (_, __, done) => done() }), { setNoDelay() {} });
   const counters = { bytesReceived: 0, garbage: 0, handshakeTimeouts: 0, WrongCluster: 0 };
   const frames: number[][] = [];
@@ -39,13 +39,13 @@ function connectionOf(side: 'dialled' | 'accepted') {
 }
 
 test('a handshake and a frame may arrive byte by byte', () => {
-  const { connection, frames, receive } = connectionOf('accepted');
+  const { connection, frames, receive } = createConnection('accepted');
   receive(...[...HELLO, ...wrapFrame(3, Uint8Array.of(7, 8))].map((byte) => Uint8Array.of(byte)));
   expect([connection.isOpen, frames]).toEqual([true, [[3, 7, 8]]]);
 });
 
-test('the handshake timeout cuts a connection with half a hello, and spares an open one', () => {
-  const [stalled, open] = [connectionOf('accepted'), connectionOf('accepted')];
+test('the handshake timeout closes a connection with a partial hello, but not an open one', () => {
+  const [stalled, open] = [createConnection('accepted'), createConnection('accepted')];
   stalled.receive(HELLO.subarray(0, -1));
   open.receive(HELLO);
   vi.advanceTimersByTime(HANDSHAKE_TIMEOUT_MS);
@@ -56,20 +56,20 @@ test('the handshake timeout cuts a connection with half a hello, and spares an o
 test.each([
   ['a second hello', 'accepted', CHANNELS.hello],
   ['a frame against the direction of the connection', 'dialled', 3],
-] as const)('%s cuts the connection, and nothing more is delivered', (_, side, channel) => {
-  const { socket, counters, frames, receive } = connectionOf(side);
+] as const)('%s closes the connection, and nothing more is delivered', (_, side, channel) => {
+  const { socket, counters, frames, receive } = createConnection(side);
   receive(HELLO, wrapFrame(channel, Uint8Array.of(1)), wrapFrame(3, Uint8Array.of(2)));
   expect([socket.destroyed, counters.garbage, frames]).toEqual([true, 1, []]);
 });
 
 test('the dialling side closes a connection that another cluster has accepted', () => {
-  const { connection, socket, counters, receive } = connectionOf('dialled');
+  const { connection, socket, counters, receive } = createConnection('dialled');
   receive(encodeHello({ ...IDENTITY, cluster: 'other', member: 2, to: 1 }));
   expect([connection.isOpen, socket.destroyed, counters.WrongCluster]).toEqual([false, true, 1]);
 });
 
-test('a refusal with a code of a later release closes the connection without throwing', () => {
-  const { socket, counters, receive } = connectionOf('dialled');
+test('a rejection with an unknown code closes the connection without throwing', () => {
+  const { socket, counters, receive } = createConnection('dialled');
   receive(encodeRejection({ code: 'Later' as RejectionCode, message: '' }));
   expect([socket.destroyed, counters.garbage]).toEqual([true, 1]);
 });

@@ -36,7 +36,7 @@ export interface ConnectionOptions {
    */
   readonly dialled: boolean;
   readonly ours: Omit<Hello, 'to'>;
-  /** What this side reports about itself in addition to its hello. */
+  /** Extra data about this side, sent right after its hello. */
   readonly greeting?: Uint8Array;
   readonly expect: Expectation;
   /** The member that was dialled, or `ANYONE`; 0 on the listening side. */
@@ -160,10 +160,10 @@ export class Connection {
     this.#completeHandshake(null);
     if (this.#closed) return;
     if (this.#hello === null) return this.#onHandshake(result.channel, result.payload);
-    const control = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
+    const isControlFrame = result.channel === CHANNELS.hello || result.channel === CHANNELS.rejection;
     // Frames flow in only one direction, except for the greeting in response to a probe.
-    const isAnswered = !this.#options.dialled || this.#options.to === ANYONE;
-    if (!isAnswered || control) return this.#abort('garbage', 'unexpected frame');
+    const mayReceive = !this.#options.dialled || this.#options.to === ANYONE;
+    if (!mayReceive || isControlFrame) return this.#abort('garbage', 'unexpected frame');
     this.#options.onFrame(this.#hello, result.channel, result.payload);
   }
 
@@ -188,9 +188,9 @@ export class Connection {
   }
 
   #completeHandshake(greeting: Uint8Array | null): void {
-    const guest = this.#pendingHello;
+    const pendingHello = this.#pendingHello;
     this.#pendingHello = null;
-    if (guest !== null) this.#checkHello(guest, greeting);
+    if (pendingHello !== null) this.#checkHello(pendingHello, greeting);
   }
 
   #checkHello(hello: Hello, greeting: Uint8Array | null): void {
@@ -209,7 +209,7 @@ export class Connection {
     const { counters, logger, dialled, socket } = this.#options;
     counters[rejection.code]++;
     const level = rejection.isExpected === true ? 'debug' : 'warn';
-    logger[level]({ code: rejection.code, remote: remoteOf(socket) }, `peer rejected: ${rejection.message}`);
+    logger[level]({ code: rejection.code, remote: remoteAddress(socket) }, `peer rejected: ${rejection.message}`);
     this.#closed = true;
     if (dialled) socket.destroy();
     else socket.end(encodeRejection(rejection), () => socket.destroy());
@@ -218,7 +218,7 @@ export class Connection {
   #abort(counter: 'garbage' | 'oversize' | 'checksum' | 'handshakeTimeouts', why: string): void {
     const { counters, logger, socket } = this.#options;
     counters[counter]++;
-    logger.warn({ counter, remote: remoteOf(socket) }, `peer connection cut: ${why}`);
+    logger.warn({ counter, remote: remoteAddress(socket) }, `peer connection cut: ${why}`);
     this.#end();
   }
 
@@ -238,6 +238,6 @@ export function describeSilence(member: number): string {
   return `member ${member} is silent`;
 }
 
-function remoteOf(socket: Socket): string {
+function remoteAddress(socket: Socket): string {
   return `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? 0}`;
 }

@@ -10,7 +10,7 @@ afterEach(async () => {
 });
 
 /** A null `greeting` simulates the first release. Otherwise the member rejects peers whose greeting is "no". */
-async function started(member: number, greeting: string | null) {
+async function startTransport(member: number, greeting: string | null) {
   const received: string[] = [];
   const warnings: string[] = [];
   const admission = {
@@ -47,8 +47,8 @@ const addressOf = (id: number, { transport }: { transport: PeerTransport }) => (
   port: transport.port,
 });
 
-it('a member is judged by the greeting after its hello, and learns why it is rejected', async () => {
-  const [one, two] = [await started(1, 'yes'), await started(2, 'no')];
+it('a member that is rejected because of its greeting learns the reason', async () => {
+  const [one, two] = [await startTransport(1, 'yes'), await startTransport(2, 'no')];
   two.transport.setPeers([addressOf(1, one)]);
   await until(() => two.transport.counters.refusedByPeer > 0);
   expect(one.received).toEqual(['no']);
@@ -57,7 +57,7 @@ it('a member is judged by the greeting after its hello, and learns why it is rej
 });
 
 it('members of the first release and later ones understand each other', async () => {
-  const [older, newer] = [await started(1, null), await started(2, 'yes')];
+  const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
   newer.transport.setPeers([addressOf(1, older)]);
   await until(() => newer.transport.reachable().length === 1);
   expect(newer.received).toEqual(['no greeting']);
@@ -68,8 +68,8 @@ it('members of the first release and later ones understand each other', async ()
   expect(older.received).toEqual(['0: frame']);
 });
 
-it('a process that asks who is here gets a greeting, except from the first release', async () => {
-  const [older, newer] = [await started(1, null), await started(2, 'yes')];
+it('a probe gets a greeting in response, except from the first release', async () => {
+  const [older, newer] = [await startTransport(1, null), await startTransport(2, 'yes')];
   const found = await older.transport.ask(addressOf(2, newer), 5_000);
   expect([found.member, text(found.greeting ?? utf8(''))]).toEqual([2, 'yes']);
   expect(await newer.transport.ask(addressOf(1, older), 5_000)).not.toHaveProperty('greeting');

@@ -28,9 +28,9 @@ export interface Hello {
   readonly cluster: string;
   readonly member: number;
   readonly directory: number;
-  /** The member that the sender wants to reach, or `ANYONE`. */
+  /** Id of the member that the sender wants to reach, or `ANYONE`. */
   readonly to: number;
-  /** The sender's addresses. A member that is behind may not know them yet, but must be able to respond. */
+  /** The sender's addresses. A lagging receiver may not know them yet, but must be able to respond. */
   readonly about: MemberContext;
   /** Whether the sender was started to join a running cluster. */
   readonly joins: boolean;
@@ -71,7 +71,7 @@ export function decodeHello(payload: Uint8Array): Hello {
   return { cluster, member, directory, to, about, joins };
 }
 
-/** Joins both into one write, because a rejection could be lost if more bytes arrived after it. */
+/** Encodes both frames for a single write, because a rejection could be lost if more bytes arrived after it. */
 export function encodeHelloAndGreeting(hello: Hello, greeting: Uint8Array | null): Uint8Array {
   const first = encodeHello(hello);
   if (greeting === null) return first;
@@ -115,7 +115,7 @@ export interface Expectation {
   readonly member: number;
   /** Returns why the other side is rejected, or null. `greeting` is the frame that followed its hello. */
   readonly checkPeer: (hello: Hello, greeting: Uint8Array | null) => HandshakeRejection | null;
-  /** Returns why peers may look for this member under another id, or null. */
+  /** Returns the rejection to send if peers may still know this member under another id, or null. */
   readonly renumbering?: () => HandshakeRejection | null;
 }
 

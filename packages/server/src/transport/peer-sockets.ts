@@ -10,7 +10,7 @@ import { createTlsServer } from './tls/server.ts';
 export interface PeerSockets {
   createServer(onConnection: (socket: Socket) => void): Server;
   connect(address: Address): Socket;
-  /** Returns whether the other side has proved that it runs at this host. Without TLS it is trusted. */
+  /** Returns whether the peer's certificate is valid for this host. Always true without TLS. */
   isAt(socket: Socket, host: string): boolean;
 }
 
@@ -22,7 +22,7 @@ export const PLAIN_TCP: PeerSockets = {
 
 /** Both sides need a certificate of the trusted CA for the address that the cluster knows. */
 export function tlsSockets(certificates: Certificates): PeerSockets {
-  // The type requires it, but JavaScript callers may omit it. Then everybody could connect.
+  // The type requires a CA, but JavaScript callers may omit it, which would let anybody connect.
   assert(certificates.current().ca !== undefined, 'peerTls names a trustedCaFile');
   const { checkServerIdentity, connect: connectTls } = nodeTls();
   return {

@@ -15,8 +15,8 @@ interface Received {
   channel: number;
 }
 
-/** A transport with a condition to wait for, so that no test sleeps. */
-class Probe {
+/** Wraps a transport, records what it receives, and polls for conditions, so that no test sleeps. */
+class TestPeer {
   readonly transport: PeerTransport;
   readonly received: Received[] = [];
   readonly warnings: string[] = [];
@@ -45,7 +45,7 @@ class Probe {
     open.push(this.transport);
   }
 
-  /** Checks the condition after every round of the event loop. */
+  /** Checks the condition in every event loop iteration. */
   async until(condition: () => boolean): Promise<void> {
     while (!condition()) await new Promise((resolve) => setImmediate(resolve));
   }
@@ -55,7 +55,7 @@ class Probe {
   }
 }
 
-const at = (id: number, probe: Probe) => ({ id, host: '127.0.0.1', port: probe.transport.port });
+const peerAddress = (id: number, probe: TestPeer) => ({ id, host: '127.0.0.1', port: probe.transport.port });
 const ABOUT = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '127.0.0.1', clientPort: 2 };
 
 const open: PeerTransport[] = [];
@@ -66,25 +66,25 @@ afterEach(async () => {
   await Promise.all(open.splice(0).map((transport) => transport.close()));
 });
 
-async function pair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
-  const one = new Probe(1, [2], first);
-  const two = new Probe(2, [1], second);
+async function createPair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
+  const one = new TestPeer(1, [2], first);
+  const two = new TestPeer(2, [1], second);
   await one.transport.listen();
   await two.transport.listen();
-  one.transport.setPeers([at(2, two)]);
-  two.transport.setPeers([at(1, one)]);
+  one.transport.setPeers([peerAddress(2, two)]);
+  two.transport.setPeers([peerAddress(1, one)]);
   return { one, two };
 }
 
-async function joined(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
-  const { one, two } = await pair(first, second);
+async function connectPair(first: Partial<PeerTransportOptions> = {}, second: Partial<PeerTransportOptions> = {}) {
+  const { one, two } = await createPair(first, second);
   await one.until(() => one.transport.counters.connectionsMade === 1);
   await two.until(() => two.transport.counters.connectionsMade === 1);
   return { one, two };
 }
 
 /** Returns all bytes that an unknown client receives until the member disconnects. */
-function stranger(port: number, bytes: Uint8Array): Promise<Buffer> {
+function sendRaw(port: number, bytes: Uint8Array): Promise<Buffer> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port });
     sockets.push(socket);
@@ -100,7 +100,7 @@ const hello = (to: number, member = 2): Uint8Array =>
   encodeHello({ cluster: 'test', member, directory: 200, to, about: ABOUT, joins: false });
 
 test('frames arrive complete and in order, with sender, directory and channel', async () => {
-  const { one, two } = await joined();
+  const { one, two } = await connectPair();
   const large = new Uint8Array(MAX_FRAME_BYTES - 1).map((_, i) => i % 251);
   one.transport.send(2, utf8('a'));
   one.transport.send(2, large, 7);
@@ -116,18 +116,18 @@ test('frames arrive complete and in order, with sender, directory and channel', 
   expect(two.transport.reachable()).toEqual([1]);
 });
 
-test('a member connects at once to one that has connected to it, however long it would have waited', async () => {
-  const one = new Probe(1, [2], { random: () => Number.MAX_SAFE_INTEGER / 1e9 });
+test('a member skips its backoff and dials a peer as soon as that peer connects to it', async () => {
+  const one = new TestPeer(1, [2], { random: () => Number.MAX_SAFE_INTEGER / 1e9 });
   await one.transport.listen();
   await one.until(() => one.transport.counters.connectionsFailed === 1);
-  const two = new Probe(2, []);
+  const two = new TestPeer(2, []);
   await two.transport.listen();
-  two.transport.setPeers([at(1, one)]);
+  two.transport.setPeers([peerAddress(1, one)]);
   await one.until(() => one.transport.reachable().includes(2));
 });
 
 test('a member of another cluster is rejected by name on both sides', async () => {
-  const { one, two } = await pair({}, { cluster: 'other' });
+  const { one, two } = await createPair({}, { cluster: 'other' });
   await one.until(() => one.transport.counters.WrongCluster > 0 && one.transport.counters.refusedByPeer > 0);
   expect(one.warnings.join('\n')).toContain('belongs to cluster "other", and this one to "test"');
   expect(one.transport.reachable()).toEqual([]);
@@ -135,22 +135,22 @@ test('a member of another cluster is rejected by name on both sides', async () =
 });
 
 test('a member that answers at the wrong address is rejected', async () => {
-  const one = new Probe(1, [2]);
-  const three = new Probe(3, [1]);
+  const one = new TestPeer(1, [2]);
+  const three = new TestPeer(3, [1]);
   await one.transport.listen();
   await three.transport.listen();
-  one.transport.setPeers([at(2, three)]);
+  one.transport.setPeers([peerAddress(2, three)]);
   await one.until(() => one.transport.counters.refusedByPeer > 0);
   expect(one.warnings.join('\n')).toContain('wanted to reach member 2 but found 3');
   expect(three.transport.counters.WrongMember).toBeGreaterThan(0);
 });
 
 test('a process with another directory never replaces the known one, and learns why (R26)', async () => {
-  const { one, two } = await joined({ directoryOf: (member) => (member === 2 ? 200 : 0) });
+  const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await one.until(() => one.transport.reachable().includes(2));
-  const impostor = new Probe(2, [], { directory: 999 });
+  const impostor = new TestPeer(2, [], { directory: 999 });
   await impostor.transport.listen();
-  impostor.transport.setPeers([at(1, one)]);
+  impostor.transport.setPeers([peerAddress(1, one)]);
   await impostor.until(() => impostor.transport.counters.refusedByPeer > 0);
   expect(impostor.warnings.join('\n')).toContain('has data directory 999, but the one with 200 is already connected');
   expect(one.transport.counters.DirectoryMismatch).toBeGreaterThan(0);
@@ -160,12 +160,12 @@ test('a process with another directory never replaces the known one, and learns 
 });
 
 test('a member with an emptied directory is accepted if the old process is gone, so that the replica can reject it (R26)', async () => {
-  const { one, two } = await joined({ directoryOf: (member) => (member === 2 ? 200 : 0) });
+  const { one, two } = await connectPair({ directoryOf: (member) => (member === 2 ? 200 : 0) });
   await two.transport.close();
   await one.until(() => one.transport.reachable().length === 0);
-  const wiped = new Probe(2, [], { directory: 999 });
+  const wiped = new TestPeer(2, [], { directory: 999 });
   await wiped.transport.listen();
-  wiped.transport.setPeers([at(1, one)]);
+  wiped.transport.setPeers([peerAddress(1, one)]);
   await wiped.until(() => wiped.transport.counters.connectionsMade === 1);
   wiped.transport.send(1, utf8('it is me'));
   await one.until(() => one.received.length === 1);
@@ -173,75 +173,75 @@ test('a member with an emptied directory is accepted if the old process is gone,
 });
 
 test('another protocol version is rejected with a message', async () => {
-  const one = new Probe(1, [2]);
+  const one = new TestPeer(1, [2]);
   await one.transport.listen();
   const bytes = encodeHello(
     { cluster: 'test', member: 2, directory: 200, to: 1, about: ABOUT, joins: false },
     PROTOCOL_VERSION + 1,
   );
-  const answer = await stranger(one.transport.port, bytes);
-  expect(answer.toString('latin1')).toContain('VersionMismatch');
+  const response = await sendRaw(one.transport.port, bytes);
+  expect(response.toString('latin1')).toContain('VersionMismatch');
   expect(one.transport.counters.VersionMismatch).toBe(1);
 });
 
 test('invalid data closes the connection and is counted', async () => {
-  const one = new Probe(1, [2]);
+  const one = new TestPeer(1, [2]);
   await one.transport.listen();
-  expect(await stranger(one.transport.port, utf8('GET / HTTP/1.1\r\nHost: x\r\n\r\n'))).toHaveLength(0);
+  expect(await sendRaw(one.transport.port, utf8('GET / HTTP/1.1\r\nHost: x\r\n\r\n'))).toHaveLength(0);
   expect(one.transport.counters.garbage).toBe(1);
-  // The right magic, followed by a frame that is no hello.
-  const polite = Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
-  await stranger(one.transport.port, polite);
+  // The right magic, followed by a frame that is not a hello.
+  const validPreamble = Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0, utf8('early'))]);
+  await sendRaw(one.transport.port, validPreamble);
   expect(one.transport.counters.garbage).toBe(2);
   // A hello with invalid content.
-  await stranger(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0xff, utf8('\xff\xff'))]));
+  await sendRaw(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), wrapFrame(0xff, utf8('\xff\xff'))]));
   expect(one.transport.counters.garbage).toBe(3);
   expect(one.received).toEqual([]);
 });
 
-test('unknown clients cannot send large frames, and peers none above the limit', async () => {
-  const one = new Probe(1, [2]);
+test('unknown clients cannot send large frames, and peers cannot exceed the frame limit', async () => {
+  const one = new TestPeer(1, [2]);
   await one.transport.listen();
-  const claim = new Uint8Array(8);
-  new DataView(claim.buffer).setUint32(0, 1_000_000, true);
-  await stranger(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), claim]));
+  const header = new Uint8Array(8);
+  new DataView(header.buffer).setUint32(0, 1_000_000, true);
+  await sendRaw(one.transport.port, Buffer.concat([hello(1).subarray(0, 8), header]));
   expect(one.transport.counters.oversize).toBe(1);
-  new DataView(claim.buffer).setUint32(0, MAX_FRAME_BYTES + 1, true);
-  await stranger(one.transport.port, Buffer.concat([hello(1), claim]));
+  new DataView(header.buffer).setUint32(0, MAX_FRAME_BYTES + 1, true);
+  await sendRaw(one.transport.port, Buffer.concat([hello(1), header]));
   expect(one.transport.counters.oversize).toBe(2);
   expect(() => one.transport.send(2, new Uint8Array(MAX_FRAME_BYTES))).toThrow('limit');
 });
 
 test('a frame with a wrong checksum ends the connection, and later frames are ignored', async () => {
-  const one = new Probe(1, [2]);
+  const one = new TestPeer(1, [2]);
   await one.transport.listen();
   const bad = wrapFrame(0, utf8('bad'));
   bad[bad.length - 1] = (bad[bad.length - 1] as number) ^ 1;
   const bytes = Buffer.concat([hello(1), wrapFrame(0, utf8('good')), bad, wrapFrame(0, utf8('after'))]);
-  await stranger(one.transport.port, bytes);
+  await sendRaw(one.transport.port, bytes);
   expect(one.transport.counters.checksum).toBe(1);
   expect(one.texts()).toEqual(['good']);
 });
 
 test('a restarted peer is connected again', async () => {
-  const { one, two } = await joined();
+  const { one, two } = await connectPair();
   const port = two.transport.port;
   await two.transport.close();
   await one.until(() => one.transport.counters.connectionsLost === 1);
   expect(one.transport.reachable()).toEqual([]);
   one.transport.send(2, utf8('lost'));
   expect(one.transport.counters.droppedDisconnected).toBe(1);
-  const again = new Probe(2, [1], { port });
-  await again.transport.listen();
-  again.transport.setPeers([at(1, one)]);
+  const restarted = new TestPeer(2, [1], { port });
+  await restarted.transport.listen();
+  restarted.transport.setPeers([peerAddress(1, one)]);
   await one.until(() => one.transport.counters.connectionsMade === 2);
   one.transport.send(2, utf8('back'));
-  await again.until(() => again.received.length === 1);
-  expect(again.texts()).toEqual(['back']);
+  await restarted.until(() => restarted.received.length === 1);
+  expect(restarted.texts()).toEqual(['back']);
 });
 
 test('a blocked link drops frames in both directions until it is cleared', async () => {
-  const { one, two } = await joined();
+  const { one, two } = await connectPair();
   one.transport.setLink(2, 'both', { type: 'block' });
   expect(one.transport.reachable()).toEqual([]);
   one.transport.send(2, utf8('blocked out'));
@@ -256,7 +256,7 @@ test('a blocked link drops frames in both directions until it is cleared', async
 });
 
 test('a link that is blocked in one direction works in the other', async () => {
-  const { one, two } = await joined();
+  const { one, two } = await connectPair();
   one.transport.setLink(2, 'in', { type: 'block' });
   expect(one.transport.faults()).toEqual([{ peer: 2, direction: 'in', fault: { type: 'block' } }]);
   two.transport.send(1, utf8('unheard'));
@@ -266,9 +266,9 @@ test('a link that is blocked in one direction works in the other', async () => {
   expect(one.received).toEqual([]);
 });
 
-test('a lossy link drops its share of the frames, and a slow one delays them without loss', async () => {
+test('a lossy link drops the configured fraction of frames, and a slow one delays them without loss', async () => {
   let draw = 0;
-  const { one, two } = await joined({ random: () => (draw++ % 2 === 0 ? 0.1 : 0.9) });
+  const { one, two } = await connectPair({ random: () => (draw++ % 2 === 0 ? 0.1 : 0.9) });
   one.transport.setLink(2, 'out', { type: 'drop', rate: 0.5 });
   for (let i = 0; i < 10; i++) one.transport.send(2, utf8(`${i}`));
   await two.until(() => two.received.length === 5);
@@ -281,14 +281,14 @@ test('a lossy link drops its share of the frames, and a slow one delays them wit
 });
 
 test('a peer that does not read uses limited memory: further frames are dropped and counted', async () => {
-  const { one } = await joined({ maxQueueBytes: 1000 });
+  const { one } = await connectPair({ maxQueueBytes: 1000 });
   for (let i = 0; i < 5; i++) one.transport.send(2, new Uint8Array(400));
   expect(one.transport.counters.framesSent).toBe(2);
   expect(one.transport.counters.droppedQueueFull).toBe(3);
 });
 
-test('members without messages stay connected', async () => {
-  const { one, two } = await joined({ keepAliveMs: 5 }, { keepAliveMs: 5 });
+test('keep-alives keep idle members connected', async () => {
+  const { one, two } = await connectPair({ keepAliveMs: 5 }, { keepAliveMs: 5 });
   const { counters } = one.transport;
   const before = counters.bytesReceived;
   await one.until(() => counters.bytesReceived > before + 20 * KEEP_ALIVE_FRAME.length);
@@ -297,7 +297,7 @@ test('members without messages stay connected', async () => {
 });
 
 test('the reason for a rejection is logged once, not on every attempt', async () => {
-  const { one, two } = await pair({}, { cluster: 'other' });
+  const { one, two } = await createPair({}, { cluster: 'other' });
   await one.until(() => one.transport.counters.refusedByPeer >= 3 && two.transport.counters.refusedByPeer >= 3);
   for (const { warnings } of [one, two]) {
     expect(warnings.length).toBeGreaterThan(1);
@@ -305,8 +305,8 @@ test('the reason for a rejection is logged once, not on every attempt', async ()
   }
 });
 
-test('the member says when its port refuses further connections', async () => {
-  const one = new Probe(1, []);
+test('a member warns when its port reaches the connection limit', async () => {
+  const one = new TestPeer(1, []);
   await one.transport.listen();
   for (let count = 0; count <= 256; count++)
     sockets.push(connect(one.transport.port, '127.0.0.1').on('error', () => {}));
@@ -315,56 +315,56 @@ test('the member says when its port refuses further connections', async () => {
 });
 
 test('a silent member is disconnected, unless it never sent keep-alives', async () => {
-  const one = new Probe(1, [], { keepAliveMs: 5 });
+  const one = new TestPeer(1, [], { keepAliveMs: 5 });
   await one.transport.listen();
   const { port } = one.transport;
-  let isOldLeft = false;
-  void stranger(port, Buffer.concat([hello(1, 3), wrapFrame(0, utf8('old'))])).then(() => {
-    isOldLeft = true;
+  let isOldDisconnected = false;
+  void sendRaw(port, Buffer.concat([hello(1, 3), wrapFrame(0, utf8('old'))])).then(() => {
+    isOldDisconnected = true;
   });
   await one.until(() => one.received.length === 1);
-  await stranger(port, Buffer.concat([hello(1), KEEP_ALIVE_FRAME]));
+  await sendRaw(port, Buffer.concat([hello(1), KEEP_ALIVE_FRAME]));
   expect(one.warnings.join()).toContain('member 2 is silent');
-  expect(isOldLeft).toBe(false);
+  expect(isOldDisconnected).toBe(false);
 });
 
 test('a member that falls silent right after it has connected is disconnected', async () => {
-  const { one } = await joined({ keepAliveMs: 5 }, { keepAliveMs: 1_000_000 });
+  const { one } = await connectPair({ keepAliveMs: 5 }, { keepAliveMs: 1_000_000 });
   await one.until(() => one.warnings.join().includes('member 2 is silent'));
 });
 
-test('an attempt to connect that gets no answer is replaced, because TCP would wait longer each time', async () => {
+test('an unanswered connection attempt times out and is retried, instead of waiting for TCP backoff', async () => {
   let isLost = false;
   const lost = (): Socket => {
     isLost = true;
     const socket = connect({ host: 'lost.invalid', port: 1, lookup: () => undefined });
-    // As if the name were known, and TCP got no answer.
+    // Simulates a successful DNS lookup followed by an unanswered SYN.
     process.nextTick(() => socket.emit('connectionAttempt'));
     return socket;
   };
   const toOther = (address: Address): Socket => (isLost || address.port === 1 ? PLAIN_TCP.connect(address) : lost());
   const sockets = { ...PLAIN_TCP, connect: toOther };
-  const { one } = await pair({ sockets });
+  const { one } = await createPair({ sockets });
   await one.until(() => one.transport.reachable().includes(2));
   expect(one.warnings.join()).toContain('member 2 is silent');
 });
 
 test('a port in use causes an error that says what to do', async () => {
-  const one = new Probe(1, []);
+  const one = new TestPeer(1, []);
   await one.transport.listen();
-  const two = new Probe(2, [], { port: one.transport.port });
+  const two = new TestPeer(2, [], { port: one.transport.port });
   await expect(two.transport.listen()).rejects.toMatchObject({
     code: 'PortInUse',
     message: expect.stringContaining('choose another port'),
   });
 });
 
-test('an unknown member of the same cluster is accepted, and can be answered at the address that it reports', async () => {
-  const lagging = new Probe(1, []);
+test('an unknown member of the same cluster is accepted, and is reachable at its announced address', async () => {
+  const lagging = new TestPeer(1, []);
   await lagging.transport.listen();
-  const newer = new Probe(7, []);
+  const newer = new TestPeer(7, []);
   await newer.transport.listen();
-  newer.transport.setPeers([at(1, lagging)]);
+  newer.transport.setPeers([peerAddress(1, lagging)]);
   await newer.until(() => newer.transport.reachable().includes(1));
   newer.transport.send(1, utf8('I lead'));
   await lagging.until(() => lagging.received.length === 1);
@@ -375,22 +375,22 @@ test('an unknown member of the same cluster is accepted, and can be answered at 
 });
 
 test('a member that becomes known after connecting keeps its connections', async () => {
-  const one = new Probe(1, []);
-  const two = new Probe(2, []);
+  const one = new TestPeer(1, []);
+  const two = new TestPeer(2, []);
   await one.transport.listen();
   await two.transport.listen();
-  two.transport.setPeers([at(1, one)]);
+  two.transport.setPeers([peerAddress(1, one)]);
   await two.until(() => two.transport.reachable().includes(1));
   await one.until(() => one.transport.counters.connectionsMade === 1);
-  one.transport.setPeers([at(2, two)]);
+  one.transport.setPeers([peerAddress(2, two)]);
   expect(one.transport.reachable()).toEqual([2]);
   one.transport.send(2, utf8('welcome'));
   await two.until(() => two.received.length === 1);
   expect(one.transport.counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
 });
 
-test('a removed member can still be told so, and is not called again after it disconnects', async () => {
-  const { one, two } = await joined();
+test('a removed member still receives frames, and is not redialled after it disconnects', async () => {
+  const { one, two } = await connectPair();
   await one.until(() => one.transport.reachable().includes(2));
   one.transport.setPeers([]);
   expect(one.transport.reachable()).toEqual([]);
@@ -403,19 +403,19 @@ test('a removed member can still be told so, and is not called again after it di
 });
 
 test('a member that has moved is found at the address that it reports', async () => {
-  const { one, two } = await joined();
+  const { one, two } = await connectPair();
   await two.transport.close();
   await one.until(() => one.transport.counters.connectionsLost === 1);
-  const moved = new Probe(2, []);
+  const moved = new TestPeer(2, []);
   await moved.transport.listen();
-  moved.transport.setPeers([at(1, one)]);
+  moved.transport.setPeers([peerAddress(1, one)]);
   await one.until(() => one.transport.reachable().includes(2));
   one.transport.send(2, utf8('there you are'));
   await moved.until(() => moved.received.length === 1);
 });
 
-test('a process reports its number, directory and addresses to anybody who asks', async () => {
-  const { one, two } = await joined();
+test('a process responds to a probe with its id, directory and addresses', async () => {
+  const { one, two } = await connectPair();
   const hello = await one.transport.ask({ host: '127.0.0.1', port: two.transport.port }, 5_000);
   expect(hello).toMatchObject({
     member: 2,
@@ -428,9 +428,9 @@ test('a process reports its number, directory and addresses to anybody who asks'
   expect(one.transport.counters.connectionsLost + two.transport.counters.connectionsLost).toBe(0);
 });
 
-test('asking an address without a member fails with a code', async () => {
-  const one = new Probe(1, []);
-  const other = new Probe(2, [], { cluster: 'other' });
+test('probing an address without a member of this cluster fails with an error code', async () => {
+  const one = new TestPeer(1, []);
+  const other = new TestPeer(2, [], { cluster: 'other' });
   await one.transport.listen();
   await other.transport.listen();
   const { port } = other.transport;
@@ -440,11 +440,11 @@ test('asking an address without a member fails with a code', async () => {
 });
 
 test('two processes with the same id do not connect', async () => {
-  const one = new Probe(1, []);
+  const one = new TestPeer(1, []);
   await one.transport.listen();
-  const answer = await stranger(
+  const response = await sendRaw(
     one.transport.port,
     encodeHello({ cluster: 'test', member: 1, directory: 900, to: 1, about: ABOUT, joins: false }),
   );
-  expect(answer.toString('latin1')).toContain('Give each process its own number');
+  expect(response.toString('latin1')).toContain('Give each process its own number');
 });

@@ -61,12 +61,12 @@ export class Peer {
    * The configured addresses. They and the announced one are tried round-robin; the handshake verifies who responds.
    */
   #addresses: readonly Address[] = [];
-  #announced: Address | null = null;
-  #dialled: Address | undefined;
+  #announcedAddress: Address | null = null;
+  #dialledAddress: Address | undefined;
   #dialledMs = 0;
-  #dials = false;
+  #isDialling = false;
   #failures = 0;
-  #retry: NodeJS.Timeout | null = null;
+  #retryTimer: NodeJS.Timeout | null = null;
   readonly #failureDetector = new FailureDetector();
   #keepAliveTimer: NodeJS.Timeout | null = null;
   /** Rate-limits the warnings that each connection attempt would repeat. */
@@ -87,7 +87,7 @@ export class Peer {
     return this.#outgoing?.isOpen === true && this.incoming?.isOpen === true && !blocked;
   }
 
-  /** Whether a process that is connected as this member has recently sent a keep-alive or other data. */
+  /** Whether the process connected as this peer has recently sent a keep-alive or other data. */
   get isHeard(): boolean {
     return this.#failureDetector.isHeard(this.incoming);
   }
@@ -106,24 +106,24 @@ export class Peer {
   setAddresses(addresses: readonly Address[]): void {
     const [before, now] = [this.#addresses[0], addresses[0]];
     this.#addresses = addresses;
-    if (isSame(before, now) || (this.#outgoing !== null && isSame(this.#dialled, now))) return;
+    if (isSameAddress(before, now) || (this.#outgoing !== null && isSameAddress(this.#dialledAddress, now))) return;
     this.#failures = 0;
     if (this.#outgoing !== null) this.#outgoing.close();
-    else if (this.#dials) this.#dial();
+    else if (this.#isDialling) this.#dial();
   }
 
   /**
    * Adds the address that the peer announced when it connected. The peer is evidently up, so this skips the backoff.
    */
   onAnnounced(address: Address): void {
-    this.#announced = address;
-    if (this.#retry !== null) this.#dial();
+    this.#announcedAddress = address;
+    if (this.#retryTimer !== null) this.#dial();
   }
 
   /** Keeps a connection to the member until `close`. */
   startDialling(): void {
-    if (this.#dials) return;
-    this.#dials = true;
+    if (this.#isDialling) return;
+    this.#isDialling = true;
     this.#keepAliveTimer = setInterval(() => this.#sendKeepAlive(), this.#options.keepAliveMs ?? KEEP_ALIVE_MS);
     this.#dial();
   }
@@ -168,8 +168,8 @@ export class Peer {
 
   /** Stops connecting. Frames that were already written are still sent. */
   close(): void {
-    this.#dials = false;
-    if (this.#retry !== null) clearTimeout(this.#retry);
+    this.#isDialling = false;
+    if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
     if (this.#keepAliveTimer !== null) clearInterval(this.#keepAliveTimer);
     if (this.#outgoing?.isOpen === true) this.#outgoing.finish();
     else this.#outgoing?.close();
@@ -185,13 +185,13 @@ export class Peer {
   }
 
   #dial(): void {
-    if (this.#retry !== null) clearTimeout(this.#retry);
-    this.#retry = null;
-    if (!this.#dials) return;
+    if (this.#retryTimer !== null) clearTimeout(this.#retryTimer);
+    this.#retryTimer = null;
+    if (!this.#isDialling) return;
     assert(this.#outgoing === null, 'one outgoing connection per peer');
     const address = this.#nextAddress();
     if (address === undefined) return;
-    this.#dialled = address;
+    this.#dialledAddress = address;
     const { counters, logger, connect, handshake, onLink, id } = this.#options;
     const onOpen = (): void => {
       this.#failures = 0;
@@ -218,7 +218,7 @@ export class Peer {
   }
 
   #nextAddress(): Address | undefined {
-    const addresses = this.#announced === null ? this.#addresses : [...this.#addresses, this.#announced];
+    const addresses = this.#announcedAddress === null ? this.#addresses : [...this.#addresses, this.#announcedAddress];
     return addresses[this.#failures % Math.max(1, addresses.length)];
   }
 
@@ -230,15 +230,15 @@ export class Peer {
       logger.info({ peer: id }, 'peer connection lost');
       onLink(false);
     } else counters.connectionsFailed++;
-    if (!this.#dials) return;
+    if (!this.#isDialling) return;
     const ceiling = Math.min(MAX_BACKOFF_MS, MIN_BACKOFF_MS * 2 ** Math.min(this.#failures, 10));
     this.#failures++;
     // Exponential backoff with jitter, so that members do not reconnect in lockstep. It counts from the last attempt.
     const delayMs = Math.floor(ceiling * (0.5 + random() / 2)) - (performance.now() - this.#dialledMs);
-    this.#retry = setTimeout(() => this.#dial(), Math.max(MIN_BACKOFF_MS, delayMs));
+    this.#retryTimer = setTimeout(() => this.#dial(), Math.max(MIN_BACKOFF_MS, delayMs));
   }
 }
 
-function isSame(one: Address | undefined, other: Address | undefined): boolean {
+function isSameAddress(one: Address | undefined, other: Address | undefined): boolean {
   return one?.host === other?.host && one?.port === other?.port;
 }

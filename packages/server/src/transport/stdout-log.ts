@@ -9,9 +9,9 @@ import { performance } from 'node:perf_hooks';
 const STDOUT = 1;
 const MAX_QUEUED_BYTES = 1024 * 1024;
 const RETRY_MS = 50;
-/** Time that an exiting process gives the reader to take the last lines. */
+/** How long an exiting process waits for the reader to consume the last lines. */
 const EXIT_FLUSH_MS = 1_000;
-/** pino's number of the level `warn`. */
+/** pino's numeric value for the level `warn`. */
 const WARN = 40;
 
 export class BoundedLog {
@@ -82,7 +82,7 @@ export class BoundedLog {
   }
 }
 
-/** All members of a process share it, so that their lines do not interleave. */
+/** Shared by all members in a process, so that their lines do not interleave. */
 let shared: BoundedLog | undefined;
 
 /**

@@ -34,7 +34,7 @@ const logger = {
 };
 
 /** Starts a transport, without TLS if `files` is null. */
-async function listening(
+async function startTransport(
   member: number,
   files: (IssuedFiles & Pick<PeerTlsFiles, 'crlFile' | 'allowedCn' | 'allowedHostname'>) | null,
   host = '127.0.0.1',
@@ -61,13 +61,13 @@ async function listening(
   return transport;
 }
 
-const at = (id: number, { port }: PeerTransport, host = '127.0.0.1'): PeerAddress => ({ id, host, port });
+const peerAddress = (id: number, { port }: PeerTransport, host = '127.0.0.1'): PeerAddress => ({ id, host, port });
 
 test('members with certificates from their CA are connected', async () => {
-  const one = await listening(1, await authority.issue('m1'));
-  const two = await listening(2, await authority.issue('m2', { hosts: ['localhost'] }), 'localhost');
-  one.setPeers([at(2, two, 'localhost')]);
-  two.setPeers([at(1, one)]);
+  const one = await startTransport(1, await authority.issue('m1'));
+  const two = await startTransport(2, await authority.issue('m2', { hosts: ['localhost'] }), 'localhost');
+  one.setPeers([peerAddress(2, two, 'localhost')]);
+  two.setPeers([peerAddress(1, one)]);
   await expect.poll(() => [one.reachable(), two.reachable()]).toEqual([[2], [1]]);
   one.send(2, utf8('from one'));
   two.send(1, utf8('from two'));
@@ -79,36 +79,36 @@ test('members with certificates from their CA are connected', async () => {
 });
 
 test('a process without a certificate from the CA is ignored, whatever it sends', async () => {
-  const one = await listening(1, await authority.issue('m1'));
+  const one = await startTransport(1, await authority.issue('m1'));
   const stranger = await (await TestAuthority.create(directory, 'stranger')).issue('alien');
   const about = { name: 'm2', peerHost: '127.0.0.1', peerPort: 1, clientHost: '', clientPort: 0 };
   const hello = encodeHello({ cluster: 'test', member: 2, directory: 2, to: 1, about, joins: false });
-  const answerTo = (tls: ConnectionOptions | null): Promise<string> =>
+  const getResponse = (tls: ConnectionOptions | null): Promise<string> =>
     new Promise((resolve) => {
       const address = { host: '127.0.0.1', port: one.port };
       const socket = tls === null ? connect(address) : connectTls({ ...address, ...tls });
-      let heard = '';
+      let received = '';
       socket.on('data', (chunk: Buffer) => {
-        heard += chunk.toString('latin1');
+        received += chunk.toString('latin1');
       });
       socket.on('error', () => undefined);
-      socket.once('close', () => resolve(heard));
+      socket.once('close', () => resolve(received));
       socket.write(hello);
     });
   const ca = readFileSync(authority.caFile);
-  const alien = { ca, cert: readFileSync(stranger.certFile), key: readFileSync(stranger.keyFile) };
-  expect(await Promise.all([null, { ca }, alien].map(answerTo))).toEqual(['', '', '']);
+  const untrusted = { ca, cert: readFileSync(stranger.certFile), key: readFileSync(stranger.keyFile) };
+  expect(await Promise.all([null, { ca }, untrusted].map(getResponse))).toEqual(['', '', '']);
   expect(one.counters.bytesReceived).toBe(0);
 });
 
 test('a member cannot pretend to be another one, because its certificate is for another host', async () => {
-  const one = await listening(1, await authority.issue('m1'));
-  const three = await listening(3, await authority.issue('m3'));
+  const one = await startTransport(1, await authority.issue('m1'));
+  const three = await startTransport(3, await authority.issue('m3'));
   // The member with number 2 has a certificate for another host.
-  const impostor = await listening(2, await authority.issue('impostor'));
-  one.setPeers([{ id: 2, host: 'localhost', port: 1 }, at(3, three)]);
-  impostor.setPeers([at(1, one)]);
-  three.setPeers([at(1, one)]);
+  const impostor = await startTransport(2, await authority.issue('impostor'));
+  one.setPeers([{ id: 2, host: 'localhost', port: 1 }, peerAddress(3, three)]);
+  impostor.setPeers([peerAddress(1, one)]);
+  three.setPeers([peerAddress(1, one)]);
   await expect.poll(() => one.counters.WrongMember).toBeGreaterThan(0);
   expect(warnings.join('\n')).toContain('Member 2 has the address localhost, but its certificate is for another host');
   await expect.poll(() => one.reachable()).toEqual([3]);
@@ -118,40 +118,40 @@ test('a member with a revoked certificate can neither connect nor be connected t
   const crlFile = join(directory, 'members.crl');
   const revoked = await authority.issue('m2');
   await authority.revoke(crlFile, [revoked]);
-  const one = await listening(1, { ...(await authority.issue('m1')), crlFile });
-  const two = await listening(2, revoked);
-  one.setPeers([at(2, two)]);
+  const one = await startTransport(1, { ...(await authority.issue('m1')), crlFile });
+  const two = await startTransport(2, revoked);
+  one.setPeers([peerAddress(2, two)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 2: its certificate was revoked');
   expect(two.counters.bytesReceived).toBe(0);
-  two.setPeers([at(1, one)]);
+  two.setPeers([peerAddress(1, one)]);
   await expect.poll(() => warnings.join('\n')).toContain('a connection was rejected: its certificate was revoked');
   expect([one.counters.bytesReceived, one.reachable(), two.reachable()]).toEqual([0, [], []]);
 });
 
 test('a member whose certificate lacks the allowed name can neither connect nor be connected to', async () => {
   const one = await authority.issue('m1', { hosts: ['127.0.0.1', 'db.example'] });
-  const other = await listening(2, await authority.issue('m2'));
+  const other = await startTransport(2, await authority.issue('m2'));
   for (const rule of [{ allowedCn: 'm1' }, { allowedHostname: 'db.example' }]) {
     warnings = [];
-    const strict = await listening(1, { ...one, ...rule });
-    const alike = await listening(3, { ...one, ...rule });
-    strict.setPeers([at(2, other), at(3, alike)]);
-    alike.setPeers([at(1, strict)]);
+    const strict = await startTransport(1, { ...one, ...rule });
+    const alike = await startTransport(3, { ...one, ...rule });
+    strict.setPeers([peerAddress(2, other), peerAddress(3, alike)]);
+    alike.setPeers([peerAddress(1, strict)]);
     const why = 'its certificate does not have the allowed name';
     await expect.poll(() => warnings.join('\n')).toContain(`no connection to member 2: ${why}`);
-    other.setPeers([at(1, strict)]);
+    other.setPeers([peerAddress(1, strict)]);
     await expect.poll(() => warnings.join('\n')).toContain(`a connection was rejected: ${why}`);
     await expect.poll(() => strict.reachable()).toEqual([3]);
   }
 });
 
 test('the log explains when only one member uses TLS, or when one is not trusted', async () => {
-  const one = await listening(1, await authority.issue('m1'));
-  const plain = await listening(2, null);
-  one.setPeers([at(2, plain)]);
+  const one = await startTransport(1, await authority.issue('m1'));
+  const plain = await startTransport(2, null);
+  one.setPeers([peerAddress(2, plain)]);
   await expect.poll(() => warnings.join('\n')).toContain('it uses TLS and this member does not');
-  const old = await listening(3, await authority.issue('old', { expired: true }));
-  one.setPeers([at(3, old)]);
+  const old = await startTransport(3, await authority.issue('old', { expired: true }));
+  one.setPeers([peerAddress(3, old)]);
   await expect.poll(() => warnings.join('\n')).toContain('no connection to member 3: its certificate has expired');
   const refused = one.ask({ host: '127.0.0.1', port: old.port }, 5_000);
   await expect(refused).rejects.toMatchObject({ code: 'NotReachable', message: expect.stringContaining('expired') });

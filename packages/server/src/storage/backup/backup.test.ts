@@ -10,9 +10,9 @@ beforeAll(() => {
   directory = temporaryDirectory();
 });
 
-const snapshotOf = (length: number): Uint8Array => new Uint8Array(length).map((_, i) => i % 251);
+const makeSnapshot = (length: number): Uint8Array => new Uint8Array(length).map((_, i) => i % 251);
 
-async function backupOf(snapshot: Uint8Array): Promise<Buffer> {
+async function makeBackup(snapshot: Uint8Array): Promise<Buffer> {
   let at = 0;
   const read = (sizeMax: number): Uint8Array => {
     const piece = snapshot.subarray(at, at + sizeMax);
@@ -36,24 +36,24 @@ async function read(bytes: Uint8Array): Promise<Buffer> {
 
 it('a backup has a size that etcdctl accepts, and contains the snapshot', async () => {
   for (const length of [0, 1, 503, 504, 505, 512, 300_000]) {
-    const backup = await backupOf(snapshotOf(length));
+    const backup = await makeBackup(makeSnapshot(length));
     expect(backup.length % 512).toBe(32);
-    expect((await read(backup)).equals(snapshotOf(length))).toBe(true);
+    expect((await read(backup)).equals(makeSnapshot(length))).toBe(true);
   }
 });
 
 it('an incomplete or damaged backup, or another file, is rejected', async () => {
-  const backup = await backupOf(snapshotOf(700));
+  const backup = await makeBackup(makeSnapshot(700));
   const damagedAt = (at: number): Uint8Array => backup.map((byte, i) => (i === at ? byte ^ 1 : byte));
   const damaged = [0, 699, 700, 1_000, 1_016, 1_024, backup.length - 1].map(damagedAt);
   const cut = [0, 39, 544, backup.length - 1].map((length) => backup.subarray(0, length));
-  for (const bytes of [...damaged, ...cut, snapshotOf(1_056)]) {
+  for (const bytes of [...damaged, ...cut, makeSnapshot(1_056)]) {
     await expect(read(bytes)).rejects.toMatchObject({ code: 'MalformedBytes' });
   }
 });
 
 it('a backup from an earlier version, which ended with the snapshot, is not reported as damaged', async () => {
-  const snapshot = Buffer.concat([Buffer.from('PLDS'), snapshotOf(700)]);
+  const snapshot = Buffer.concat([Buffer.from('PLDS'), makeSnapshot(700)]);
   const end = Buffer.alloc(4);
   end.writeUInt32LE(crc32c(snapshot));
   const whole = Buffer.concat([snapshot, end]);
@@ -64,17 +64,17 @@ it('a backup from an earlier version, which ended with the snapshot, is not repo
   await expect(read(whole.subarray(0, -1))).rejects.toMatchObject({ code: 'MalformedBytes' });
 });
 
-it('backups leave a turn of the event loop after each piece, however fast they are read', async () => {
-  let [turns, reading] = [0, 2];
+it('backups yield to the event loop after each chunk, however fast they are read', async () => {
+  let [iterations, reading] = [0, 2];
   const count = (): void => {
-    turns++;
+    iterations++;
     if (reading > 0) setImmediate(count);
   };
   setImmediate(count);
   const backups = [1, 2].map(async () => {
-    await backupOf(snapshotOf(640 * 1024));
+    await makeBackup(makeSnapshot(640 * 1024));
     reading--;
   });
   await Promise.all(backups);
-  expect(turns).toBeGreaterThanOrEqual(20);
+  expect(iterations).toBeGreaterThanOrEqual(20);
 });

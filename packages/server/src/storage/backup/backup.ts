@@ -34,7 +34,7 @@ export class Backup {
   readonly #snapshot: Pick<SnapshotEncoder, 'read' | 'close'>;
   readonly #hash = createHash('sha256');
   #snapshotBytes = 0;
-  /** Whether all bytes were read. */
+  /** Whether the whole backup has been read. */
   isWhole = false;
   #isClosed = false;
 

@@ -28,7 +28,7 @@ export interface BoltItem {
   readonly value: Uint8Array;
 }
 
-/** A page as the branch above it lists it. */
+/** A branch's entry for one child page. */
 interface Child {
   readonly key: Uint8Array;
   readonly page: number;

@@ -20,7 +20,7 @@ beforeEach(() => {
   directory = temporaryDirectory();
 });
 
-async function exported(...requests: readonly KvRequest[]): Promise<string> {
+async function exportToEtcd(...requests: readonly KvRequest[]): Promise<string> {
   const store = new MemoryStore();
   for (const request of requests) await store.propose(request);
   const pieces: Uint8Array[] = [];
@@ -32,11 +32,11 @@ async function exported(...requests: readonly KvRequest[]): Promise<string> {
 }
 
 /** Returns the leaves below a page in order, read as bbolt does. */
-function leavesOf(file: Buffer, page: number): [Buffer, Buffer][] {
+function readLeaves(file: Buffer, page: number): [Buffer, Buffer][] {
   const start = page * PAGE_BYTES;
   const items = Array.from({ length: file.readUInt16LE(start + 10) }, (_, i) => start + 16 + 16 * i);
   if (file.readUInt16LE(start + 8) === 1) {
-    return items.flatMap((at) => leavesOf(file, Number(file.readBigUInt64LE(at + 8))));
+    return items.flatMap((at) => readLeaves(file, Number(file.readBigUInt64LE(at + 8))));
   }
   return items.map((at) => {
     const key = at + file.readUInt32LE(at + 4);
@@ -45,11 +45,11 @@ function leavesOf(file: Buffer, page: number): [Buffer, Buffer][] {
   });
 }
 
-function keysIn(path: string): { revision: string; key: string; value: string; version: bigint }[] {
+function readKeys(path: string): { revision: string; key: string; value: string; version: bigint }[] {
   const file = readFileSync(path);
-  const buckets = leavesOf(file, Number(file.readBigUInt64LE(PAGE_BYTES + 32)));
+  const buckets = readLeaves(file, Number(file.readBigUInt64LE(PAGE_BYTES + 32)));
   const root = buckets.find(([name]) => name.toString() === 'key')?.[1].readBigUInt64LE() ?? 0n;
-  return leavesOf(file, Number(root)).map(([revision, bytes]) => {
+  return readLeaves(file, Number(root)).map(([revision, bytes]) => {
     const { key, value, version } = KeyValue.decode(bytes);
     const numbers = `${revision.readBigUInt64BE()}_${revision.readBigUInt64BE(9)}${revision.subarray(17).toString()}`;
     return { revision: numbers, key: Buffer.from(key).toString(), value: Buffer.from(value).toString(), version };
@@ -59,16 +59,16 @@ function keysIn(path: string): { revision: string; key: string; value: string; v
 const put = (key: string, value: string): KvRequest => ({ type: 'put', key: utf8(key), value: utf8(value) });
 const deletion = (key: string) => ({ type: 'deleteRange', key: utf8(key) }) as const;
 
-describe('a backup as a database of etcd', () => {
+describe('a backup converted to an etcd database', () => {
   it('contains all versions and deletions in the order of their revisions', async () => {
     const success = [{ type: 'put', key: utf8('c'), value: utf8('4') }, deletion('b')] as const;
-    const path = await exported(put('b', '1'), put('a', '2'), put('b', '3'), {
+    const path = await exportToEtcd(put('b', '1'), put('a', '2'), put('b', '3'), {
       type: 'txn',
       compare: [],
       success,
       failure: [],
     });
-    expect(keysIn(path)).toEqual([
+    expect(readKeys(path)).toEqual([
       { revision: '2_0', key: 'b', value: '1', version: 1n },
       { revision: '3_0', key: 'a', value: '2', version: 1n },
       { revision: '4_0', key: 'b', value: '3', version: 2n },
@@ -82,7 +82,7 @@ describe('a backup as a database of etcd', () => {
     const requests = Array.from({ length: 600 }, (_, each) =>
       put(`k${each}`, 'x'.repeat(each % 100 === 0 ? 9_000 : 900)),
     );
-    const found = keysIn(await exported(...requests));
+    const found = readKeys(await exportToEtcd(...requests));
     expect(found.map(({ key, value }) => [key, value.length])).toEqual(
       requests.map((_, each) => [`k${each}`, each % 100 === 0 ? 9_000 : 900]),
     );
@@ -91,7 +91,7 @@ describe('a backup as a database of etcd', () => {
   it.runIf(hasEtcdctl)('can be restored by etcdctl, which checks its hash', async () => {
     const lease: KvRequest = { type: 'leaseGrant', id: 7n, ttlSeconds: 60 };
     const compaction: KvRequest = { type: 'compact', revision: 3 };
-    const path = await exported(lease, put('a', '1'), put('a', '2'), put('b', '3'), deletion('b'), compaction);
+    const path = await exportToEtcd(lease, put('a', '1'), put('a', '2'), put('b', '3'), deletion('b'), compaction);
     const etcdctl = (...words: string[]) => spawnSync('etcdctl', words, { env: environment, encoding: 'utf8' });
     const { stdout } = etcdctl('snapshot', 'status', path, '--write-out=json');
     expect(JSON.parse(stdout)).toMatchObject({ revision: 5 });

@@ -105,7 +105,7 @@ interface Content {
   readonly compactRevision: number;
 }
 
-/** Writes all of etcd's buckets in the order of their names. `etcdctl snapshot restore` fills those about members. */
+/** Writes all of etcd's buckets in name order. `etcdctl snapshot restore` fills the membership buckets. */
 function writeBuckets(file: BoltFile, { keys, leases, compactRevision }: Content): void {
   for (const name of ['alarm', 'auth', 'authRoles', 'authUsers', 'cluster']) file.addBucket(name, []);
   file.addBucket('key', keys);

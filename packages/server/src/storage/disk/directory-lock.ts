@@ -41,7 +41,7 @@ async function lockFile(directory: string, fileSystem: FileSystem): Promise<() =
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'EAGAIN' && code !== 'EBUSY') throw error;
-    throw lockedError(directory, await holderOf(path, fileSystem));
+    throw lockedError(directory, await readHolderPid(path, fileSystem));
   }
   await file.truncate(0);
   await writePid(file);
@@ -56,7 +56,7 @@ async function lockWithSockets(directory: string, fileSystem: FileSystem): Promi
   const path = join(directory, LOCK_FILE);
   const { dev, ino } = await fileSystem.stat(directory);
   const server = await listenAbstract(`\0polder-directory:${dev}:${ino}`);
-  if (server === null) throw lockedError(directory, await holderOf(path, fileSystem));
+  if (server === null) throw lockedError(directory, await readHolderPid(path, fileSystem));
   let socket: SocketLock | null = null;
   const release = async (): Promise<void> => {
     await socket?.release();
@@ -111,12 +111,12 @@ function listenAbstract(name: string): Promise<Server | null> {
   });
 }
 
-async function holderOf(path: string, fileSystem: FileSystem): Promise<number | null> {
+async function readHolderPid(path: string, fileSystem: FileSystem): Promise<number | null> {
   try {
     const pid = Number.parseInt(text(await fileSystem.readFile(path)), 10);
     return Number.isSafeInteger(pid) && pid > 0 ? pid : null;
   } catch {
-    return null; // absent, or being written at this moment
+    return null; // The lock file is missing or being written.
   }
 }
 

@@ -9,9 +9,9 @@ import { IDENTITY_FILE, isLogSegment, REPLACE_ADVICE } from './identity.ts';
 
 const CHECK_EVERY_MS = 500;
 /** Other errors say nothing about the file, and surface at the next write. */
-const MISSING: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
+const MISSING_CODES: readonly unknown[] = ['ENOENT', 'ENOTDIR', 'ESTALE'];
 
-/** Device and inode. It is null if the path does not exist, and undefined if that is unknown. */
+/** Device and inode number: null if the path does not exist, undefined if `stat` failed for another reason. */
 type Inode = string | null | undefined;
 
 export interface Loss {
@@ -35,14 +35,14 @@ export class DirectoryWatch {
     this.#directory = directory;
     this.#fileSystem = fileSystem;
     this.#onLost = onLost;
-    this.#inode = this.#inodeOf('');
+    this.#inode = this.#statInode('');
     this.#timer = setInterval(() => void this.#check(), CHECK_EVERY_MS);
     this.#timer.unref();
   }
 
   /** Must be called when a file has been opened. */
   track(name: string): void {
-    if (isLogSegment(name) && !this.#segments.has(name)) this.#segments.set(name, this.#inodeOf(name));
+    if (isLogSegment(name) && !this.#segments.has(name)) this.#segments.set(name, this.#statInode(name));
   }
 
   /** Must be called before the member itself removes or renames a file. */
@@ -77,24 +77,24 @@ export class DirectoryWatch {
       if ((await this.#hasChanged(name, inode)) && this.#segments.get(name) === inode) segment ??= name;
     }
     // Checked last, so that the loss of the whole directory is not mistaken for that of a segment.
-    if (!(await this.isInPlace())) return { error: this.#lost('') };
-    if ((await this.#inodeOf(IDENTITY_FILE)) === null) return { error: this.#lost(IDENTITY_FILE) };
-    return segment === undefined ? null : { error: this.#lost(segment), segment };
+    if (!(await this.isInPlace())) return { error: this.#lostError('') };
+    if ((await this.#statInode(IDENTITY_FILE)) === null) return { error: this.#lostError(IDENTITY_FILE) };
+    return segment === undefined ? null : { error: this.#lostError(segment), segment };
   }
 
   async #hasChanged(name: string, expected: Promise<Inode>): Promise<boolean> {
-    const [before, now] = [await expected, await this.#inodeOf(name)];
+    const [before, now] = [await expected, await this.#statInode(name)];
     return now === null || (before !== undefined && now !== undefined && now !== before);
   }
 
-  #inodeOf(name: string): Promise<Inode> {
+  #statInode(name: string): Promise<Inode> {
     return this.#fileSystem.stat(join(this.#directory, name)).then(
       ({ dev, ino }) => `${dev}:${ino}`,
-      ({ code }: NodeJS.ErrnoException) => (MISSING.includes(code) ? null : undefined),
+      ({ code }: NodeJS.ErrnoException) => (MISSING_CODES.includes(code) ? null : undefined),
     );
   }
 
-  #lost(name: string): PolderError {
+  #lostError(name: string): PolderError {
     const what = `${join(this.#directory, name)} was deleted, moved or replaced while the member ran`;
     return new PolderError('DirectoryLost', `${what}. Put it back and start the member again. ${REPLACE_ADVICE}`);
   }

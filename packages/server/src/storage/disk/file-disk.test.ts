@@ -35,13 +35,13 @@ afterEach(async () => {
   for (const disk of disks.splice(0)) await disk.close();
 });
 
-async function opened(path = join(root, 'data'), fileSystem?: FileSystem): Promise<FileDisk> {
+async function openDisk(path = join(root, 'data'), fileSystem?: FileSystem): Promise<FileDisk> {
   const disk = await FileDisk.open(path, fileSystem === undefined ? OWNER : { ...OWNER, fileSystem });
   disks.push(disk);
   return disk;
 }
 
-/** Submits all operations at once, and resolves with the results by token, in the order of completion. */
+/** Submits all operations without waiting, and resolves with [token, result] pairs in completion order. */
 function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<[number, DiskResult][]> {
   return new Promise((resolve) => {
     const results: [number, DiskResult][] = [];
@@ -61,7 +61,7 @@ function run(disk: FileDisk, operations: readonly DiskOperation[]): Promise<[num
 const append = (file: string, bytes: string): DiskOperation => ({ type: 'append', file, bytes: utf8(bytes) });
 
 test('operations on one file are executed and reported in the order of submission', async () => {
-  const results = await run(await opened(), [
+  const results = await run(await openDisk(), [
     append('log', 'hello '),
     append('log', 'world'),
     { type: 'sync', file: 'log' },
@@ -82,7 +82,7 @@ test('operations on one file are executed and reported in the order of submissio
 });
 
 test('a list reflects all earlier operations, and hides files that do not belong to the log', async () => {
-  const results = await run(await opened(), [
+  const results = await run(await openDisk(), [
     append('b', ''),
     append('a', 'x'),
     append('c', ''),
@@ -93,7 +93,7 @@ test('a list reflects all earlier operations, and hides files that do not belong
 });
 
 test('reading a missing file fails', async () => {
-  const disk = await opened();
+  const disk = await openDisk();
   const results = await run(disk, [
     { type: 'read', file: 'none', offset: 0, length: 1 },
     { type: 'sync', file: 'none' },
@@ -106,7 +106,7 @@ test('reading a missing file fails', async () => {
 });
 
 test('names outside of the directory, of its lock or of its identity are rejected', async () => {
-  const disk = await opened();
+  const disk = await openDisk();
   disk.onComplete(() => {});
   for (const file of ['../x', '/etc/passwd', '', '.', 'a/b', 'lock', 'identity.json']) {
     expect(() => disk.submit(1, append(file, 'x'))).toThrow('plain names');
@@ -118,12 +118,12 @@ class WatchedFileSystem implements FileSystem {
   readonly locksFiles = realFileSystem.locksFiles;
   readonly events: string[] = [];
   syncError: Error | null = null;
-  /** Number of writes to the log for which there is space. */
+  /** Number of log writes that succeed before the disk is full. */
   room = Number.POSITIVE_INFINITY;
   onFull: () => void = () => {};
   onSynced: () => void = () => {};
   holdSync: Promise<void> = Promise.resolve();
-  /** Bytes that one call of `writeNow` takes. 0: files have no such method. */
+  /** Maximum bytes that one `writeNow` call writes. With 0, files do not have that method. */
   writesNow = 0;
 
   async open(path: string, mode: Parameters<FileSystem['open']>[1]): Promise<OpenFile> {
@@ -172,9 +172,9 @@ class WatchedFileSystem implements FileSystem {
   stat = realFileSystem.stat;
 }
 
-test('a sync is complete only when an fdatasync has ended that began after all bytes were written (R2, R24)', async () => {
+test('a sync completes only after an fdatasync that started after all bytes were written (R2, R24)', async () => {
   const fileSystem = new WatchedFileSystem();
-  const disk = await opened(undefined, fileSystem);
+  const disk = await openDisk(undefined, fileSystem);
   fileSystem.events.splice(0);
   let release = (): void => {};
   fileSystem.holdSync = new Promise((resolve) => {
@@ -204,22 +204,22 @@ test('a sync is complete only when an fdatasync has ended that began after all b
   expect(fileSystem.events.indexOf('completed 3 done')).toBeLessThan(fileSystem.events.indexOf('sync ends log'));
 });
 
-test('an append to an open file and its sync begin before other work', async () => {
+test('an append to an open file and its sync start synchronously', async () => {
   const fileSystem = new WatchedFileSystem();
   fileSystem.writesNow = 100;
-  const disk = await opened(undefined, fileSystem);
-  let told = (): void => {};
-  disk.onComplete((token) => token === 2 && told());
+  const disk = await openDisk(undefined, fileSystem);
+  let onResult = (): void => {};
+  disk.onComplete((token) => token === 2 && onResult());
   for (const text of ['hello', ' world']) {
     const done = new Promise<void>((resolve) => {
-      told = resolve;
+      onResult = resolve;
     });
     fileSystem.events.splice(0);
     disk.submit(1, append('log', text));
     disk.submit(2, { type: 'sync', file: 'log' });
     if (text === ' world') expect(fileSystem.events).toEqual(['written now log', 'sync begins log']);
     await done;
-    await new Promise(setImmediate); // The next turn of a member comes no earlier.
+    await new Promise(setImmediate); // A member's next driver iteration never starts sooner.
   }
   expect(readFileSync(join(disk.directory, 'log'), 'utf8')).toBe('hello world');
 });
@@ -227,7 +227,7 @@ test('an append to an open file and its sync begin before other work', async () 
 test('a partially written append is completed before its sync', async () => {
   const fileSystem = new WatchedFileSystem();
   fileSystem.writesNow = 4;
-  const disk = await opened(undefined, fileSystem);
+  const disk = await openDisk(undefined, fileSystem);
   const results = await run(disk, [append('log', 'x')]);
   expect(results).toEqual([[0, { type: 'done' }]]);
   await new Promise(setImmediate);
@@ -244,7 +244,7 @@ test('a partially written append is completed before its sync', async () => {
 
 test('a failed sync is reported, and the file is never synced again (R24)', async () => {
   const fileSystem = new WatchedFileSystem();
-  const disk = await opened(undefined, fileSystem);
+  const disk = await openDisk(undefined, fileSystem);
   fileSystem.syncError = Object.assign(new Error('i/o error'), { code: 'EIO' });
   const operations: DiskOperation[] = [append('log', 'x'), { type: 'sync', file: 'log' }];
   operations.push({ type: 'sync', file: 'log' }, append('log', 'y'));
@@ -262,7 +262,7 @@ test('a failed sync is reported, and the file is never synced again (R24)', asyn
 
 test('a full disk is an error with its own code', async ({ skip }) => {
   if (!existsSync('/dev/full')) return skip('This system has no /dev/full');
-  const disk = await opened();
+  const disk = await openDisk();
   symlinkSync('/dev/full', join(disk.directory, 'log'));
   const results = await run(disk, [append('log', 'x'), { type: 'sync', file: 'log' }]);
   expect(results.map(([, result]) => result)).toEqual(
@@ -270,9 +270,9 @@ test('a full disk is an error with its own code', async ({ skip }) => {
   );
 });
 
-test('an append on a full disk waits for space if it may, continues where it stopped, and ends with the disk (R24)', async () => {
+test('with waitWhenFull, an append waits for space, resumes where it stopped, and aborts on close (R24)', async () => {
   const fileSystem = new WatchedFileSystem();
-  const disk = await opened(undefined, fileSystem);
+  const disk = await openDisk(undefined, fileSystem);
   disk.waitWhenFull();
   fileSystem.room = 1;
   fileSystem.onFull = () => {
@@ -280,13 +280,13 @@ test('an append on a full disk waits for space if it may, continues where it sto
     fileSystem.onFull = () => {};
   };
   const results: DiskResult[] = [];
-  let told = (): void => {};
+  let onResult = (): void => {};
   disk.onComplete((_, result) => {
     results.push(result);
-    told();
+    onResult();
   });
   const synced = new Promise<void>((resolve) => {
-    told = () => results.length === 2 && resolve();
+    onResult = () => results.length === 2 && resolve();
   });
   disk.submit(1, append('log', 'hello wor'));
   disk.submit(2, { type: 'sync', file: 'log' });
@@ -306,27 +306,27 @@ test('an append on a full disk waits for space if it may, continues where it sto
 
 test('the identity lasts as long as the directory, and an emptied directory gets another one (R26)', async () => {
   const path = join(root, 'data');
-  const first = (await opened(path)).identity;
+  const first = (await openDisk(path)).identity;
   await disks.pop()?.close();
-  expect((await opened(path)).identity).toEqual(first);
+  expect((await openDisk(path)).identity).toEqual(first);
   await disks.pop()?.close();
   rmSync(path, { recursive: true });
-  expect((await opened(path)).identity.directory).not.toBe(first.directory);
+  expect((await openDisk(path)).identity.directory).not.toBe(first.directory);
 });
 
 test('the directory records its member’s id permanently', async () => {
   const path = join(root, 'data');
   for (const number of [3, 4]) {
-    (await opened(path)).recordNumber(number);
+    (await openDisk(path)).recordNumber(number);
     writeFileSync(join(path, 'log-1.wal'), '');
     await disks.pop()?.close();
   }
-  expect((await opened(path)).identity.number).toBe(3);
+  expect((await openDisk(path)).identity.number).toBe(3);
 });
 
 test('the directory of another member or cluster is rejected and not changed', async () => {
   const path = join(root, 'data');
-  await opened(path);
+  await openDisk(path);
   await disks.pop()?.close();
   const before = readFileSync(join(path, 'identity.json'), 'utf8');
   await expect(FileDisk.open(path, { cluster: 'test', member: 'b' })).rejects.toMatchObject({ code: 'WrongDirectory' });
@@ -338,7 +338,7 @@ test('the directory of another member or cluster is rejected and not changed', a
 
 test('a read-only directory is rejected with advice', async () => {
   const path = join(root, 'data');
-  await opened(path);
+  await openDisk(path);
   await disks.pop()?.close();
   chmodSync(root, 0o755);
   chmodSync(path, 0o555);
@@ -356,20 +356,20 @@ test('a read-only directory is rejected with advice', async () => {
   }
 });
 
-test('a directory of an earlier format is rejected with the way to move its data', async () => {
+test('a directory of an earlier format is rejected with migration instructions', async () => {
   const path = join(root, 'data');
   await (await FileDisk.open(path, OWNER)).close();
   const identity = join(path, 'identity.json');
   const { formatVersion, ...others } = JSON.parse(readFileSync(identity, 'utf8'));
-  const refusal = async (format: number): Promise<unknown> => {
+  const openWithFormat = async (format: number): Promise<unknown> => {
     writeFileSync(identity, JSON.stringify({ ...others, formatVersion: format }));
     return FileDisk.open(path, OWNER).catch((error: unknown) => error);
   };
-  expect(await refusal(formatVersion - 1)).toMatchObject({
+  expect(await openWithFormat(formatVersion - 1)).toMatchObject({
     code: 'UnknownFormat',
     message: expect.stringMatching(/polder copy.*Revisions restart/),
   });
-  expect(await refusal(formatVersion + 1)).toMatchObject({
+  expect(await openWithFormat(formatVersion + 1)).toMatchObject({
     code: 'UnknownFormat',
     message: expect.stringContaining('A later version wrote it'),
   });
@@ -382,7 +382,7 @@ test('a file at the directory’s path is rejected', async () => {
 });
 
 /** Starts a process that tries to lock the directory, and returns the first line that it prints. */
-async function holder(path: string): Promise<{ child: ChildProcess; line: string }> {
+async function spawnLockHolder(path: string): Promise<{ child: ChildProcess; line: string }> {
   const child = spawn(process.execPath, [
     fileURLToPath(new URL('../../testing/lock-holder.fixture.ts', import.meta.url)),
     path,
@@ -394,19 +394,19 @@ async function holder(path: string): Promise<{ child: ChildProcess; line: string
 }
 
 test.skipIf(process.platform === 'win32')(
-  'no other user of the machine may read a file, also one that was there',
+  'only the owner can read the files, including pre-existing ones',
   async () => {
     const path = join(root, 'data');
     mkdirSync(path, { mode: 0o755 });
     writeFileSync(join(path, 'store-0-0'), 'old', { mode: 0o644 });
-    await run(await opened(path), [append('log-1.wal', 'new')]);
+    await run(await openDisk(path), [append('log-1.wal', 'new')]);
     const modes = readdirSync(path).map((name) => statSync(join(path, name)).mode & 0o777);
     expect(modes.length).toBeGreaterThan(2);
     expect(new Set(modes)).toEqual(new Set([0o600]));
   },
 );
 
-test.runIf(process.platform === 'linux')('of many candidates for a socket lock at most one gets it', async () => {
+test.runIf(process.platform === 'linux')('at most one of many contenders acquires a socket lock', async () => {
   for (let round = 0; round < 20; round++) {
     const taken = (await Promise.all(Array.from({ length: 5 }, () => takeSocketLock(root)))).filter(
       (lock) => lock !== null,
@@ -420,19 +420,19 @@ test.runIf(process.platform === 'linux')('of many candidates for a socket lock a
   expect(readdirSync(root)).toEqual([]);
 });
 
-test('a second process is rejected while the first one holds the directory, and accepted when that has died', async () => {
+test('a second process is rejected while the first one holds the directory, and accepted after it dies', async () => {
   const path = join(root, 'data');
-  const { child, line } = await holder(path);
+  const { child, line } = await spawnLockHolder(path);
   expect(line).toMatch(/^held \d+/);
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({
     code: 'DirectoryLocked',
     message: expect.stringContaining(`in use by process ${child.pid}.`),
   });
-  // Containers that share a volume have separate networks and process numbers, and see only the socket.
+  // Containers that share a volume have separate network and PID namespaces, and see only the socket.
   if (process.platform === 'linux') expect(await takeSocketLock(path)).toBeNull();
   child.kill('SIGKILL');
   await once(child, 'exit');
   expect(existsSync(join(path, 'lock'))).toBe(true); // left behind, and stale
-  await opened(path);
-  expect((await holder(path)).line).toContain(`in use by process ${process.pid}.`);
+  await openDisk(path);
+  expect((await spawnLockHolder(path)).line).toContain(`in use by process ${process.pid}.`);
 });

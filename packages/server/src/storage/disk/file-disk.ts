@@ -25,8 +25,8 @@ const MAX_READ_BYTES = 256 * 1024 * 1024;
 /** Time between attempts to append while the disk is full. */
 const DISK_FULL_RETRY_MS = 100;
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,199}$/;
-const OWN_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_TEMP_FILE]);
-const isOwn = (name: string): boolean => OWN_FILES.has(name) || name.startsWith('lock-');
+const RESERVED_FILES: ReadonlySet<string> = new Set([LOCK_FILE, IDENTITY_FILE, IDENTITY_TEMP_FILE]);
+const isReservedName = (name: string): boolean => RESERVED_FILES.has(name) || name.startsWith('lock-');
 
 export interface FileDiskOptions extends Owner {
   readonly fileSystem?: FileSystem;
@@ -41,15 +41,15 @@ interface Handle {
 }
 
 /** An append into which later syncs can be coalesced. */
-interface Joinable {
+interface CoalescableAppend {
   readonly syncs: number[];
   readonly isWritten: boolean;
-  /** The sync, if it has begun. */
+  /** The coalesced sync, or null if it has not started. */
   synced: Promise<DiskResult> | null;
 }
 
 /** Operations that must finish first. */
-type Before = readonly (Promise<void> | undefined)[];
+type Predecessors = readonly (Promise<void> | undefined)[];
 
 type Append = Extract<DiskOperation, { type: 'append' }>;
 type Failure = Extract<DiskResult, { type: 'error' }>;
@@ -65,11 +65,11 @@ export class FileDisk implements Disk {
   /** The last operation on each file. The promise resolves when it is done, and never rejects. */
   readonly #tails = new Map<string, Promise<void>>();
   /** The last operation on each file, if it is an append that was submitted in this tick. */
-  readonly #joinable = new Map<string, Joinable>();
+  readonly #joinable = new Map<string, CoalescableAppend>();
   /** Files whose write or sync failed. Their content is unknown, so they are not written again (zoo rule R24). */
   readonly #failed = new Map<string, Failure>();
   #deliver: ((token: number, result: DiskResult) => void) | null = null;
-  readonly #ending = new AbortController();
+  readonly #closeController = new AbortController();
   readonly #watch: DirectoryWatch;
   /** Once set, every operation fails, because its bytes would not survive a restart. */
   #loss: PolderError | null = null;
@@ -102,8 +102,8 @@ export class FileDisk implements Disk {
     const directory = resolve(path);
     let lock: DirectoryLock | null = null;
     try {
-      const made = await fileSystem.mkdir(directory);
-      if (made !== undefined) await syncParents(made, directory, fileSystem);
+      const firstCreated = await fileSystem.mkdir(directory);
+      if (firstCreated !== undefined) await syncParents(firstCreated, directory, fileSystem);
       lock = await DirectoryLock.take(directory, fileSystem);
       await protectFiles(directory);
       const identity = await readOrMakeIdentity(directory, options, fileSystem);
@@ -121,14 +121,14 @@ export class FileDisk implements Disk {
   }
 
   /** Updates the identity file in the background. If that fails, the next start tries again. */
-  updateIdentity(more: IdentityUpdate): void {
-    void this.updateIdentityDurably(more);
+  updateIdentity(update: IdentityUpdate): void {
+    void this.updateIdentityDurably(update);
   }
 
   /** Like `updateIdentity`, but resolves with whether the update is durable. */
-  updateIdentityDurably(more: IdentityUpdate): Promise<boolean> {
+  updateIdentityDurably(update: IdentityUpdate): Promise<boolean> {
     if (this.#loss !== null || this.#closed) return Promise.resolve(false);
-    const identity = { ...this.identity, ...more };
+    const identity = { ...this.identity, ...update };
     this.identity = identity;
     const before = this.#tails.get(IDENTITY_FILE) ?? Promise.resolve();
     const isWritten = before
@@ -179,13 +179,13 @@ export class FileDisk implements Disk {
     assert(!this.#closed, 'the disk is open');
     assert(this.#deliver !== null, 'completions have a receiver');
     const names = affectedFiles(operation);
-    for (const name of names) assert(NAME.test(name) && !isOwn(name), 'files go by plain names');
+    for (const name of names) assert(NAME.test(name) && !isReservedName(name), 'files go by plain names');
     if (operation.type === 'sync' && this.#coalesceSync(token, operation.file)) return;
     for (const name of names) this.#joinable.delete(name);
     // An operation on the whole directory waits for all earlier ones.
     const before = names.length === 0 ? [...this.#tails.values()] : names.map((name) => this.#tails.get(name));
     const tail =
-      operation.type === 'append' ? this.#appendAfter(before, token, operation) : this.#after(before, token, operation);
+      operation.type === 'append' ? this.#appendAfter(before, token, operation) : this.#runAfter(before, token, operation);
     const keys = names.length === 0 ? [''] : names;
     for (const key of keys) this.#tails.set(key, tail);
     // If the receiver throws, this becomes an unhandled rejection. The entry is removed only after the last operation.
@@ -210,7 +210,7 @@ export class FileDisk implements Disk {
    * Writes synchronously if the file is open and idle, so that the disk works while the member does other things.
    * Returns the number of bytes written. An error surfaces when the rest is written.
    */
-  #writeNow(before: Before, { file, bytes }: Append): number {
+  #writeNow(before: Predecessors, { file, bytes }: Append): number {
     const handle = this.#handles.get(file);
     const isFree = before.every((each) => each === undefined) && !this.#failed.has(file) && this.#loss === null;
     if (!isFree || handle?.file.writeNow === undefined) return 0;
@@ -226,7 +226,7 @@ export class FileDisk implements Disk {
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#ending.abort();
+    this.#closeController.abort();
     this.#watch.stop();
     await Promise.allSettled(this.#tails.values());
     for (const { file } of this.#handles.values()) await file.close();
@@ -235,17 +235,17 @@ export class FileDisk implements Disk {
     await this.#lock.release();
   }
 
-  async #after(before: Before, token: number, operation: DiskOperation): Promise<void> {
+  async #runAfter(before: Predecessors, token: number, operation: DiskOperation): Promise<void> {
     await Promise.all(before);
     this.#complete(token, await this.#attempt(operation));
   }
 
-  async #appendAfter(before: Before, token: number, operation: Append): Promise<void> {
+  async #appendAfter(before: Predecessors, token: number, operation: Append): Promise<void> {
     const { file, bytes } = operation;
     const written = this.#writeNow(before, operation);
     // An empty append must still create the file.
     const isWritten = written > 0 && written === bytes.length;
-    const joinable: Joinable = { syncs: [], isWritten, synced: null };
+    const joinable: CoalescableAppend = { syncs: [], isWritten, synced: null };
     this.#joinable.set(file, joinable);
     await Promise.all(before);
     if (this.#joinable.get(file) === joinable) this.#joinable.delete(file);
@@ -262,7 +262,7 @@ export class FileDisk implements Disk {
   }
 
   async #attempt(operation: DiskOperation): Promise<DiskResult> {
-    const failure = this.#failureOf(operation);
+    const failure = this.#findEarlierFailure(operation);
     if (failure !== undefined) return failure;
     try {
       return await this.#run(operation);
@@ -275,7 +275,7 @@ export class FileDisk implements Disk {
     }
   }
 
-  #failureOf(operation: DiskOperation): Failure | undefined {
+  #findEarlierFailure(operation: DiskOperation): Failure | undefined {
     if (this.#loss !== null) return { type: 'error', code: this.#loss.code, message: this.#loss.message };
     if (operation.type === 'syncDirectory') return this.#failed.get('');
     if (operation.type === 'append' || operation.type === 'sync' || operation.type === 'truncate') {
@@ -307,13 +307,13 @@ export class FileDisk implements Disk {
         return this.#rename(operation.file, operation.to);
       case 'remove':
         this.#watch.untrack(operation.file);
-        await this.#forget(operation.file);
+        await this.#closeHandle(operation.file);
         await this.#fileSystem.unlink(this.#path(operation.file));
         this.#failed.delete(operation.file);
         return { type: 'done' };
       case 'list': {
         const names = await this.#fileSystem.readdir(this.directory);
-        return { type: 'names', names: names.filter((name) => !isOwn(name)).sort() };
+        return { type: 'names', names: names.filter((name) => !isReservedName(name)).sort() };
       }
     }
   }
@@ -340,7 +340,7 @@ export class FileDisk implements Disk {
    */
   async #waitForSpace(error: unknown): Promise<void> {
     if (!this.#waitsWhenFull || !isOutOfSpace(error)) throw error;
-    await sleep(DISK_FULL_RETRY_MS, undefined, { signal: this.#ending.signal }).catch(() => {
+    await sleep(DISK_FULL_RETRY_MS, undefined, { signal: this.#closeController.signal }).catch(() => {
       throw error;
     });
   }
@@ -368,7 +368,7 @@ export class FileDisk implements Disk {
 
   async #rename(from: string, to: string): Promise<DiskResult> {
     for (const name of [from, to]) this.#watch.untrack(name);
-    await this.#forget(to);
+    await this.#closeHandle(to);
     await this.#fileSystem.rename(this.#path(from), this.#path(to));
     this.#failed.delete(to);
     this.#watch.track(to);
@@ -381,11 +381,11 @@ export class FileDisk implements Disk {
   }
 
   async #open(name: string, mode: 'append' | 'existing'): Promise<Handle> {
-    const kept = this.#handles.get(name);
-    if (kept !== undefined) {
-      this.#handles.delete(name); // to the end: the first is the one used longest ago
-      this.#handles.set(name, kept);
-      return kept;
+    const cached = this.#handles.get(name);
+    if (cached !== undefined) {
+      this.#handles.delete(name); // Reinsert, to keep the map in LRU order.
+      this.#handles.set(name, cached);
+      return cached;
     }
     const handle: Handle = { file: await this.#fileSystem.open(this.#path(name), mode), dirty: false };
     assert(!this.#handles.has(name), 'operations on one file are serialized');
@@ -400,12 +400,12 @@ export class FileDisk implements Disk {
     for (const [name, handle] of this.#handles) {
       // An operation in progress may use this descriptor.
       if (name === except || handle.dirty || this.#tails.has(name)) continue;
-      await this.#forget(name);
+      await this.#closeHandle(name);
       return;
     }
   }
 
-  async #forget(name: string): Promise<void> {
+  async #closeHandle(name: string): Promise<void> {
     const handle = this.#handles.get(name);
     this.#handles.delete(name);
     if (handle !== undefined) await handle.file.close();
@@ -434,10 +434,10 @@ function affectedFiles(operation: DiskOperation): readonly string[] {
 }
 
 /** Syncs the parents of a new directory. Otherwise the directory could disappear after a loss of power. */
-async function syncParents(made: string, directory: string, fileSystem: FileSystem): Promise<void> {
+async function syncParents(firstCreated: string, directory: string, fileSystem: FileSystem): Promise<void> {
   for (let path = directory; ; path = dirname(path)) {
     await syncDirectory(dirname(path), fileSystem);
-    if (path === made || path === dirname(path)) return;
+    if (path === firstCreated || path === dirname(path)) return;
   }
 }
 

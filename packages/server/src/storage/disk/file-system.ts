@@ -6,8 +6,8 @@ import { windowsFileSystem } from './windows-file-system.ts';
 
 export interface OpenFile {
   /**
-   * Writes small buffers synchronously, and larger ones not at all. Returns the number of bytes written. Without this
-   * method, `write` gets everything.
+   * Writes a small buffer synchronously, and returns the number of bytes written (0 for a large buffer). If this method
+   * is missing, all bytes go through `write`.
    */
   writeNow?(bytes: Uint8Array): number;
   write(bytes: Uint8Array, offset: number, length: number): Promise<{ bytesWritten: number }>;
@@ -38,7 +38,7 @@ export interface FileSystem {
 
 /** Mode of all files of a member, because they may contain data or hashed passwords. */
 export const FILE_MODE = 0o600;
-const OTHERS = 0o077;
+const GROUP_OTHER_BITS = 0o077;
 
 const { O_APPEND, O_CREAT, O_NONBLOCK, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = fs.constants;
 /** macOS and the BSDs lock a file when they open it with this flag, which Node does not name. */
@@ -79,8 +79,8 @@ class RealFile implements OpenFile {
   }
 
   /**
-   * Syncing on the event loop would halve the wake-ups of a single put, but a stalled disk would then stop heartbeats and reads.
-   * Tried without gain: `O_DSYNC`, a pool of one thread, and log segments that are filled with zeros beforehand.
+   * Syncing on the event loop would halve the wake-ups of a single put, but a stalled disk would then stop heartbeats
+   * and reads. These did not help: `O_DSYNC`, a single-thread pool, and pre-zeroed log segments.
    */
   datasync(): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -131,7 +131,7 @@ export async function protectFiles(directory: string): Promise<void> {
   if (process.platform === 'win32') return;
   for (const entry of await fs.readdir(directory, { withFileTypes: true })) {
     const path = join(directory, entry.name);
-    if (!entry.isFile() || ((await fs.stat(path)).mode & OTHERS) === 0) continue;
+    if (!entry.isFile() || ((await fs.stat(path)).mode & GROUP_OTHER_BITS) === 0) continue;
     await fs.chmod(path, FILE_MODE).catch(() => undefined);
   }
 }

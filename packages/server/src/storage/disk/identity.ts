@@ -27,9 +27,7 @@ export interface Identity {
   readonly consensus?: string;
   /** `StateKind` of the log's entries. Earlier versions did not record it. */
   readonly state?: string;
-  /**
-   * The member's number. It is missing until the member belongs to a cluster, and earlier versions did not record it.
-   */
+  /** The member id. It is missing until the member belongs to a cluster, and earlier versions did not record it. */
   readonly number?: number;
   /** Whether the directory was created to join a cluster, and so never bootstraps one. */
   readonly joins?: boolean;
@@ -41,7 +39,10 @@ export interface Identity {
   readonly unusable?: string;
   /** The `directory` of the next identity, for which the member requested a replacement while it was still running. */
   readonly successor?: number;
-  /** A log segment that disappeared while the member ran. The others alone would look like a complete log. */
+  /**
+   * A log segment that disappeared while the member ran. Without this record, the remaining segments would look like a
+   * complete log.
+   */
   readonly lostSegment?: string | undefined;
   readonly formatVersion: number;
 }
@@ -62,15 +63,18 @@ export async function readOrMakeIdentity(path: string, owner: Owner, fileSystem:
   const found = await readIdentity(path, fileSystem);
   if (found === null) return makeIdentity(path, owner, fileSystem);
   checkOwner(path, found, owner);
-  const whole = await checkLogSegments(path, found, fileSystem);
-  return owner.state === undefined ? whole : checkStateKind(path, whole, owner.state, fileSystem);
+  const checked = await checkLogSegments(path, found, fileSystem);
+  return owner.state === undefined ? checked : checkStateKind(path, checked, owner.state, fileSystem);
 }
 
 export function isLogSegment(name: string): boolean {
   return /^log-\d+\.wal$/.test(name);
 }
 
-/** Rejects a directory that has lost log segments. Its peers would still accept it, although it has forgotten its votes. */
+/**
+ * Rejects a directory that has lost log segments. Peers would still accept the member, although it has forgotten its
+ * votes.
+ */
 async function checkLogSegments(path: string, found: Identity, fileSystem: FileSystem): Promise<Identity> {
   const { lostSegment, ...identity } = found;
   if (identity.number === undefined && lostSegment === undefined) return found;
@@ -92,10 +96,10 @@ function checkOwner(path: string, found: Identity, owner: Owner): void {
         `${JSON.stringify(owner.member)} of ${JSON.stringify(owner.cluster)}. Check the path of the data directory.`,
     );
   }
-  const [wrote, reads] = [found.consensus ?? RAFT, owner.consensus ?? RAFT];
-  if (wrote !== reads) {
-    const how = `Start the member with consensus "${wrote}", or give it an empty directory in a new cluster.`;
-    throw new PolderError('WrongConsensus', `${path} contains a log of ${wrote}, which ${reads} cannot read. ${how}`);
+  const [logProtocol, ownProtocol] = [found.consensus ?? RAFT, owner.consensus ?? RAFT];
+  if (logProtocol !== ownProtocol) {
+    const how = `Start the member with consensus "${logProtocol}", or give it an empty directory in a new cluster.`;
+    throw new PolderError('WrongConsensus', `${path} contains a log of ${logProtocol}, which ${ownProtocol} cannot read. ${how}`);
   }
 }
 
@@ -106,20 +110,20 @@ async function checkStateKind(
   state: StateKind,
   fileSystem: FileSystem,
 ): Promise<Identity> {
-  const held = found.state ?? (await findStateKind(path, fileSystem)) ?? state;
-  if (!isSameState(held, state)) {
-    const what = `${path} contains ${describeState(held)}, but was opened for ${describeState(state)}`;
+  const storedKind = found.state ?? (await findStateKind(path, fileSystem)) ?? state;
+  if (!isSameState(storedKind, state)) {
+    const what = `${path} contains ${describeState(storedKind)}, but was opened for ${describeState(state)}`;
     throw new PolderError('WrongState', `${what}. Nothing was changed. Choose another data directory.`);
   }
-  // Keep a name that was recorded before.
-  const known = held.length > state.length ? held : state;
+  // Keep a state machine name that was recorded earlier.
+  const known = storedKind.length > state.length ? storedKind : state;
   if (found.state === known) return found;
   const identity = { ...found, state: known };
   await writeIdentity(path, identity, fileSystem);
   return identity;
 }
 
-/** Returns null if the directory has none. Throws `CorruptIdentity`. */
+/** Returns null if the directory has no identity file. Throws `CorruptIdentity`. */
 export async function readIdentity(path: string, fileSystem: FileSystem): Promise<Identity | null> {
   let bytes: Uint8Array;
   try {
@@ -143,8 +147,8 @@ export async function readIdentity(path: string, fileSystem: FileSystem): Promis
 }
 
 /**
- * Without checksums, a flipped bit would look like the directory of another member. The number has its own checksum,
- * because earlier releases add it to the file and leave the checksums as they are.
+ * Without checksums, a flipped bit would look like another member's directory. `number` has its own checksum, because
+ * earlier releases add it to the file without updating the checksums.
  */
 function computeChecksums({ cluster, member, directory, consensus = RAFT, number }: Identity): number[] {
   const parts = [[cluster, member, directory, consensus], ...(number === undefined ? [] : [number])];

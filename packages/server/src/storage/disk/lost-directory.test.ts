@@ -11,7 +11,7 @@ const OWNER = { cluster: 'test', member: 'a' };
 const append = (file: string): DiskOperation => ({ type: 'append', file, bytes: Uint8Array.of(1) });
 
 /** Opens a directory with two log segments. */
-async function withLog() {
+async function openWithLog() {
   const path = join(temporaryDirectory(), 'data');
   const disk = await FileDisk.open(path, OWNER);
   let deliver: (result: DiskResult) => void = () => {};
@@ -41,15 +41,15 @@ test.each<[string, (path: string) => void]>([
     },
   ],
 ])('a disk reports the loss and accepts no more writes when %s', async (_, lose) => {
-  const { path, disk, run, lost } = await withLog();
+  const { path, disk, run, lost } = await openWithLog();
   lose(path);
   expect(await lost).toMatchObject({ code: 'DirectoryLost' });
   expect(await run(append('log-2.wal'))).toMatchObject({ type: 'error', code: 'DirectoryLost' });
   await disk.close();
 });
 
-test('a directory that has just taken the place of the open one never gets its identity', async () => {
-  const { path, disk } = await withLog();
+test('the identity is never written into a directory that has replaced the open one', async () => {
+  const { path, disk } = await openWithLog();
   renameSync(path, `${path}.old`);
   mkdirSync(path);
   disk.recordNumber(4);
@@ -58,7 +58,7 @@ test('a directory that has just taken the place of the open one never gets its i
 });
 
 test('a directory opens again only when the segment that vanished is back', async () => {
-  const { path, disk, run, lost } = await withLog();
+  const { path, disk, run, lost } = await openWithLog();
   await run({ type: 'remove', file: 'log-1.wal' });
   await run(append('log-3.wal'));
   renameSync(join(path, 'log-3.wal'), `${path}.wal`);
@@ -74,7 +74,7 @@ test.each([
   ['CorruptLog', ['log-1.wal', 'log-2.wal']],
   ['CorruptIdentity', ['identity.json']],
 ])('a member’s directory is rejected with %s if it lacks %s', async (code, files) => {
-  const { path, disk } = await withLog();
+  const { path, disk } = await openWithLog();
   disk.recordNumber(1);
   await disk.close();
   for (const file of files) rmSync(join(path, file));
@@ -85,18 +85,18 @@ test.each([
   ['"member":"a"', '"member":"c"'],
   ['"number":1', '"number":3'],
   ['"cluster":"test"', '"cluster":"tesu"'],
-])('an identity in which a bit has turned %s into %s is damaged, not foreign', async (sound, flipped) => {
-  const { path, disk } = await withLog();
+])('an identity with a bit flip from %s to %s counts as damaged, not foreign', async (intact, flipped) => {
+  const { path, disk } = await openWithLog();
   disk.recordNumber(1);
   await disk.close();
   const file = join(path, 'identity.json');
-  writeFileSync(file, readFileSync(file, 'utf8').replace(sound, flipped));
+  writeFileSync(file, readFileSync(file, 'utf8').replace(intact, flipped));
   await expect(FileDisk.open(path, OWNER)).rejects.toMatchObject({ code: 'CorruptIdentity' });
 });
 
-test('setting files aside loses none, wherever it is interrupted', async () => {
+test('quarantining loses no file, wherever it is interrupted', async () => {
   for (let failAt = 1, isInterrupted = true; isInterrupted; failAt++) {
-    const { path, disk } = await withLog();
+    const { path, disk } = await openWithLog();
     await disk.close();
     writeFileSync(join(path, 'peer.crt'), '');
     let renames = 0;

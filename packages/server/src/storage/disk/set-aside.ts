@@ -4,7 +4,7 @@
  *
  *   create the unfinished folder ──► move the files ──► write the new identity ──► rename the folder
  *
- * A crash leaves the unfinished folder, and the next start repeats the steps. The new identity is not used before the last.
+ * A crash leaves the unfinished folder, and the next start repeats the steps. The new identity is used only at the end.
  */
 import { lstat, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ import { syncDirectory } from './sync-directory.ts';
 
 const UNFINISHED = 'replaced.part';
 const FINISHED = /^replaced-(\d{1,15})$/;
-/** The state beside the log. Other files, such as an operator's certificates, stay. */
+/** Matches the state files other than the log. Unrelated files, such as an operator's certificates, are not moved. */
 const STATE = /^(store-|snapshot[-.]|registers$|alarms\.json$|page-check$|damaged-)/;
 
 export async function isSetAsideUnfinished(directory: string, fileSystem: FileSystem): Promise<boolean> {

@@ -1,4 +1,6 @@
-/** A directory without a recorded kind whose log holds no command: only the snapshot shows what it belongs to. */
+/**
+ * Detects the state kind from a snapshot alone, as needed when the identity records no kind and the log has no command.
+ */
 import { copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDirectory } from '@polder/test-support/directories';

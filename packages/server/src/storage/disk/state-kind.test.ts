@@ -16,34 +16,34 @@ beforeEach(() => {
 const counter = () => ({ apply: ({ add }: { add: number }) => add, snapshot: () => 1, restore() {}, view: () => 1 });
 const small = { sizes: { snapshotEntries: 3, trailingEntries: 0, segmentBytes: 100 } };
 
-async function keepStore(storage: 'lmdb' | 'memory', puts: number): Promise<void> {
+async function writeStore(storage: 'lmdb' | 'memory', puts: number): Promise<void> {
   const store = await startMember({ dataDirectory, storage }, small);
   for (let i = 0; i < puts; i++) await store.put('order', `${i}`);
   await store.close();
 }
 
-async function keepMachine(commands: number): Promise<void> {
+async function writeMachine(commands: number): Promise<void> {
   const machine = await startReplicated({ dataDirectory, stateMachine: counter }, small);
   for (let i = 0; i < commands; i++) await machine.propose({ add: i });
   await machine.close();
 }
 
-/** Restores the identity of the first release. */
+/** Rewrites the identity file as the first release wrote it, without the state kind. */
 async function forgetState(): Promise<void> {
   const file = join(dataDirectory, 'identity.json');
   const { state: _, ...identity } = JSON.parse(await readFile(file, 'utf8'));
   await writeFile(file, JSON.stringify(identity));
-  // Only a member with a store creates this. It is missing if that failed, or if the member has joined later.
+  // Only a member with a store creates this folder. It can be missing if that failed, or if the member joined later.
   await rm(join(dataDirectory, 'registers'), { recursive: true, force: true });
 }
 
 describe('a data directory', () => {
   it.each([
-    ['a store on disk', () => keepStore('lmdb', 1)],
-    ['a store in memory, by its log', () => keepStore('memory', 1)],
-    ['a store in memory, by its snapshot', () => keepStore('memory', 9)],
-  ])('of %s is not taken for a state machine, and stays as it is', async (_, keep) => {
-    await keep();
+    ['a store on disk', () => writeStore('lmdb', 1)],
+    ['a store in memory, by its log', () => writeStore('memory', 1)],
+    ['a store in memory, by its snapshot', () => writeStore('memory', 9)],
+  ])('of %s is rejected for a state machine, and left unchanged', async (_, populate) => {
+    await populate();
     for (const forget of [async () => {}, forgetState]) {
       await forget();
       await expect(startReplicated({ dataDirectory, stateMachine: counter })).rejects.toMatchObject({
@@ -57,12 +57,12 @@ describe('a data directory', () => {
   });
 
   it.each([1, 9])('of a state machine is not mistaken for one of a store (%i commands)', async (commands) => {
-    await keepMachine(commands);
+    await writeMachine(commands);
     for (const forget of [async () => {}, forgetState]) {
       await forget();
       await expect(startMember({ dataDirectory })).rejects.toMatchObject({ code: 'WrongState' });
     }
-    await keepMachine(1);
+    await writeMachine(1);
   });
 
   it('records the name of a state machine once it has one', async () => {

@@ -13,7 +13,7 @@ export type StateKind = 'store' | 'machine' | `machine ${string}`;
 
 const MACHINE = 'machine';
 const SNAPSHOT_FILE = /^snapshot-[0-9]{16}$/;
-/** Size of the header that core's snapshot-file writes, and of everything besides the state's own bytes. */
+/** Size of the header that core's snapshot-file writes, and total size of its framing around the state. */
 const SNAPSHOT_HEADER_BYTES = 28;
 const SNAPSHOT_FRAME_BYTES = 32;
 const LENGTH_BYTES = 8;
@@ -64,7 +64,7 @@ function isStoreCommand(command: Uint8Array): boolean {
   }
 }
 
-/** The snapshot of a state machine begins with the length of the rest; that of a store begins with its first block. */
+/** A state machine's snapshot begins with the length of the rest, whereas a store's begins with its first block. */
 async function isMachineSnapshot(path: string, fileSystem: FileSystem): Promise<boolean> {
   const file = await fileSystem.open(path, 'existing');
   try {

@@ -5,23 +5,21 @@ import type { FileDisk } from '../disk/file-disk.ts';
 /** All members of a new cluster begin at this index with the same data. */
 export const FIRST_INDEX = 1;
 /** Upper bound of the first term, small enough to be readable. */
-const TERMS = 65_521;
+const MAX_FIRST_TERM = 65_521;
 
 /**
- * Derives the first term from the data. If members were restored from different files, their terms differ, and the
- * first one that hears from another's leader stops.
+ * Derives the first term from the data. Members restored from different files get different terms, and the first to
+ * receive a message from the other's leader stops.
  */
 export function firstTerm(sum: number): number {
-  return 1 + (sum % TERMS);
+  return 1 + (sum % MAX_FIRST_TERM);
 }
 
 export function firstStore(term: number): string {
   return `store-${FIRST_INDEX}-${term}`;
 }
 
-/**
- * Records the store in the log. This comes last, because without it the directory counts as that of an empty member.
- */
+/** Records the store in the log. This must come last: until then the directory counts as an empty member's. */
 export async function recordInLog(
   disk: FileDisk,
   completions: Completions,

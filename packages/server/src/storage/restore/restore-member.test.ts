@@ -25,8 +25,8 @@ afterEach(async () => {
   running = [];
 });
 
-/** Creates a backup, and returns it with the revision that clients have seen since. */
-async function backedUp(): Promise<{ file: string; seen: number }> {
+/** Creates a backup, and returns it with a later revision that a client has seen. */
+async function createBackup(): Promise<{ file: string; seen: number }> {
   const members = [{ name: 'm1', id: 1, clientHost: '127.0.0.1', clientPort: 0 }];
   const dataDirectory = join(directory, 'old');
   const member = await startMember({ name: 'm1', cluster: 'old', members, dataDirectory, logLevel: 'silent' });
@@ -39,7 +39,7 @@ async function backedUp(): Promise<{ file: string; seen: number }> {
   return { file, seen };
 }
 
-async function restoredCluster(file: string, bumps: readonly (number | undefined)[]): Promise<Member[]> {
+async function restoreCluster(file: string, bumps: readonly (number | undefined)[]): Promise<Member[]> {
   const network = new LocalNetwork();
   const members = MEMBERS.map(async ({ name }, i) => {
     const dataDirectory = join(directory, name);
@@ -60,9 +60,9 @@ async function restoredCluster(file: string, bumps: readonly (number | undefined
   return Promise.all(members);
 }
 
-it('tells clients with later revisions than the backup to read again, at every member', async () => {
-  const { file, seen } = await backedUp();
-  const members = await restoredCluster(file, []);
+it('fails watches from revisions after the backup with Compacted, at every member', async () => {
+  const { file, seen } = await createBackup();
+  const members = await restoreCluster(file, []);
   const { revision } = await (members[0] as Member).put('lock', 'shut', LIMIT);
   expect(revision).toBeGreaterThan(1_000_000_000);
   for (const member of members) {
@@ -73,8 +73,8 @@ it('tells clients with later revisions than the backup to read again, at every m
 });
 
 it('stops a member that was restored differently from the others, and says why', async () => {
-  const { file } = await backedUp();
-  const members = await restoredCluster(file, [undefined, 0]);
+  const { file } = await createBackup();
+  const members = await restoreCluster(file, [undefined, 0]);
   const error = await Promise.race(members.map((member) => member.stopped));
   expect(error).toMatchObject({ code: 'DataDiffers' });
 });

@@ -41,7 +41,7 @@ const OPTIONS = fields<RestoreOptions>(
   'member',
 );
 
-/** Maximum part of the store that is in memory. */
+/** Maximum bytes staged in memory before they are flushed to the store. */
 const STAGED_BYTES_MAX = 16 * 1024 * 1024;
 const BUMP_REVISION = 1_000_000_000;
 
@@ -82,12 +82,12 @@ async function fillStore(
   };
   await step((token) => machine.open(token, 'store-0-0'));
   await step((token) => machine.stage(token, firstStore(term)));
-  const opener = new SnapshotDecoder(new KvSnapshotFounder(machine.staging, { skippedRevisions }));
+  const decoder = new SnapshotDecoder(new KvSnapshotFounder(machine.staging, { skippedRevisions }));
   for await (const piece of readBackup(file)) {
-    opener.write(piece);
+    decoder.write(piece);
     if (machine.stagedBytes >= STAGED_BYTES_MAX) await step((token) => machine.flushStage(token));
   }
-  opener.end();
+  decoder.end();
   await step((token) => machine.finishStage(token, term));
   machine.adopt();
 }

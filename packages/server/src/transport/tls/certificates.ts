@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { ClientCredentials } from '@polder/client/grpc/client';
 import { PolderError } from '@polder/core';
-import { ciphersOf } from './cipher-suites.ts';
+import { toOpenSslCiphers } from './cipher-suites.ts';
 import { nodeTls } from './node-tls.ts';
 import { Revocations } from './revocations.ts';
 
@@ -66,7 +66,7 @@ export interface TlsLogger {
 
 export class Certificates {
   readonly logger: TlsLogger;
-  /** Whether a client's certificate contains its user name. */
+  /** Whether a client certificate's common name is used as the user name. */
   readonly nameUsers: boolean;
   /** Node's option `ciphers`. */
   readonly ciphers: { readonly ciphers?: string };
@@ -79,20 +79,20 @@ export class Certificates {
   /** Throws `InvalidCertificate`, which names the file and says what to do. */
   constructor(files: ClientTlsFiles | PeerTlsFiles, logger: TlsLogger) {
     this.#files = files;
-    this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: ciphersOf(files.cipherSuites) };
+    this.ciphers = files.cipherSuites === undefined ? {} : { ciphers: toOpenSslCiphers(files.cipherSuites) };
     this.nameUsers = 'clientCertAuth' in files && files.clientCertAuth === true;
     if (this.nameUsers && files.trustedCaFile === undefined) {
-      throw invalid('clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate');
+      throw invalidCertificate('clientCertAuth needs a trustedCaFile: without one, clients are not asked for a certificate');
     }
     if (files.allowedHostname !== undefined && files.trustedCaFile === undefined) {
-      throw invalid('allowedHostname needs a trustedCaFile: without one, no certificates are requested');
+      throw invalidCertificate('allowedHostname needs a trustedCaFile: without one, no certificates are requested');
     }
     if (files.allowedHostname !== undefined && this.#files.allowedCn !== undefined) {
-      throw invalid('allowedCn and allowedHostname exclude each other: use one of them');
+      throw invalidCertificate('allowedCn and allowedHostname exclude each other: use one of them');
     }
     this.logger = logger;
     this.#current = readCredentials(files);
-    check(this.#current, files);
+    validateCredentials(this.#current, files);
     this.#warnOfExpiry();
     this.#revocations = this.#openRevocations();
   }
@@ -101,7 +101,7 @@ export class Certificates {
     const { crlFile } = this.#files;
     const { ca } = this.#current;
     if (crlFile === undefined) return null;
-    if (ca === undefined) throw invalid('crlFile needs a trustedCaFile: without one, no certificates are requested');
+    if (ca === undefined) throw invalidCertificate('crlFile needs a trustedCaFile: without one, no certificates are requested');
     return new Revocations(crlFile, ca, this.logger);
   }
 
@@ -155,7 +155,7 @@ export class Certificates {
   }
 
   #replace(found: Credentials): void {
-    check(found, this.#files);
+    validateCredentials(found, this.#files);
     this.#current = found;
     this.logger.info({ certFile: this.#files.certFile }, 'new certificates are in use');
     this.#warnOfExpiry();
@@ -180,7 +180,7 @@ function read(path: string, what: string): string {
     return readFileSync(path, 'utf8');
   } catch (cause) {
     const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
-    throw invalid(`cannot read ${what} ${path} (${code}): name a file in PEM that this process may read`, cause);
+    throw invalidCertificate(`cannot read ${what} ${path} (${code}): name a file in PEM that this process may read`, cause);
   }
 }
 
@@ -189,12 +189,12 @@ function isSame(one: Credentials, other: Credentials): boolean {
 }
 
 /** Finds problems that would make each handshake fail. */
-function check({ cert, key, ca }: Credentials, { certFile, keyFile, trustedCaFile = '' }: TlsFiles): void {
+function validateCredentials({ cert, key, ca }: Credentials, { certFile, keyFile, trustedCaFile = '' }: TlsFiles): void {
   const certificate = parseOrThrow(certFile, 'a certificate', () => new X509Certificate(cert));
   const privateKey = parseOrThrow(keyFile, 'a private key without a passphrase', () => createPrivateKey(key));
   if (ca !== undefined) parseOrThrow(trustedCaFile, 'a certificate', () => new X509Certificate(ca));
   if (!certificate.checkPrivateKey(privateKey)) {
-    throw invalid(`the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`);
+    throw invalidCertificate(`the key ${keyFile} does not belong to the certificate ${certFile}: use a matching pair`);
   }
   parseOrThrow(certFile, 'a certificate that can be used', () =>
     nodeTls().createSecureContext({ cert, key, ...(ca === undefined ? {} : { ca }) }),
@@ -206,10 +206,10 @@ function parseOrThrow<T>(path: string, what: string, parse: () => T): T {
     return parse();
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    throw invalid(`${path} does not hold ${what} in PEM (${why}): give one that does`, cause);
+    throw invalidCertificate(`${path} does not hold ${what} in PEM (${why}): give one that does`, cause);
   }
 }
 
-function invalid(message: string, cause?: unknown): PolderError {
+function invalidCertificate(message: string, cause?: unknown): PolderError {
   return new PolderError('InvalidCertificate', message, cause === undefined ? undefined : { cause });
 }

@@ -24,13 +24,13 @@ const SUITES = new Map([
   ['TLS_RSA_WITH_AES_256_CBC_SHA', 'AES256-SHA'],
 ]);
 /** The suites of TLS 1.3, which are always allowed, as in etcd. */
-const ALWAYS = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
+const TLS13_SUITES = ['TLS_AES_128_GCM_SHA256', 'TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256'];
 
 export function isCipherSuite(name: unknown): boolean {
-  return typeof name === 'string' && (SUITES.has(name) || ALWAYS.includes(name));
+  return typeof name === 'string' && (SUITES.has(name) || TLS13_SUITES.includes(name));
 }
 
 /** Returns the option `ciphers` of Node's TLS. */
-export function ciphersOf(suites: readonly string[]): string {
-  return [...ALWAYS, ...suites.flatMap((suite) => SUITES.get(suite) ?? [])].join(':');
+export function toOpenSslCiphers(suites: readonly string[]): string {
+  return [...TLS13_SUITES, ...suites.flatMap((suite) => SUITES.get(suite) ?? [])].join(':');
 }

@@ -7,9 +7,9 @@ import { constants, type KeyObject, verify, type X509Certificate } from 'node:cr
 export interface RevocationList {
   /** The CA that signed the list. The serial numbers are those of its certificates. */
   readonly ca: X509Certificate;
-  /** Hexadecimal, in capital letters, without leading zeros. */
+  /** Serial numbers of the revoked certificates, in uppercase hex without leading zeros. */
   readonly serials: ReadonlySet<string>;
-  /** When the next list is due, or Infinity if the CA has not said. */
+  /** When the next list is due, or Infinity if the list does not specify it. */
   readonly nextUpdateMs: number;
 }
 
@@ -37,7 +37,7 @@ export function splitLists(file: Buffer): Buffer[] {
 export function readRevocationList(der: Buffer, authorities: readonly X509Certificate[]): RevocationList | null {
   const [signed, , signature] = readChildren(der, readElement(der, 0), SEQUENCE);
   const parts = readChildren(der, signed, SEQUENCE);
-  // The version is optional. Then follow the signature's algorithm, the issuer and the time of this list.
+  // The version is optional. It is followed by the signature algorithm, the issuer and `thisUpdate`.
   if (parts[0]?.tag === INTEGER) parts.shift();
   const [, , , next, afterNext] = parts;
   const hasNext = next?.tag === UTC_TIME || next?.tag === GENERALIZED_TIME;
@@ -51,8 +51,8 @@ export function readRevocationList(der: Buffer, authorities: readonly X509Certif
   return ca === undefined ? null : { ca, serials, nextUpdateMs };
 }
 
-/** Writes a serial number in the form of `RevocationList.serials`. */
-export function plainSerial(hexadecimal: string): string {
+/** Normalizes a serial number to the format of `RevocationList.serials`. */
+export function normalizeSerial(hexadecimal: string): string {
   const start = hexadecimal.search(/[^0]/);
   return hexadecimal.slice(start).toUpperCase();
 }
@@ -64,7 +64,7 @@ function readSerials(der: Buffer, { from, end }: Element): Set<string> {
     const entry = readElement(der, at);
     const serial = readElement(der, entry.from);
     if (entry.tag !== SEQUENCE || serial.tag !== INTEGER) throw new RangeError('an entry has no serial number');
-    found.add(plainSerial(der.toString('hex', serial.from, serial.end)));
+    found.add(normalizeSerial(der.toString('hex', serial.from, serial.end)));
     at = entry.end;
   }
   return found;
@@ -74,11 +74,11 @@ function readSerials(der: Buffer, { from, end }: Element): Set<string> {
 function isSigned(data: Buffer, key: KeyObject, signature: Buffer): boolean {
   const { asymmetricKeyType: type = '', asymmetricKeyDetails: details } = key;
   // Some keys for RSASSA-PSS allow a single digest, and OpenSSL throws for all others.
-  const only = details?.hashAlgorithm;
-  const digests = type.startsWith('ed') ? [null] : only === undefined ? ['sha256', 'sha384', 'sha512'] : [only];
-  // An RSA key signs in one of two ways (RFC 4055).
-  const ways = type === 'rsa' ? [{}, { padding: constants.RSA_PKCS1_PSS_PADDING }] : [{}];
-  return digests.some((digest) => ways.some((way) => verify(digest, data, { key, ...way }, signature)));
+  const requiredDigest = details?.hashAlgorithm;
+  const digests = type.startsWith('ed') ? [null] : requiredDigest === undefined ? ['sha256', 'sha384', 'sha512'] : [requiredDigest];
+  // RSA signatures use either PKCS #1 v1.5 or PSS padding (RFC 4055).
+  const paddings = type === 'rsa' ? [{}, { padding: constants.RSA_PKCS1_PSS_PADDING }] : [{}];
+  return digests.some((digest) => paddings.some((padding) => verify(digest, data, { key, ...padding }, signature)));
 }
 
 function readChildren(der: Buffer, parent: Element | undefined, tag: number): Element[] {

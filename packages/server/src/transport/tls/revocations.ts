@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { PolderError } from '@polder/core';
 import type { TlsLogger } from './certificates.ts';
-import { plainSerial, type RevocationList, readRevocationList, splitLists } from './revocation-list.ts';
+import { normalizeSerial, type RevocationList, readRevocationList, splitLists } from './revocation-list.ts';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
@@ -11,7 +11,7 @@ export class Revocations {
   readonly #file: string;
   readonly #logger: TlsLogger;
   /** The file's fingerprint (inode, size and times) when the lists were last read. */
-  #read = '';
+  #loadedFingerprint = '';
   #ca = '';
   #authorities: readonly X509Certificate[] = [];
   #lists: readonly RevocationList[] = [];
@@ -64,17 +64,17 @@ export class Revocations {
   }
 
   #isRevoked(certificate: X509Certificate): boolean {
-    const serial = plainSerial(certificate.serialNumber);
+    const serial = normalizeSerial(certificate.serialNumber);
     return this.#lists.some(({ ca, serials }) => serials.has(serial) && certificate.checkIssued(ca));
   }
 
   /** Returns whether the lists were reloaded. */
   #load(ca: string): boolean {
     const state = this.#stateOfFile();
-    if (state === this.#read && ca === this.#ca) return false;
+    if (state === this.#loadedFingerprint && ca === this.#ca) return false;
     const authorities = (ca.match(CERTIFICATE) ?? []).map(certificateOf);
     this.#lists = this.#readLists(authorities);
-    [this.#read, this.#ca, this.#authorities] = [state, ca, authorities];
+    [this.#loadedFingerprint, this.#ca, this.#authorities] = [state, ca, authorities];
     return true;
   }
 

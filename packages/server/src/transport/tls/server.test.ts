@@ -1,4 +1,4 @@
-/** What a TLS server does not negotiate, with its first certificate and after a rotation. */
+/** Checks what a TLS server refuses to negotiate, with its first certificate and after a rotation. */
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';

@@ -25,12 +25,12 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   const { logger } = certificates;
   let used = certificates.current();
   const server = nodeTls().createServer({
-    ...contextOf(used, certificates),
+    ...secureContextOptions(used, certificates),
     requestCert: used.ca !== undefined,
     rejectUnauthorized: true,
     ALPNProtocols: [...protocols],
   });
-  /** Timers by remote address, because Node does not tell which accepted connection belongs to a secured one. */
+  /** Handshake timers, keyed by address, because Node does not link a TLS socket to its underlying TCP socket. */
   const timers = new Map<string, NodeJS.Timeout>();
   const forget = (address: string): void => {
     clearTimeout(timers.get(address));
@@ -39,9 +39,9 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   // This must run before the server's own listener, which starts the handshake.
   server.prependListener('connection', (socket) => {
     const now = certificates.current();
-    if (now !== used) server.setSecureContext(contextOf(now, certificates));
+    if (now !== used) server.setSecureContext(secureContextOptions(now, certificates));
     used = now;
-    const address = addressOf(socket);
+    const address = connectionKey(socket);
     // Node's own timeout restarts with every byte.
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     timers.set(address, timer);
@@ -61,11 +61,11 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     logger.warn({ remote }, `a connection was rejected: ${reason}`);
   };
   server.on('secureConnection', (socket) => {
-    forget(addressOf(socket));
+    forget(connectionKey(socket));
     socket.on('error', () => socket.destroy());
-    const refusal = used.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
-    if (refusal === null) return onConnection(socket);
-    logRejection({ code: refusal, message: refusal }, socket.remoteAddress);
+    const rejection = used.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
+    if (rejection === null) return onConnection(socket);
+    logRejection({ code: rejection, message: rejection }, socket.remoteAddress);
     socket.destroy();
   });
   server.on('tlsClientError', (error, { authorizationError, remoteAddress }) => {
@@ -77,13 +77,13 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
   return server;
 }
 
-function contextOf(credentials: Credentials, { ciphers }: Certificates) {
+function secureContextOptions(credentials: Credentials, { ciphers }: Certificates) {
   // HTTP/2 forbids renegotiation, and other clients do not need it. It costs the server more than the client.
   const secureOptions = constants.SSL_OP_NO_RENEGOTIATION;
   return { ...credentials, ...ciphers, minVersion: 'TLSv1.2' as const, secureOptions };
 }
 
 /** Returns a key for a connection. Its TLS socket is a different object with the same addresses. */
-export function addressOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+export function connectionKey({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
