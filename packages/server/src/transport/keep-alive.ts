@@ -20,7 +20,7 @@ const SUSPECT_AFTER_MISSES = 2;
 export class FailureDetector {
   #connection: Connection | null = null;
   #bytesRead = 0;
-  #silent = 0;
+  #missedChecks = 0;
 
   /** Called when the peer has sent a keep-alive on this connection. From then on, keep-alives are expected. */
   onKeepAlive(connection: Connection): void {
@@ -28,20 +28,20 @@ export class FailureDetector {
     this.#connection = connection;
   }
 
-  /** Whether the peer was heard on this connection a moment ago. */
+  /** Whether data from the peer has recently arrived on this connection. */
   isHeard(connection: Connection | null): boolean {
-    return connection?.isOpen === true && connection === this.#connection && this.#silent < SUSPECT_AFTER_MISSES;
+    return connection?.isOpen === true && connection === this.#connection && this.#missedChecks < SUSPECT_AFTER_MISSES;
   }
 
   /** Returns whether the peer has been silent for too long. It must be called every second. */
   isTimedOut(connection: Connection | null): boolean {
     if (connection === null || connection !== this.#connection) {
-      this.#silent = 0;
+      this.#missedChecks = 0;
       return false;
     }
     // Compare received bytes, because a large frame takes long on a slow connection.
-    this.#silent = connection.bytesRead === this.#bytesRead ? this.#silent + 1 : 0;
+    this.#missedChecks = connection.bytesRead === this.#bytesRead ? this.#missedChecks + 1 : 0;
     this.#bytesRead = connection.bytesRead;
-    return this.#silent >= DEAD_AFTER_MISSES;
+    return this.#missedChecks >= DEAD_AFTER_MISSES;
   }
 }

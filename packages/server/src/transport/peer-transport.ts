@@ -29,8 +29,7 @@ const MAX_GUESTS = 32;
 /** Idle time before TCP keep-alive probes start. It matters only for releases that send no keep-alive frames. */
 const TCP_KEEP_ALIVE_MS = 5_000;
 /**
- * Maximum number of accepted connections: those of members, of guests and in their handshake, doubled for the TLS
- * handshakes before that.
+ * Maximum number of accepted connections (members, guests and pending handshakes), doubled to allow for TLS handshakes.
  */
 const MAX_ACCEPTED = 256;
 
@@ -47,9 +46,9 @@ export interface PeerTransportOptions {
   readonly host: string;
   /** 0 lets the system choose a free port; see `port`. */
   readonly port: number;
-  /** Where to listen, if that differs from the `host` and `port` to which the others connect. */
+  /** The address to listen on, if it differs from the advertised `host` and `port`. */
   readonly listenOn?: Address | undefined;
-  /** What else this process reports about itself in its hello. */
+  /** Further fields of this process's hello. */
   readonly about: Pick<MemberContext, 'name' | 'clientHost' | 'clientPort'>;
   /** Whether this process waits to be added to a running cluster. Default: no. */
   readonly joins?: () => boolean;
@@ -65,11 +64,11 @@ export interface PeerTransportOptions {
   readonly directoryOf?: (member: number) => number;
   /** Decides which members of this cluster may talk to this one. Default: all. */
   readonly admission?: {
-    /** What this member reports in addition to its hello. */
+    /** Returns the extra data that this member sends after its hello. */
     greeting(): Uint8Array;
     /** Returns why a connecting member is rejected, or null. `greeting` is the frame that followed its hello. */
     refusal(hello: Hello, greeting: Uint8Array | null): HandshakeRejection | null;
-    /** Returns why peers may look for this member under another id, or null. */
+    /** Returns the rejection to send if peers may still know this member under another id, or null. */
     renumbering?(): HandshakeRejection | null;
   };
   /** Called when the connection for sending opens or closes. */
@@ -98,7 +97,7 @@ export class PeerTransport implements Network {
   /** All accepted connections, including those before their handshake. */
   readonly #accepted = new Set<Socket>();
   #pendingHandshakes = 0;
-  /** Warnings about connecting processes. */
+  /** Rate-limits the warnings about incoming connections. */
   readonly #warnings: RateLimitedLogger;
   #state: 'new' | 'listening' | 'closed' = 'new';
 
@@ -113,7 +112,7 @@ export class PeerTransport implements Network {
     this.setPeers(options.peers);
     this.#server = this.#sockets.createServer((socket) => this.#onConnection(socket));
     this.#server.maxConnections = MAX_ACCEPTED;
-    this.#server.on('drop', () => this.#warnOfLimit(MAX_ACCEPTED));
+    this.#server.on('drop', () => this.#warnAboutLimit(MAX_ACCEPTED));
     this.#server.on('connection', (socket) => {
       this.#accepted.add(socket);
       socket.once('close', () => this.#accepted.delete(socket));
@@ -169,11 +168,11 @@ export class PeerTransport implements Network {
   ask(address: Address, timeoutMs: number, ours?: Uint8Array): Promise<Hello & { readonly greeting?: Uint8Array }> {
     return new Promise((resolve, reject) => {
       const where = `${address.host}:${address.port}`;
-      const refuse = (code: string, why: string): void => reject(new PolderError(code, `${where}: ${why}`));
+      const fail = (code: string, why: string): void => reject(new PolderError(code, `${where}: ${why}`));
       const socket = this.#sockets.connect(address);
-      let silence = 'no member of this cluster answers';
+      let failureReason = 'no member of this cluster answers';
       socket.on('error', (error) => {
-        silence = whyNotTrusted(error) ?? silence;
+        failureReason = whyNotTrusted(error) ?? failureReason;
       });
       const timer = setTimeout(() => socket.destroy(), timeoutMs);
       let found: Hello | null = null;
@@ -190,12 +189,12 @@ export class PeerTransport implements Network {
           resolve({ ...hello, greeting });
           connection.close();
         },
-        onRejected: ({ code, message }) => refuse(code, message),
+        onRejected: ({ code, message }) => fail(code, message),
         onClose: () => {
           clearTimeout(timer);
           // The first release closes the connection without a greeting.
           if (found !== null) resolve(found);
-          else refuse('NotReachable', silence);
+          else fail('NotReachable', failureReason);
         },
       });
     });
@@ -203,7 +202,7 @@ export class PeerTransport implements Network {
 
   #addPeer(id: number, known: boolean): Peer {
     const { logger, maxQueueBytes = MAX_QUEUE_BYTES, onLink, keepAliveMs } = this.#options;
-    const mayAnswer = ({ member }: Hello): HandshakeRejection | null =>
+    const checkResponder = ({ member }: Hello): HandshakeRejection | null =>
       member === id ? null : wrongMember(`Expected member ${id} but found ${member}. Check the peer addresses.`);
     const peer = new Peer(
       {
@@ -214,7 +213,7 @@ export class PeerTransport implements Network {
         random: this.#random,
         connect: (address) => this.#sockets.connect(address),
         handshake: (socket, handlers, warnings) => {
-          const common = { ...this.#connectionOptions(socket, mayAnswer), logger: warnings };
+          const common = { ...this.#connectionOptions(socket, checkResponder), logger: warnings };
           return new Connection({ ...common, dialled: true, to: id, ...handlers });
         },
         onLink: (up) => onLink?.(id, up),
@@ -226,7 +225,7 @@ export class PeerTransport implements Network {
     return peer;
   }
 
-  /** Makes a removed member a guest. It may not know that it was removed, and can be told while it is connected. */
+  /** Demotes a removed member to a guest while it stays connected, so that it can still be notified of its removal. */
   #forget(peer: Peer): void {
     peer.known = false;
     if (peer.incoming !== null) return;
@@ -274,7 +273,7 @@ export class PeerTransport implements Network {
     return this.#peers.get(id)?.isHeard === true;
   }
 
-  /** Traffic with each member since this one learned of it. */
+  /** Traffic counters of each configured peer, since it was added. */
   traffic(): PeerTraffic[] {
     return [...this.#peers.values()].filter(({ known }) => known).map(({ traffic }) => traffic);
   }
@@ -318,7 +317,7 @@ export class PeerTransport implements Network {
     if (this.#state !== 'listening' && this.#state !== 'new') return void socket.destroy();
     if (this.#pendingHandshakes >= MAX_PENDING_HANDSHAKES) {
       this.#counters.tooManyStrangers++;
-      this.#warnOfLimit(MAX_PENDING_HANDSHAKES);
+      this.#warnAboutLimit(MAX_PENDING_HANDSHAKES);
       socket.on('error', () => {});
       return void socket.destroy();
     }
@@ -348,7 +347,7 @@ export class PeerTransport implements Network {
     const connection: Connection = new Connection({ ...options, dialled: false, to: 0, ...handlers });
   }
 
-  #warnOfLimit(maximum: number): void {
+  #warnAboutLimit(maximum: number): void {
     this.#warnings.warn({ maximum }, 'the peer port rejects connections: too many are open. Find out who opens them');
   }
 
@@ -366,8 +365,8 @@ export class PeerTransport implements Network {
       const guests = [...this.#peers.values()].filter(({ known }) => !known).length;
       return guests < MAX_GUESTS ? null : wrongMember('Too many unknown members are connected.');
     }
-    // A member with a wrong data directory is accepted, so that the replica can tell it. But it must not replace the
-    // right one.
+    // A member with the wrong data directory is accepted, so that the replica can notify it. But it must not displace
+    // the connection of the right one.
     const directory = this.#options.directoryOf?.(member) ?? 0;
     const displaces = directory !== 0 && hello.directory !== directory && peer.incoming?.isOpen === true;
     return displaces ? wrongDirectory(hello, directory) : null;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { BoundedLog } from './stdout-log.ts';
 
-function pipeWith(freeBytes: number) {
+function createPipe(freeBytes: number) {
   const pipe = { freeBytes, text: '', code: 'EAGAIN' };
   const log = new BoundedLog((bytes) => {
     if (pipe.freeBytes === 0) throw Object.assign(new Error('cannot write'), { code: pipe.code });
@@ -14,7 +14,7 @@ function pipeWith(freeBytes: number) {
 }
 
 test('keeps whole lines up to its limit while the pipe is full, and then reports how many it dropped', async () => {
-  const { pipe, log } = pipeWith(10);
+  const { pipe, log } = createPipe(10);
   for (let line = 0; line < 100; line++) log.write(`line ${line}\n`);
   pipe.freeBytes = Number.POSITIVE_INFINITY;
   await expect.poll(() => pipe.text).toContain('dropped');
@@ -24,8 +24,8 @@ test('keeps whole lines up to its limit while the pipe is full, and then reports
   expect(JSON.parse(lines[5] ?? '')).toMatchObject({ level: 40, droppedLines: 95 });
 });
 
-test('the flush at exit gives up on a full pipe, and writes the rest to one that is read again', () => {
-  const { pipe, log } = pipeWith(0);
+test('the flush at exit gives up on a full pipe, and succeeds once the pipe has room', () => {
+  const { pipe, log } = createPipe(0);
   log.write('last\n');
   log.flushSync(1);
   pipe.freeBytes = 100;
@@ -34,7 +34,7 @@ test('the flush at exit gives up on a full pipe, and writes the rest to one that
 });
 
 test('a closed pipe loses the line without an error', () => {
-  const { pipe, log } = pipeWith(0);
+  const { pipe, log } = createPipe(0);
   pipe.code = 'EPIPE';
   log.write('lost\n');
   pipe.freeBytes = 100;

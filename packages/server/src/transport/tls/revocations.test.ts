@@ -36,43 +36,43 @@ function open(trustedCaFile = authority.caFile): Certificates {
   return new Certificates({ ...good, trustedCaFile, crlFile }, logger);
 }
 
-function refusal(certificates: Certificates, { certFile }: IssuedFiles): string | null {
+function rejectionCode(certificates: Certificates, { certFile }: IssuedFiles): string | null {
   return certificates.whyRejected(new X509Certificate(readFileSync(certFile)).raw);
 }
 
 test('a list in PEM or DER is used as soon as the file is replaced', async () => {
   await authority.revoke(crlFile, []);
   const certificates = open();
-  expect([refusal(certificates, good), refusal(certificates, bad)]).toEqual([null, null]);
+  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, null]);
   await authority.revoke(crlFile, [bad]);
-  expect([refusal(certificates, good), refusal(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
+  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
   const base64 = readFileSync(crlFile, 'utf8').replaceAll(/-----[^-]+-----/g, '');
   await authority.revoke(crlFile, []);
-  expect(refusal(certificates, bad)).toBeNull();
+  expect(rejectionCode(certificates, bad)).toBeNull();
   writeFileSync(crlFile, Buffer.from(base64, 'base64'));
-  expect([refusal(certificates, good), refusal(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
+  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
   expect(warnings).toEqual([]);
 });
 
-test('a file can have the lists of several CAs, and each counts only for its own certificates', async () => {
+test('a file can have the lists of several CAs, and each applies only to its own CA', async () => {
   const both = join(directory, 'both.crt');
   writeFileSync(both, [authority, stranger].map(({ caFile }) => readFileSync(caFile, 'utf8')).join('\n'));
-  const alien = await stranger.issue('alien');
-  // Serial numbers are only unique for one CA.
-  await stranger.revoke(crlFile, [good, alien]);
-  expect([refusal(open(both), good), refusal(open(both), alien)]).toEqual([null, 'CERT_REVOKED']);
+  const foreign = await stranger.issue('alien');
+  // Serial numbers are unique only within one CA.
+  await stranger.revoke(crlFile, [good, foreign]);
+  expect([rejectionCode(open(both), good), rejectionCode(open(both), foreign)]).toEqual([null, 'CERT_REVOKED']);
   const first = readFileSync(crlFile);
   await authority.revoke(crlFile, [bad]);
   appendFileSync(crlFile, first);
-  expect([good, bad, alien].map((each) => refusal(open(both), each))).toEqual([null, 'CERT_REVOKED', 'CERT_REVOKED']);
+  expect([good, bad, foreign].map((each) => rejectionCode(open(both), each))).toEqual([null, 'CERT_REVOKED', 'CERT_REVOKED']);
 });
 
 test('a certificate of a CA that is not in the trusted file is rejected, because it may be revoked', async () => {
   await authority.revoke(crlFile, []);
-  expect(refusal(open(), await stranger.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
+  expect(rejectionCode(open(), await stranger.issue('alien'))).toBe('UNABLE_TO_GET_CRL');
 });
 
-test('an unusable list is rejected at the start. While running, the previous list stays in use', async () => {
+test('an unusable list is rejected at startup, and at runtime the previous list stays in use', async () => {
   await authority.revoke(crlFile, [bad]);
   const whole = readFileSync(crlFile);
   const running = open();
@@ -85,7 +85,7 @@ test('an unusable list is rejected at the start. While running, the previous lis
     writeFileSync(crlFile, content);
     expect(() => open(), message).toThrow(expect.objectContaining({ code: 'InvalidCertificate' }));
     expect(() => open()).toThrow(message);
-    expect([refusal(running, good), refusal(running, bad), refusal(running, bad)]).toEqual([
+    expect([rejectionCode(running, good), rejectionCode(running, bad), rejectionCode(running, bad)]).toEqual([
       null,
       'CERT_REVOKED',
       'CERT_REVOKED',
@@ -98,16 +98,16 @@ test('an unusable list is rejected at the start. While running, the previous lis
   expect(() => open()).toThrow('No trusted CA has signed');
   rmSync(crlFile);
   expect(() => open()).toThrow('Cannot read the revocation list');
-  expect(refusal(running, bad)).toBe('CERT_REVOKED');
+  expect(rejectionCode(running, bad)).toBe('CERT_REVOKED');
   await authority.revoke(crlFile, []);
-  expect(refusal(running, bad)).toBeNull();
+  expect(rejectionCode(running, bad)).toBeNull();
   expect(() => new Certificates({ ...good, crlFile }, logger)).toThrow('crlFile needs a trustedCaFile');
 });
 
 test('an expired list stays in use, with one warning', async () => {
   await authority.revoke(crlFile, [bad], { expired: true });
   const certificates = open();
-  expect([refusal(certificates, good), refusal(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
+  expect([rejectionCode(certificates, good), rejectionCode(certificates, bad)]).toEqual([null, 'CERT_REVOKED']);
   expect(warnings).toEqual([expect.stringContaining('has expired')]);
   expect(certificates.listsExpireSeconds()).toBeLessThan(Date.now() / 1_000);
 });

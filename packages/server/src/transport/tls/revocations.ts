@@ -70,22 +70,22 @@ export class Revocations {
 
   /** Returns whether the lists were reloaded. */
   #load(ca: string): boolean {
-    const state = this.#stateOfFile();
+    const state = this.#readFingerprint();
     if (state === this.#loadedFingerprint && ca === this.#ca) return false;
-    const authorities = (ca.match(CERTIFICATE) ?? []).map(certificateOf);
+    const authorities = (ca.match(CERTIFICATE) ?? []).map(parseCertificate);
     this.#lists = this.#readLists(authorities);
     [this.#loadedFingerprint, this.#ca, this.#authorities] = [state, ca, authorities];
     return true;
   }
 
   /** Returns a fingerprint of the file, so that large lists are reread only after a change. */
-  #stateOfFile(): string {
-    const { ino, size, mtimeNs, ctimeNs } = this.#access(() => statSync(this.#file, { bigint: true }));
+  #readFingerprint(): string {
+    const { ino, size, mtimeNs, ctimeNs } = this.#accessFile(() => statSync(this.#file, { bigint: true }));
     return [ino, size, mtimeNs, ctimeNs].join();
   }
 
   #readLists(authorities: readonly X509Certificate[]): RevocationList[] {
-    const bytes = this.#access(() => readFileSync(this.#file));
+    const bytes = this.#accessFile(() => readFileSync(this.#file));
     if (bytes.length === 0)
       throw invalid(`${this.#file} is empty. Provide a signed revocation list, even if it revokes nothing.`);
     return splitLists(bytes).map((der) => {
@@ -108,9 +108,9 @@ export class Revocations {
     }
   }
 
-  #access<Result>(look: () => Result): Result {
+  #accessFile<Result>(operation: () => Result): Result {
     try {
-      return look();
+      return operation();
     } catch (cause) {
       const { code = 'unreadable' } = cause as NodeJS.ErrnoException;
       throw invalid(
@@ -132,7 +132,7 @@ export class Revocations {
   }
 }
 
-function certificateOf(pem: string): X509Certificate {
+function parseCertificate(pem: string): X509Certificate {
   try {
     return new X509Certificate(pem);
   } catch (cause) {
