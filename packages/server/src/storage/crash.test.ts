@@ -153,7 +153,7 @@ async function putUntil(client: Client, prefix: string, isEnough: (done: number)
 }
 
 describe('R29: a member killed', () => {
-  it.each(SINGLE_MEMBER_CRASH_POINTS)('at "%s" still has every acknowledged write after a restart', async (point, passes) => {
+  it.each(SINGLE_MEMBER_CRASH_POINTS)('at "%s" loses no acknowledged write', async (point, passes) => {
     const members = await loopbackMembers(1);
     const client = new Client(members);
     const acknowledged: string[] = [];
