@@ -36,7 +36,7 @@ export type Call = (request: object) => Promise<Record<string, never>>;
 export interface WatchClient {
   /** Unary calls by the name of their KV method. */
   readonly kv: Readonly<Record<'put' | 'deleteRange' | 'txn' | 'compact', Call>>;
-  open(metadata?: Readonly<Record<string, string>>): WatchStream;
+  open(metadata?: Readonly<Record<string, string>>): Conversation;
   close(): void;
 }
 
@@ -65,7 +65,7 @@ export function watchClient(address: string): WatchClient {
     open: (given = {}) => {
       const metadata = new Metadata();
       for (const [name, value] of Object.entries(given)) metadata.set(name, value);
-      return new WatchStream(watch.watch(metadata));
+      return new Conversation(watch.watch(metadata));
     },
     close: () => {
       (kv['close'] as () => void).call(kv);
@@ -74,7 +74,7 @@ export function watchClient(address: string): WatchClient {
   };
 }
 
-export class WatchStream {
+export class Conversation {
   readonly #stream: ClientDuplexStream<object, WatchResponse>;
   readonly #received: (WatchResponse | ServiceError | null)[] = [];
   #onReceived: () => void = () => undefined;

@@ -1,12 +1,12 @@
 /** Runs watch scenarios against an empty etcd-compatible server, and returns its responses. */
-import { type WatchStream, type WatchClient, watchClient } from './watch-client.ts';
+import { type Conversation, type WatchClient, watchClient } from './watch-client.ts';
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const ALL = bytes('\0');
 const LARGE = 'x'.repeat(700_000);
 
 /** Triggers a server response, or returns responses that were already received. */
-type Step = (stream: WatchStream, store: Writer) => unknown;
+type Step = (stream: Conversation, store: Writer) => unknown;
 
 class Writer {
   readonly #kv: WatchClient['kv'];

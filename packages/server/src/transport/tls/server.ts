@@ -41,7 +41,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     const now = certificates.current();
     if (now !== used) server.setSecureContext(secureContextOptions(now, certificates));
     used = now;
-    const address = connectionKey(socket);
+    const address = addressOf(socket);
     // Node's own timeout restarts with every byte.
     const timer = setTimeout(() => socket.destroy(), handshakeTimeoutMs);
     timers.set(address, timer);
@@ -61,7 +61,7 @@ export function createTlsServer(options: TlsServerOptions, onConnection: (socket
     logger.warn({ remote }, `a connection was rejected: ${reason}`);
   };
   server.on('secureConnection', (socket) => {
-    forget(connectionKey(socket));
+    forget(addressOf(socket));
     socket.on('error', () => socket.destroy());
     const rejection = used.ca === undefined ? null : certificates.whyRejected(socket.getPeerCertificate().raw);
     if (rejection === null) return onConnection(socket);
@@ -84,6 +84,6 @@ function secureContextOptions(credentials: Credentials, { ciphers }: Certificate
 }
 
 /** Returns a key for a connection. Its TLS socket is a different object with the same addresses. */
-export function connectionKey({ remoteAddress, remotePort, localAddress }: Socket): string {
+export function addressOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }
