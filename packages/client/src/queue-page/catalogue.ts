@@ -1,7 +1,7 @@
 /** Discovers the queues of a store without scanning their jobs, and counts the jobs of each. */
 
 import { QueueControl, type QueueCounts } from '../queue/control.ts';
-import { endOf, QueueKeys } from '../queue/keys.ts';
+import { folderEnd, QueueKeys } from '../queue/keys.ts';
 import { SortKeyGenerator } from '../queue/sort-keys.ts';
 import { chunk, getSome } from '../queue/transactions.ts';
 import { checkName } from '../recipes/shared/arguments.ts';
@@ -97,7 +97,7 @@ export class Catalogue {
       return batch.flatMap((gap, at) => narrow(gap, read[at] as RangeResult));
     };
     const knownFolders = this.#known.flatMap((name) => new QueueKeys(name).folders);
-    let gaps = subtract([[ROOT, endOf(ROOT)]], knownFolders);
+    let gaps = subtract([[ROOT, folderEnd(ROOT)]], knownFolders);
     while (gaps.length > 0) gaps = (await mapConcurrently(chunk(gaps, GAPS_PER_READ), search)).flat();
     return names;
   }
@@ -154,7 +154,7 @@ function subtract(gaps: readonly Gap[], folders: readonly string[]): Gap[] {
     for (const folder of sorted) {
       if (compareKeys(folder, to) >= 0) break;
       if (compareKeys(from, folder) < 0) parts.push([from, folder]);
-      if (compareKeys(from, endOf(folder)) < 0) from = endOf(folder);
+      if (compareKeys(from, folderEnd(folder)) < 0) from = folderEnd(folder);
     }
     return compareKeys(from, to) < 0 ? [...parts, [from, to] as const] : parts;
   });

@@ -62,14 +62,14 @@ export class Admission {
 
   async #read(
     wakeUps: readonly WakeUp[],
-    countOf: (released: number) => number,
+    expectedAdmissions: (released: number) => number,
     signal: AbortSignal,
   ): Promise<GroupState[]> {
     const keys = this.#keys;
     // One extra entry shows whether a further job could be admitted.
     const pages = wakeUps.map(({ group, released }) => ({
       cursor: this.#cursors.get(group) ?? new FolderCursor(`${keys.backlog}${group}/`),
-      limit: countOf(released) + 1,
+      limit: expectedAdmissions(released) + 1,
     }));
     const others = wakeUps.flatMap(({ group }) => [get(`${keys.slots}${group}`), get(`${keys.backlogged}${group}`)]);
     const read = await readPages(this.#context, signal, pages, others);
@@ -117,7 +117,8 @@ export class Admission {
       operations.push(when([isUnchanged(name, marker)], marker === undefined ? [] : [del(name)], [wakeUp(0)]));
     }
     if (inUse === 0) {
-      // Legacy producers may have added jobs, which had to wait for this layout's.
+      // Legacy producers may have added jobs to this group, which had to wait until the current layout's jobs were
+      // done.
       const legacyBacklog = { prefix: `${keys.legacy.backlog}${group}/` };
       operations.push(
         del(`${keys.slots}${group}`),

@@ -63,7 +63,10 @@ export class Attempts<T> {
   readonly needsQuarantine = ({ attempt = 0, crashes = 0 }: JobEntry): boolean =>
     crashes > 0 && attempt === this.#maxAttempts - 1;
 
-  /** With a single attempt, an announced job that never started would be dead-lettered (Q3). */
+  /**
+   * Whether the claim may record the job as started. With a single attempt, such a job would be dead-lettered even if
+   * it never started (Q3).
+   */
   mayAnnounce({ isSuspect }: JobEntry): boolean {
     return this.#maxAttempts > 1 || isSuspect === true;
   }
@@ -78,12 +81,12 @@ export class Attempts<T> {
   async run(job: ClaimedJob): Promise<Outcome> {
     const { attempt = 0, crashes = 0 } = job.entry;
     if (this.#isCancelled(job)) return REMOVE;
-    const begun = new Moment(this.#context.clock);
+    const startedAt = new Moment(this.#context.clock);
     if (attempt >= this.#maxAttempts) {
       const error =
         job.error ??
         `The job stalled ${crashes} times, because its worker was lost. Perhaps the job crashes the process.`;
-      this.#report(job, begun, 'failed', error);
+      this.#report(job, startedAt, 'failed', error);
       return this.#deadLetter(job, { attempts: attempt, error });
     }
     const { held } = job.list.registration;
@@ -95,16 +98,16 @@ export class Attempts<T> {
       await inJobSpan(this.#keys.name, job.payload, () => this.#withTimeout(this.#call(running), controller));
       const isInterrupted =
         held.isLost || tracked.mayHaveInterrupted || running.postponedMs !== null || this.#isCancelled(job);
-      this.#report(job, begun, isInterrupted ? 'interrupted' : 'done');
+      this.#report(job, startedAt, isInterrupted ? 'interrupted' : 'done');
       return isInterrupted ? this.#release(job, running.postponedMs) : REMOVE;
     } catch (error) {
       // None of these counts as a failure of the job.
       if (held.isLost || this.#context.closing.aborted || this.#isCancelled(job)) {
-        this.#report(job, begun, 'interrupted', error);
+        this.#report(job, startedAt, 'interrupted', error);
         return this.#release(job, null);
       }
       const outcome = this.#afterFailure(job, attempt + 1, error);
-      this.#report(job, begun, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
+      this.#report(job, startedAt, outcome.type === 'deadLetter' ? 'failed' : 'again', error);
       return outcome;
     } finally {
       this.#running.delete(running);
@@ -150,7 +153,7 @@ export class Attempts<T> {
             this.#context.store.txn([isHeld()], [write], [], limits),
           );
         } catch (error) {
-          // Programs often do not await a report. They learn from the signal that the job is lost.
+          // Callers often do not await `report`. They learn from the signal that the job is lost.
           if (!signal.aborted) throw error;
         }
       },
@@ -189,7 +192,10 @@ export class Attempts<T> {
     return { type: 'requeue', next: { ...moveEntry(job.entry, this.#sortKeys.create(waitMs)), attempt }, error: text };
   }
 
-  /** Returns null if the job is not to be retried. A broken option `retry` must not end the worker, so the default applies then. */
+  /**
+   * Returns null if the job is not to be retried. If the `retry` callback fails, the default backoff applies and the
+   * worker continues.
+   */
   #retryDelayMs(error: unknown, attempt: number): number | null {
     try {
       const own = this.#retry?.(error, attempt);
@@ -216,8 +222,8 @@ export class Attempts<T> {
     };
   }
 
-  #report({ entry, payload }: ClaimedJob, begun: Moment, outcome: JobEnd<T>['outcome'], error?: unknown): void {
-    const tookMs = begun.elapsedMs();
+  #report({ entry, payload }: ClaimedJob, startedAt: Moment, outcome: JobEnd<T>['outcome'], error?: unknown): void {
+    const tookMs = startedAt.elapsedMs();
     const waitedMs = Math.max(0, this.#context.clock.wallMs() - tookMs - waitingSinceMs(entry));
     const attempt = Math.min((entry.attempt ?? 0) + 1, this.#maxAttempts);
     const end = { id: payload.id, value: payload.value as T, attempt, outcome, error, tookMs, waitedMs };

@@ -9,7 +9,7 @@
  */
 import { type Operation, put } from '../store/operations.ts';
 import type { Entry } from '../store/types.ts';
-import { deleteJob, entryAt, exists, fieldsOf, type JobEntry, parseObject, putMoved, putWaiting } from './entries.ts';
+import { deleteJob, fromStoredFields, exists, toStoredFields, type JobEntry, parseObject, putMoved, putWaiting } from './entries.ts';
 import { releaseSlot } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
@@ -17,7 +17,7 @@ import { when } from './transactions.ts';
 
 export interface ListedJob {
   readonly entry: JobEntry;
-  /** Whether the job starts with its claim, so that the loss of the worker costs it an attempt (Q3). */
+  /** Whether the claim also records the job as started, so that a worker crash costs it an attempt (Q3). */
   readonly isAnnounced: boolean;
 }
 
@@ -61,12 +61,12 @@ export function workerOf(folder: string, key: string): string {
 export function formatList(jobs: readonly ListedJob[], ms: number): string {
   const list: StoredList = {
     ms,
-    jobs: jobs.map(({ entry, isAnnounced }) => [entry.sortKey, fieldsOf(entry), isAnnounced ? 1 : 0]),
+    jobs: jobs.map(({ entry, isAnnounced }) => [entry.sortKey, toStoredFields(entry), isAnnounced ? 1 : 0]),
   };
   return JSON.stringify(list);
 }
 
-/** `stored` must have complete claim lists, with the keys below them. */
+/** `stored` must contain complete claim lists, including the keys below them. */
 export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored
@@ -77,7 +77,7 @@ export function parseOpenClaims(stored: readonly Entry[]): OpenClaim[] {
         if (byKey.has(markerKey(list.key, position))) return [];
         const hasStarted = isAnnounced === 1 || byKey.has(startedKey(list.key, position));
         const progress = byKey.get(progressKey(list.key, position));
-        return [{ list, position, entry: entryAt(sortKey, fields), hasStarted, claimedMs: ms, progress }];
+        return [{ list, position, entry: fromStoredFields(sortKey, fields), hasStarted, claimedMs: ms, progress }];
       });
     });
 }

@@ -1,4 +1,4 @@
-/** The calls with which operators inspect and change the jobs of a queue, in whichever layout those are. */
+/** Operator API: inspects and changes the jobs of a queue, in any storage layout. */
 
 import { checkName } from '../recipes/shared/arguments.ts';
 import type { RecipeContext } from '../recipes/shared/context.ts';
@@ -10,8 +10,8 @@ import { type JobEntry, waitingSinceMs } from './entries.ts';
 import { FailedJobs } from './failed-jobs.ts';
 import { PRIORITIES, type QueueKeys } from './keys.ts';
 import { LegacyLookup } from './legacy/lookup.ts';
-import { type FoundJobs, JobLookup, type JobView, MAX_REMOVED, type Removal, removalOf } from './lookup.ts';
-import { dueMsOf, type SortKeyGenerator } from './sort-keys.ts';
+import { type FoundJobs, JobLookup, type JobView, MAX_REMOVED, type Removal, mergeRemovals } from './lookup.ts';
+import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome } from './transactions.ts';
 
 export type { QueueCounts };
@@ -51,7 +51,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
         running: [running],
       } = await this.#findNewest(id, true);
       if (waiting !== undefined) {
-        const isDelayed = dueMsOf(waiting.view.sortKey) > this.#context.clock.wallMs();
+        const isDelayed = parseDueMs(waiting.view.sortKey) > this.#context.clock.wallMs();
         return { ...this.#describeWaiting(waiting.view), state: isDelayed ? 'delayed' : 'waiting' };
       }
       const view = running?.view ?? (await this.#legacyRunning()).find((job) => job.id === id);
@@ -71,7 +71,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
     const nowMs = this.#context.clock.wallMs();
     const [legacy, current] = await Promise.all([this.#legacy.waiting(limit, nowMs), this.#lookup.waiting(limit)]);
     const listOrder = (job: JobEntry | JobView): string => {
-      const rank = dueMsOf(job.sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
+      const rank = parseDueMs(job.sortKey) > nowMs ? PRIORITIES.length : PRIORITIES.indexOf(job.priority ?? 'normal');
       return `${rank}${('order' in job && job.order) || job.sortKey}`;
     };
     const front = [...legacy.front, ...current.front].sort((a, b) => (listOrder(a) < listOrder(b) ? -1 : 1));
@@ -95,7 +95,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
       const { waiting, running } = await this.find(id, options.running === true);
       const jobs = [...waiting, ...running];
       if (jobs.length === 0) return hasRemoved;
-      if (!(await this.#commit(removalOf(jobs)))) continue;
+      if (!(await this.#commit(mergeRemovals(jobs)))) continue;
       if (jobs.length <= MAX_REMOVED) return true;
       hasRemoved = true;
     }
@@ -152,7 +152,7 @@ export class QueueControl<T> implements Omit<Queue<T>, 'add' | 'addAll' | 'work'
    */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
     const mayBeLegacy = await this.#hasLegacyWaiting();
-    // Workers convert legacy jobs meanwhile, so only this order of the reads misses none.
+    // Workers convert legacy jobs concurrently, so legacy jobs must be read first or one could be missed.
     const legacy = mayBeLegacy ? await this.#legacy.findWaiting(id, this.#context.clock.wallMs()) : null;
     const { waiting, running } = await this.#lookup.find(id, withClaims);
     return { waiting: legacy === null ? waiting : [...waiting, legacy], running };

@@ -5,17 +5,17 @@ import { get } from '../store/operations.ts';
 import type { Queue, RangeResult } from '../store/types.ts';
 import { parseOpenClaims } from './claims.ts';
 import { parseEntry, waitingSinceMs } from './entries.ts';
-import { endOf, PRIORITIES, type QueueKeys } from './keys.ts';
+import { folderEnd, PRIORITIES, type QueueKeys } from './keys.ts';
 import { firstLayoutPrefixes } from './legacy/first-layout.ts';
 import { parseLegacyClaims } from './legacy/lookup.ts';
 import type { JobLookup } from './lookup.ts';
-import { dueMsOf } from './sort-keys.ts';
+import { parseDueMs } from './sort-keys.ts';
 import { getSome } from './transactions.ts';
 
 export interface QueueCounts extends Awaited<ReturnType<Queue<unknown>['status']>> {
   readonly failed: number;
   readonly workers: number;
-  /** How long the oldest job that a worker could claim has been ready. null: there is no such job. */
+  /** How long the oldest claimable job has been ready, or null if there is none. */
   readonly readyForMs: number | null;
 }
 
@@ -35,7 +35,7 @@ export async function countJobs(
       get({ prefix: keys.claims }),
       get({ prefix: legacy.claims }),
       getSome({ prefix: legacy.first }, { keysOnly: true }),
-      getSome({ from: keys.workers, to: endOf(legacy.workers) }, { keysOnly: true }),
+      getSome({ from: keys.workers, to: folderEnd(legacy.workers) }, { keysOnly: true }),
     ],
   );
   const front = (folder: string): RangeResult => read[fronts.indexOf(folder)] as RangeResult;
@@ -47,8 +47,8 @@ export async function countJobs(
     true,
   );
   const firstKeys = new Set(first.map(({ key }) => key));
-  const oldest = firstLayoutPrefixes(legacy.first, first);
-  const oldestRunning = oldest.filter((prefix) => firstKeys.has(`${prefix}claim`)).length;
+  const firstLayoutJobs = firstLayoutPrefixes(legacy.first, first);
+  const firstLayoutRunning = firstLayoutJobs.filter((prefix) => firstKeys.has(`${prefix}claim`)).length;
   // An unhandled wake-up stands for the jobs that its group could admit.
   const unadmitted = [
     ...(front(keys.backlog).count > 0 ? [keys.wakeups] : []),
@@ -56,10 +56,10 @@ export async function countJobs(
   ];
   const nowMs = clock.wallMs();
   const heads = [...lanes, ...unadmitted].flatMap((folder) => front(folder).entries.map(parseEntry));
-  const readyMs = heads.filter(({ sortKey }) => dueMsOf(sortKey) <= nowMs).map(waitingSinceMs);
+  const readyMs = heads.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs).map(waitingSinceMs);
   return {
-    waiting: [...lanes, ...backlogs].reduce((sum, folder) => sum + front(folder).count, oldest.length - oldestRunning),
-    running: held.size + parseLegacyClaims(legacyClaims).length + oldestRunning,
+    waiting: [...lanes, ...backlogs].reduce((sum, folder) => sum + front(folder).count, firstLayoutJobs.length - firstLayoutRunning),
+    running: held.size + parseLegacyClaims(legacyClaims).length + firstLayoutRunning,
     isPaused: registry.some(({ key }) => key === keys.paused),
     failed: front(keys.failed).count,
     workers: registry.filter(({ key }) => keys.isRegistration(key)).length,

@@ -3,15 +3,15 @@
 import type { RecipeContext } from '../recipes/shared/context.ts';
 import type { Operation } from '../store/operations.ts';
 import type { RangeResult } from '../store/types.ts';
-import { endOf } from './keys.ts';
+import { folderEnd } from './keys.ts';
 import { formatTime, sortKeyOf, timeOf } from './sort-keys.ts';
 import { getSome, readAtomically } from './transactions.ts';
 
-/** A range with more keys is slow to count. */
+/** A folder with more keys than this is *deep*: the store is slow to count it. */
 const DEEP_KEYS = 1_000;
 const FIRST_WINDOW_MS = 1_000;
 const WINDOW_GROWTH = 32;
-/** After this many short reads in a row, the next one has no horizon. */
+/** After this many consecutive short pages, the next read has no upper time bound. */
 const MAX_SHORT_READS = 3;
 
 export interface PageRequest {
@@ -24,8 +24,8 @@ export interface PageRequest {
 }
 
 /**
- * A store counts all keys of a range, whatever the limit. So in a deep folder a read ends at a horizon soon after the previous
- * page, and the cost of a page does not grow with the backlog.
+ * Pages through a folder. A store counts all keys of a range, whatever the limit. So in a deep folder each read is
+ * bounded to a time window after the previous page, and its cost does not grow with the backlog.
  */
 export class FolderCursor {
   readonly #folder: string;
@@ -45,11 +45,11 @@ export class FolderCursor {
     const folder = this.#folder;
     const endMs = Math.min(toMs, Math.max(this.#lastMs, fromMs ?? 0) + this.#windowMs);
     const from = fromMs === undefined ? folder : `${folder}${formatTime(fromMs)}`;
-    const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : endOf(folder);
+    const to = Number.isFinite(endMs) ? `${folder}${formatTime(endMs)}` : folderEnd(folder);
     return getSome({ from, to }, { limit, keysOnly });
   }
 
-  /** Returns false if the horizon may have cut the page short. It must then be read again. */
+  /** Returns false if the time window may have truncated the page, which must then be read again. */
   accept({ fromMs = 0, toMs = Number.POSITIVE_INFINITY }: PageRequest, { entries, more, count }: RangeResult): boolean {
     const last = entries.at(-1);
     if (more && last !== undefined) {

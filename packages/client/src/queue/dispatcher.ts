@@ -24,7 +24,7 @@ const ACKS_BYTES = 400_000;
 const ACK_BYTES = 3_200;
 /** Limits a round to 25 dead letters, whose conditions count toward the limit on nesting. */
 const DEAD_LETTER_BYTES = 16_000;
-/** A page has this many entries for each job that each worker wants. */
+/** Index entries to read per wanted job and per worker. */
 const PAGE_FACTOR = 1.25;
 const MIN_CLAIM_MS = 10;
 
@@ -63,8 +63,8 @@ export class Dispatcher<T> {
   }
 
   /**
-   * Must be called when a pause may have ended, because the view has dropped the entries whose claims the pause
-   * rejected.
+   * Must be called when the queue may have been resumed, because the index view dropped the entries that could not be
+   * claimed during the pause.
    */
   onResumed(): void {
     this.#index.reset();
@@ -155,10 +155,10 @@ export class Dispatcher<T> {
 
   async #runRound(chosen: Round['candidates']): Promise<void> {
     const { context, registration, signal } = this.#scope;
-    const acks = takeBatch(this.#acks, bytesOf, ACKS_BYTES * this.#batchScale);
+    const acks = takeBatch(this.#acks, estimateAckBytes, ACKS_BYTES * this.#batchScale);
     const ended = new Set(acks.map(({ claim }) => claim.entry.job));
     // Backpressure: acks must not pile up behind new claims.
-    const isFull = this.#acks.length > 0 || acks.some((ack) => bytesOf(ack) > ACKS_BYTES * this.#batchScale);
+    const isFull = this.#acks.length > 0 || acks.some((ack) => estimateAckBytes(ack) > ACKS_BYTES * this.#batchScale);
     // A stale view can list a job that this round requeues, and a transaction must not put a key that it deletes.
     const candidates = isFull ? [] : chosen.filter(({ entry }) => !ended.has(entry.job));
     const started = this.#slots.takeUnrecorded().filter(({ list }) => list.registration === registration);
@@ -167,9 +167,9 @@ export class Dispatcher<T> {
       const claims = await this.#rounds.commit({ acks, started, candidates, isStopping: signal.aborted });
       this.#roundMs += (context.clock.monotonicMs() - startedMs - this.#roundMs) / 4;
       this.#index.remove(candidates);
-      // Jobs that end within a round trip leave no time to read the next page afterwards.
-      const isBrief = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#roundMs);
-      const [jobs] = await Promise.all([this.#rounds.load(claims), isBrief && this.#refresh(candidates.length)]);
+      // Jobs that finish within one round trip leave no time to read the next page afterwards, so it is prefetched.
+      const areJobsShort = claims.length > 0 && this.#slots.canRunWithin(claims.length, this.#roundMs);
+      const [jobs] = await Promise.all([this.#rounds.load(claims), areJobsShort && this.#refresh(candidates.length)]);
       for (const [at, claim] of claims.entries())
         if (jobs[at] === null) this.onEnded({ claim, outcome: { type: 'remove' } });
       this.#start(jobs.filter((job) => job !== null));
@@ -192,7 +192,7 @@ export class Dispatcher<T> {
   }
 }
 
-function bytesOf({ outcome }: Ack): number {
+function estimateAckBytes({ outcome }: Ack): number {
   if (outcome.type === 'remove') return ACK_BYTES;
   if (outcome.type === 'requeue') return ACK_BYTES + 2 * (outcome.error?.length ?? 0);
   return DEAD_LETTER_BYTES + 2 * outcome.record.length;

@@ -21,8 +21,8 @@ export interface WorkerScope {
 }
 
 /**
- * Runs `step` whenever the returned alarm rings. A step resolves with the time until the next one, or with `again` if it has
- * committed something and more may be left. It is retried after any error.
+ * Runs `step` whenever the returned alarm rings. A step resolves with the delay until the next step, or with `again` if
+ * it committed something and more work may remain. It is retried after any error.
  */
 export function startDuty(
   { context, registration, signal }: WorkerScope,

@@ -4,7 +4,7 @@ import { MAX_ERROR_LENGTH } from '../recipes/shared/error-text.ts';
 import { type Condition, del, key, type Operation, put } from '../store/operations.ts';
 import type { Entry, Priority } from '../store/types.ts';
 import type { QueueKeys } from './keys.ts';
-import { dueMsOf, sortKeyOf, timeOf } from './sort-keys.ts';
+import { parseDueMs, sortKeyOf, timeOf } from './sort-keys.ts';
 
 /** Longer ids and keys are hashed, so that their size cannot make a worker's transaction too large (Q10). */
 const MAX_NAME_LENGTH = 512;
@@ -52,19 +52,22 @@ export interface JobEntry {
   /** GROUP in `keys.ts`: the encoded key. */
   readonly group?: string | undefined;
   readonly limit?: number | undefined;
-  /** Whether the job has a slot of its group. */
+  /** Whether the job holds one of its group's concurrency slots. */
   readonly isAdmitted?: true | undefined;
   /** When the job joined its group's backlog. It is kept while the job has the sort key from its admission. */
   readonly joinedMs?: number | undefined;
   /** The name of the job's group slot, if the second layout admitted it. `turn` is the stored field name. */
   readonly turn?: string | undefined;
-  /** Attempts that were charged, and how many of them ended with the loss of their worker. */
+  /** `attempt` counts the attempts used so far, and `crashes` those that ended with the loss of the worker. */
   readonly attempt?: number | undefined;
   readonly crashes?: number | undefined;
-  /** Whether a worker was lost with this job. It is then never prefetched, so that its next start is charged (Q3). */
+  /**
+   * Whether a worker died while holding this job. The job is then never prefetched, so that its next start counts as an
+   * attempt (Q3).
+   */
   readonly isSuspect?: true | undefined;
   readonly hasError?: true | undefined;
-  /** The approximate size of a payload that is not small. */
+  /** The approximate payload size. Set only from `SMALL_PAYLOAD_BYTES` up. */
   readonly bytes?: number | undefined;
 }
 
@@ -131,36 +134,36 @@ export function moveEntry(entry: JobEntry, sortKey: string): JobEntry {
   return { ...entry, sortKey, joinedMs: undefined };
 }
 
-/** Returns since when a job has been due. That includes its time in the backlog of its group. */
+/** Returns the time at which a job became due, so that its wait includes the time in its group's backlog. */
 export function waitingSinceMs({ sortKey, joinedMs }: Pick<JobEntry, 'sortKey' | 'joinedMs'>): number {
   return joinedMs ?? timeOf(sortKey);
 }
 
-export function originalSortKeyOf(job: string): string {
+export function parseOriginalSortKey(job: string): string {
   return sortKeyOf(job) || job.slice(0, -1);
 }
 
 /** Returns the fields that are stored in an entry's value. A plain job has none, because its key has the sort key. */
-export function fieldsOf({ sortKey, job, ...fields }: JobEntry): Partial<JobEntry> {
+export function toStoredFields({ sortKey, job, ...fields }: JobEntry): Partial<JobEntry> {
   return job === `${sortKey}/` ? fields : { ...fields, job };
 }
 
-export function entryAt(sortKey: string, fields: Partial<JobEntry> | null): JobEntry {
+export function fromStoredFields(sortKey: string, fields: Partial<JobEntry> | null): JobEntry {
   return { job: `${sortKey}/`, ...fields, sortKey };
 }
 
 export function parseEntry(stored: Entry): JobEntry {
-  return entryAt(sortKeyOf(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
+  return fromStoredFields(sortKeyOf(stored.key), stored.bytes.length === 0 ? null : parseObject<JobEntry>(stored));
 }
 
 export function putEntry(folder: string, entry: JobEntry): Operation {
-  const text = JSON.stringify(fieldsOf(entry));
+  const text = JSON.stringify(toStoredFields(entry));
   return put(`${folder}${entry.sortKey}`, text === '{}' ? '' : text);
 }
 
 /** Stores an entry among the delayed jobs or in the ready index. A job with a group must be delayed or admitted. */
 export function putWaiting(keys: QueueKeys, entry: JobEntry): Operation {
-  return putEntry(dueMsOf(entry.sortKey) > 0 ? keys.delayed : keys.lane(entry.priority), entry);
+  return putEntry(parseDueMs(entry.sortKey) > 0 ? keys.delayed : keys.lane(entry.priority), entry);
 }
 
 /** Records a job's new sort key, so that its entry can be found by the job's id. */
@@ -172,10 +175,10 @@ export function exists(keys: QueueKeys, { job }: JobEntry): Condition {
   return key(`${keys.data}${job}`).exists();
 }
 
-/** Deletes all keys of a job but its entry. */
+/** Deletes all keys of a job except its entry. */
 export function deleteJob(keys: QueueKeys, { job, sortKey, hasError }: JobEntry): Operation[] {
   const operations = [del(`${keys.data}${job}`)];
-  if (sortKey !== originalSortKeyOf(job)) operations.push(del(`${keys.moved}${job}`));
+  if (sortKey !== parseOriginalSortKey(job)) operations.push(del(`${keys.moved}${job}`));
   if (hasError) operations.push(del(`${keys.errors}${job}`));
   return operations;
 }

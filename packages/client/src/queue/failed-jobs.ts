@@ -6,7 +6,7 @@ import type { BulkOptions, Entry } from '../store/types.ts';
 import { milliseconds } from '../support/duration.ts';
 import { checkOptions } from '../support/options.ts';
 import { type JobRules, parseObject } from './entries.ts';
-import { endOf, type QueueKeys } from './keys.ts';
+import { folderEnd, type QueueKeys } from './keys.ts';
 import { type QueuedJob, readLegacyUse, storeJobs } from './new-jobs.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { chunk, compare, getSome, isUnchanged, pack, takeBatch, when } from './transactions.ts';
@@ -38,7 +38,7 @@ export class FailedJobs {
   }
 
   async list(fromId: string, limit: number | undefined): Promise<readonly (FailedJob & { readonly id: string })[]> {
-    const span = { from: this.#keyOf(fromId), to: endOf(this.#keys.failed) };
+    const span = { from: this.#deadLetterKey(fromId), to: folderEnd(this.#keys.failed) };
     const { entries } = await this.#context.store.range(span, { limit });
     return entries.filter((stored) => this.#isOwn(stored)).map((stored) => this.#parse(stored));
   }
@@ -89,7 +89,7 @@ export class FailedJobs {
 
   /** Returns the dead letters with an id, oldest first. */
   async #readAll(id: string): Promise<Entry[]> {
-    const name = this.#keyOf(id);
+    const name = this.#deadLetterKey(id);
     const { read } = await this.#context.store.txn([], [get(name), get({ prefix: `${name}#` })]);
     return read
       .flatMap(({ entries }) => entries)
@@ -107,7 +107,7 @@ export class FailedJobs {
     return read.flatMap(({ entries }, at) => entries.filter(({ revision }) => revision === listed[at]?.revision));
   }
 
-  /** Resolves with the number of jobs that nobody else has changed first. */
+  /** Resolves with the number of jobs changed. Jobs that were modified concurrently are skipped. */
   async #commit(action: Action, batch: readonly Entry[], signal: AbortSignal | undefined): Promise<number> {
     const { store } = this.#context;
     const conditions = batch.map((stored) => isUnchanged(stored.key, stored));
@@ -138,15 +138,15 @@ export class FailedJobs {
 
   /** Deletes the job's dedup key, unless it was written after the failure and so belongs to another job. */
   #freeId(stored: Entry): Operation {
-    const idKey = `${this.#keys.ids}${this.#encodedIdOf(stored)}`;
+    const idKey = `${this.#keys.ids}${this.#parseEncodedId(stored)}`;
     return when([compare(idKey, 'mod', 'less', stored.revision)], [del(idKey)]);
   }
 
-  #encodedIdOf({ key }: Entry): string {
+  #parseEncodedId({ key }: Entry): string {
     return key.slice(this.#keys.failed.length).replace(/#.*/, '');
   }
 
-  #keyOf(id: string): string {
+  #deadLetterKey(id: string): string {
     return `${this.#keys.failed}${encodeURIComponent(id)}`;
   }
 
@@ -156,7 +156,7 @@ export class FailedJobs {
   }
 
   #parse(stored: Entry): FailedJob & { readonly id: string } {
-    const id = decodeURIComponent(this.#encodedIdOf(stored));
+    const id = decodeURIComponent(this.#parseEncodedId(stored));
     return { value: undefined, error: '', ...parseObject<FailedJob>(stored), id };
   }
 }

@@ -12,7 +12,7 @@ import { when } from './transactions.ts';
 
 /** The maximum of the option `concurrency` of `add`. */
 export const MAX_GROUP_LIMIT = 100;
-/** Sorts after the digits with which the second layout's value of the same key begins. */
+/** Sorts after digits, which distinguishes this value from the second layout's value for the same key. */
 const SLOTS_PREFIX = 'n';
 
 export interface WakeUp {
@@ -22,8 +22,8 @@ export interface WakeUp {
 }
 
 /**
- * Legacy workers read the same key as a list of slots. The commas make it a full one, so that they admit none of their jobs
- * beside these (Q6).
+ * Legacy workers read the same key as a comma-separated list of slots. The commas make that list look full, so that
+ * they admit no jobs concurrently (Q6).
  */
 export function putSlotsInUse(keys: QueueKeys, group: string, count: number): Operation {
   return put(`${keys.slots}${group}`, `${SLOTS_PREFIX}${count}${','.repeat(MAX_GROUP_LIMIT - 1)}`);
@@ -39,7 +39,10 @@ export function putWakeUp(keys: QueueKeys, sortKey: string, wakeUp: WakeUp): Ope
   return put(`${keys.wakeups}${sortKey}`, JSON.stringify(wakeUp));
 }
 
-/** Appends entries of one group to its backlog, or admits the first one if the group is empty. Once per group and transaction. */
+/**
+ * Appends entries of one group to its backlog, or admits the first one if the group is empty. Call it at most once per
+ * group and transaction.
+ */
 export function joinGroup(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
   const [first, ...others] = entries as readonly [JobEntry, ...JobEntry[]];
   const group = first.group as string;

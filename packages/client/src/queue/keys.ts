@@ -92,6 +92,6 @@ export class QueueKeys {
 }
 
 /** Returns the exclusive end of the keys in `folder`, which must end with a slash. */
-export function endOf(folder: string): string {
+export function folderEnd(folder: string): string {
   return `${folder.slice(0, -1)}0`;
 }

@@ -9,7 +9,7 @@ import {
   type JobEntry,
   type JobRules,
   moveEntry,
-  originalSortKeyOf,
+  parseOriginalSortKey,
   parseEntry,
   parsePayload,
   putMoved,
@@ -22,10 +22,7 @@ import { enqueue } from './new-jobs.ts';
 import { isNoLater, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome, isUnchanged, takeBatch, when } from './transactions.ts';
 
-/**
- * The minimum size that a job counts for in a batch, so that two reads per job stay within a transaction's 128
- * operations.
- */
+/** Minimum size charged per job in a batch, so that two reads per job stay within a transaction's 128 operations. */
 const MIN_READ_BYTES = 2 * SMALL_PAYLOAD_BYTES;
 
 /** Maximum jobs per removal. Each needs up to five of a transaction's 128 operations. */
@@ -39,7 +36,7 @@ export interface JobView extends Pick<JobRules, 'key' | 'priority'> {
   readonly joinedMs?: number | undefined;
   /** Overrides the sort key in listings. */
   readonly order?: string | undefined;
-  /** Attempts that were charged. */
+  /** Number of attempts used so far. */
   readonly attempt: number;
   readonly error: string | undefined;
   readonly startedMs?: number | undefined;
@@ -70,7 +67,7 @@ export interface FoundJobs {
 }
 
 /** Removes the first `MAX_REMOVED` of the jobs in one transaction. */
-export function removalOf(jobs: readonly { readonly removal: Removal }[]): Removal {
+export function mergeRemovals(jobs: readonly { readonly removal: Removal }[]): Removal {
   const removals = jobs.slice(0, MAX_REMOVED).map(({ removal }) => removal);
   return {
     conditions: removals.flatMap(({ conditions }) => conditions),
@@ -90,8 +87,8 @@ export class JobLookup {
   }
 
   /**
-   * Returns the jobs with this id, newest first. An id can have several after its dedup key has expired, or after `replace`.
-   * Running ones are only looked for with `withClaims`.
+   * Returns the jobs with this id, newest first. An id can have several after its dedup key has expired, or after
+   * `replace`. Running jobs are included only if `withClaims` is set.
    */
   async find(id: string, withClaims: boolean): Promise<FoundJobs> {
     const keys = this.#keys;
@@ -104,7 +101,7 @@ export class JobLookup {
         .flatMap((stored) => {
           const job = stored.key.slice(keys.data.length);
           const payload = parsePayload(job, stored);
-          const sortKey = moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? originalSortKeyOf(job);
+          const sortKey = moved?.find((entry) => entry.key === `${keys.moved}${job}`)?.text ?? parseOriginalSortKey(job);
           const error = errors?.find((entry) => entry.key === `${keys.errors}${job}`)?.text;
           return payload.id === id ? [{ job, payload, sortKey, error }] : [];
         });
@@ -125,18 +122,18 @@ export class JobLookup {
         const [claims = [], workers = []] = found.splice(1 + entryKeys.length);
         const [[now] = [], ...locations] = found;
         const [stored] = locations.flat();
-        const viewOf = ({ attempt = 0, joinedMs }: JobEntry): JobView => ({
+        const toJobView = ({ attempt = 0, joinedMs }: JobEntry): JobView => ({
           ...payload,
           sortKey,
           joinedMs,
           attempt,
           error,
         });
-        if (stored !== undefined) waiting.push(this.#waitingJob(stored, viewOf));
-        hasMoved ||= (now?.text ?? originalSortKeyOf(job)) !== sortKey;
+        if (stored !== undefined) waiting.push(this.#waitingJob(stored, toJobView));
+        hasMoved ||= (now?.text ?? parseOriginalSortKey(job)) !== sortKey;
         const claim = parseOpenClaims(claims).find(({ entry }) => entry.job === job);
         if (claim !== undefined)
-          running.push({ view: withClaim(viewOf(claim.entry), claim), removal: this.#cancellation(claim, workers) });
+          running.push({ view: withClaim(toJobView(claim.entry), claim), removal: this.#cancellation(claim, workers) });
       }
       if (!hasMoved) return { waiting, running };
     }
@@ -159,7 +156,10 @@ export class JobLookup {
     });
   }
 
-  /** Reads the payloads. Jobs that are finished are missing from the result. With `keysOnly`, only that is meaningful. */
+  /**
+   * Reads the payloads. Finished jobs are missing from the result. With `keysOnly`, only a job's presence in the result
+   * is meaningful.
+   */
   async load(entries: readonly JobEntry[], keysOnly = false): Promise<ReadonlyMap<JobEntry, JobView>> {
     const { data, errors } = this.#keys;
     const views = new Map<JobEntry, JobView>();
@@ -184,13 +184,13 @@ export class JobLookup {
     return views;
   }
 
-  #waitingJob(stored: Entry, viewOf: (entry: JobEntry) => JobView): WaitingJob {
+  #waitingJob(stored: Entry, toJobView: (entry: JobEntry) => JobView): WaitingJob {
     const [keys, sortKeys] = [this.#keys, this.#sortKeys];
     const entry = parseEntry(stored);
     const conditions = [isUnchanged(stored.key, stored)];
     // A job that leaves a backlog may have blocked one with a higher limit.
     const leave = [del(stored.key), ...releaseSlot(keys, sortKeys, entry)];
-    const view = viewOf(entry);
+    const view = toJobView(entry);
     const reschedule = (afterMs: number): Removal => {
       const group = view.key === undefined ? undefined : encodeName(view.key);
       const moved = moveEntry(entry, sortKeys.create(afterMs));

@@ -4,20 +4,23 @@ import type { BasicStore, RequestOptions, Span } from '../store/types.ts';
 import { createJob, encodeName, formatJob, type JobEntry, type NewJob, putWaiting } from './entries.ts';
 import { joinGroup } from './groups.ts';
 import type { QueueKeys } from './keys.ts';
-import { dueMsOf, type SortKeyGenerator } from './sort-keys.ts';
+import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 import { getSome, isEmpty } from './transactions.ts';
 
 export interface QueuedJob extends NewJob {
   readonly keys: QueueKeys;
 }
 
-/** The names of those layout probes that have found a key. */
+/** The names of the layout probes that found a key. */
 export type LegacyUse = ReadonlySet<string>;
 
 type Probe = readonly [name: string, which: string | Span];
 
-/** Returns what decides a job's layout: legacy workers, and the backlogs of its group in the second layout and in the current one. */
-export function layoutProbesOf({ keys, key }: QueuedJob): readonly Probe[] {
+/**
+ * Returns the reads that decide a job's layout: the legacy workers, and its group's backlog in the second and in the
+ * current layout.
+ */
+export function layoutProbes({ keys, key }: QueuedJob): readonly Probe[] {
   const workers = [keys.legacy.workers, keys.legacy.registrations] as const;
   if (key === undefined) return [workers];
   const prefix = `${keys.legacy.backlog}${encodeURIComponent(key)}/`;
@@ -25,18 +28,21 @@ export function layoutProbesOf({ keys, key }: QueuedJob): readonly Probe[] {
   return [workers, [prefix, { prefix }], [marker, marker]];
 }
 
-/** Legacy workers see only the second layout. But first, a job must wait behind the backlog of its group, wherever that is (Q5). */
+/**
+ * Legacy workers see only the second layout. However, queueing behind the group's existing backlog takes precedence,
+ * whichever layout holds it (Q5).
+ */
 function isLegacy(job: QueuedJob, use: LegacyUse): boolean {
   if (use.size === 0) return false;
-  const [hasWorkers = false, hasLegacyBacklog = false, hasBacklog = false] = layoutProbesOf(job).map(([name]) =>
+  const [hasWorkers = false, hasLegacyBacklog = false, hasBacklog = false] = layoutProbes(job).map(([name]) =>
     use.has(name),
   );
   return hasLegacyBacklog || (hasWorkers && !hasBacklog);
 }
 
-/** Holds while no job that `storeJobs` would store in the current layout belongs in the second. */
+/** Returns conditions that fail if a job that `storeJobs` would store in the current layout belongs in the second. */
 export function layoutConditions(jobs: readonly QueuedJob[], use: LegacyUse): Condition[] {
-  const probes = new Map(jobs.filter((job) => !isLegacy(job, use)).flatMap((job) => layoutProbesOf(job).slice(0, 2)));
+  const probes = new Map(jobs.filter((job) => !isLegacy(job, use)).flatMap((job) => layoutProbes(job).slice(0, 2)));
   return [...probes].filter(([name]) => !use.has(name)).map(([, which]) => isEmpty(which));
 }
 
@@ -45,7 +51,7 @@ export async function readLegacyUse(
   jobs: readonly QueuedJob[],
   waiting: RequestOptions,
 ): Promise<LegacyUse> {
-  const probes = [...new Map(jobs.flatMap(layoutProbesOf))];
+  const probes = [...new Map(jobs.flatMap(layoutProbes))];
   const reads = probes.map(([, which]) => getSome(which, { limit: 1, keysOnly: true }));
   const { read } = await store.txn([], reads, [], waiting);
   return new Set(probes.filter((_, at) => read[at]?.count !== 0).map(([name]) => name));
@@ -80,7 +86,7 @@ export function storeJobs(sortKeys: SortKeyGenerator, jobs: readonly QueuedJob[]
 
 /** Stores the entries of jobs that have no slot. A delayed job joins its group when it is due. */
 export function enqueue(keys: QueueKeys, sortKeys: SortKeyGenerator, entries: readonly JobEntry[]): Operation[] {
-  const groups = Map.groupBy(entries, ({ group, sortKey }) => (dueMsOf(sortKey) > 0 ? undefined : group));
+  const groups = Map.groupBy(entries, ({ group, sortKey }) => (parseDueMs(sortKey) > 0 ? undefined : group));
   return [...groups].flatMap(([group, members]) =>
     group === undefined ? members.map((entry) => putWaiting(keys, entry)) : joinGroup(keys, sortKeys, members),
   );

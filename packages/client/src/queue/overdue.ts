@@ -1,6 +1,6 @@
 /**
- * The scheduler promotes delayed jobs in the order of their due times, one small batch per transaction. Reading is much faster, so
- * a scan of a burst finds the jobs that should not wait for all those before them (Q8).
+ * The scheduler promotes delayed jobs in due-time order, one small batch per transaction. Reading is much faster, so
+ * during a burst a scan finds jobs to expedite, which avoids head-of-line blocking (Q8).
  */
 import { retryUntilAnswered } from '../recipes/shared/context.ts';
 import type { Entry } from '../store/types.ts';
@@ -12,7 +12,7 @@ import { formatTime } from './sort-keys.ts';
 const PAGE = 2_000;
 const MAX_PAGES = 25;
 const MAX_EXPEDITED = 512;
-/** Maximum jobs of one priority that need no slot. Retries and jobs without a group count separately. */
+/** Maximum expedited jobs per priority that need no group slot. Retries and ungrouped jobs count separately. */
 const MAX_PER_LANE = 128;
 
 /** Returns the group that a due job must join. A job that waited for a retry still has its slot, in either layout. */

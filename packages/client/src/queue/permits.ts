@@ -1,16 +1,19 @@
-/** A queue's rate limit, as one worker uses it. It reserves permits before it claims, so that no job waits for one while it is held. */
+/**
+ * One worker's client of the queue's rate limit. It reserves permits before it claims, so that no claimed job waits for
+ * a permit.
+ */
 
 import { type Reservation, SharedRateLimit } from '../recipes/rate-limit.ts';
 import { revokeInBackground } from '../recipes/shared/leases.ts';
 import { del, put } from '../store/operations.ts';
 import type { WorkerScope } from './duty.ts';
 
-/** How long after its request a permit may be used. */
+/** How long a permit stays usable after it was requested. */
 const USABLE_MS = 5_000;
 
 /**
- * A worker merges the permits that it uses within one slice of `per` under one key, so that a high limit does not mean
- * as many keys.
+ * Number of time slices in `per`. A worker records all permits of one slice under one key, so that a high limit does
+ * not need one key per permit.
  */
 const SLICES = 20;
 
@@ -55,7 +58,9 @@ export class JobPermits {
     return this.#reservation !== null && this.#reservation.requestedAt.elapsedMs() > USABLE_MS;
   }
 
-  /** Returns how many of the wanted jobs may be claimed now. If none, `onReserved` is called when that has changed. */
+  /**
+   * Returns how many of the wanted jobs may be claimed now. If none, `onReserved` is called once permits are reserved.
+   */
   acquire(wanted: number, onReserved: () => void): number {
     this.#wanted = wanted;
     if (this.isExpired) this.settle(0);
@@ -95,7 +100,7 @@ export class JobPermits {
       );
       if (slice !== own) revokeInBackground(context, own.reservation.lease);
     } catch {
-      // The write may still take effect, so no other must follow it.
+      // The write may still take effect, so this slice must not be written again.
       this.#slice = null;
       if (slice !== own) void this.#expire(own);
     }

@@ -9,13 +9,13 @@ import { OUTCOME_UNKNOWN_ADVICE } from './entries.ts';
 import {
   type LegacyUse,
   layoutConditions,
-  layoutProbesOf,
+  layoutProbes,
   type QueuedJob,
   readLegacyUse,
   storeJobs,
 } from './new-jobs.ts';
 import { SharedLease } from './shared-lease.ts';
-import { dueMsOf, type SortKeyGenerator } from './sort-keys.ts';
+import { parseDueMs, type SortKeyGenerator } from './sort-keys.ts';
 import { MAX_BATCH_BYTES, pack } from './transactions.ts';
 
 const MINUTE_MS = 60_000;
@@ -96,13 +96,13 @@ export class Producer {
     this.#transactions.set(t, adds);
     if (idKey !== null && (await t.get(idKey)) !== null) return false;
     const lease = idKey === null ? undefined : await this.#idLease.get(signal);
-    const probes = layoutProbesOf(job).map(([name]) => name);
+    const probes = layoutProbes(job).map(([name]) => name);
     if (!probes.every((name) => adds.probed.has(name))) {
       for (const name of await this.#readLegacyUse([job], signal)) adds.legacyUse.add(name);
       for (const name of probes) adds.probed.add(name);
     }
     if (idKey !== null) {
-      // A concurrent add to the same transaction may have been faster.
+      // A concurrent add in the same transaction may have added this id meanwhile.
       if (adds.jobs.some(({ id, keys }) => id === job.id && keys.name === job.keys.name)) return false;
       t.include({
         ...(put(idKey, job.sortKey, { lease }) as Step),
@@ -110,7 +110,7 @@ export class Producer {
       } as Step);
     }
     adds.jobs.push(job);
-    t.include(this.#stepOf(adds));
+    t.include(this.#buildStep(adds));
     return true;
   }
 
@@ -119,8 +119,11 @@ export class Producer {
     return (await this.#commit([job], signal, replacement)) === null;
   }
 
-  /** One step for all jobs, because a transaction may write the keys of a group only once. It replaces the previous one. */
-  #stepOf({ jobs, legacyUse }: TransactionAdds): Step {
+  /**
+   * Builds one step for all jobs, because a transaction may write a group's keys only once. The step replaces the
+   * previous one.
+   */
+  #buildStep({ jobs, legacyUse }: TransactionAdds): Step {
     const { keys, sortKey } = jobs[0] as QueuedJob;
     const sortKeys = this.#sortKeys;
     const assignSortKey = (job: QueuedJob): QueuedJob => this.#assignCommitSortKey(job);
@@ -131,16 +134,19 @@ export class Producer {
       when: [],
       // Built once, at the commit.
       get success() {
-        const placed = jobs.toSorted((a, b) => (a.sortKey < b.sortKey ? -1 : 1)).map(assignSortKey);
-        return pack(storeJobs(sortKeys, placed, legacyUse));
+        const ordered = jobs.toSorted((a, b) => (a.sortKey < b.sortKey ? -1 : 1)).map(assignSortKey);
+        return pack(storeJobs(sortKeys, ordered, legacyUse));
       },
       failure: [],
     };
   }
 
-  /** Moves a grouped job behind those of all transactions whose writes its own has read (Q5). */
+  /**
+   * Gives a grouped job a new sort key at commit, so that it sorts after the jobs of every transaction that this one
+   * has read from (Q5).
+   */
   #assignCommitSortKey(job: QueuedJob): QueuedJob {
-    const dueMs = dueMsOf(job.sortKey);
+    const dueMs = parseDueMs(job.sortKey);
     if (job.key === undefined || dueMs > this.#context.clock.wallMs()) return job;
     // A job whose delay has passed stays delayed, because the workers' clocks decide when it is due (Q7).
     return { ...job, sortKey: this.#sortKeys.create(dueMs > 0 ? 1 : 0) };
@@ -161,13 +167,13 @@ export class Producer {
   /** Skips the jobs that must wait for an earlier one, so that they do not cut the batch short. */
   #takeBatch(): readonly PendingAdd[] {
     // A job is sent only with or after the earlier ones of its group (Q5), and only after the earlier ones of its id.
-    const blocked = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupOf(job)]));
+    const blocked = new Set([...this.#inFlight].flat().flatMap(({ job }) => [job.idKey, groupKey(job)]));
     const compared = new Set<string | null>([null]);
     const batch = new Set<PendingAdd>();
     let bytes = 0;
     for (const pending of this.#pending.slice(0, MAX_SCANNED_ADDS)) {
       const { job } = pending;
-      const group = groupOf(job);
+      const group = groupKey(job);
       const isBlocked = [job.idKey, group].some((name) => name !== null && blocked.has(name));
       blocked.add(job.idKey);
       if (isBlocked) {
@@ -216,8 +222,8 @@ export class Producer {
   }
 
   /**
-   * Resolves with null if all jobs were added. Otherwise none was, and it resolves with the dedup keys that exist. Retries are
-   * idempotent, because one key shows whose transaction committed (Q1).
+   * Resolves with null if all jobs were added. Otherwise none was, and it resolves with the dedup keys that exist.
+   * Retries are idempotent, because a marker key shows whether this transaction already committed (Q1).
    */
   async #commit(
     batch: readonly AddRequest[],
@@ -259,7 +265,7 @@ export class Producer {
         for (const { idKey, sortKey } of batch) if (idKey !== null) operations.push(put(idKey, sortKey, { lease }));
       }
       if (ownId === null) operations.push(put(own, first.sortKey, { lease: await this.#addLease.get(signal) }));
-      // etcd checks its quota only if a transaction has a put at its top level. The last operation is one.
+      // etcd checks its quota only if a transaction has a top-level put, so the last operation, a put, is not nested.
       const success = [...pack(operations.slice(0, -1)), ...operations.slice(-1)];
       const all = [...conditions, ...layoutConditions(batch, use)];
       try {
@@ -292,6 +298,6 @@ export class Producer {
   }
 }
 
-export function groupOf({ keys, key: name }: QueuedJob): string | null {
+export function groupKey({ keys, key: name }: QueuedJob): string | null {
   return name === undefined ? null : `${keys.backlog}${name}`;
 }

@@ -1,12 +1,12 @@
 /**
- * Quarantines poison jobs. A job whose worker was lost may have crashed it. If its last attempt crashes again, the jobs
- * beside it lose an attempt too. So that attempt never shares a worker with another such job, and it runs alone if that
- * delays others only briefly (Q8).
+ * Quarantines poison jobs. A job whose worker was lost may have caused the crash. If its last attempt crashes again,
+ * the worker's other jobs lose an attempt too. So that attempt never shares a worker with another crashed job, and it
+ * runs alone if that delays others only briefly (Q8).
  */
 import type { JobEntry } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
 
-/** How long a worker drains its jobs before such an attempt, and how long it then claims nothing else. */
+/** How long a worker drains its jobs before a quarantined attempt, and how long it then claims nothing else. */
 export const QUARANTINE_MS = 700;
 
 export type Lanes = readonly (readonly Candidate[])[];
@@ -21,11 +21,11 @@ export interface QuarantineState {
 }
 
 export interface QuarantineDecision {
-  /** The last attempt to claim now, by itself. */
+  /** The quarantined job to claim now and run alone. */
   readonly alone?: Candidate;
-  /** Otherwise, the candidates to select from. */
+  /** The candidates to select from if `alone` is not set. */
   readonly lanes: Lanes;
-  /** When the decision changes. */
+  /** Time until the decision may change. */
   readonly retryInMs: number;
 }
 
@@ -38,7 +38,7 @@ export function applyQuarantine(
   const others = lanes.map((lane) => lane.filter(({ entry }) => !isExcluded(entry)));
   const first = lanes.find((lane) => lane.length > 0)?.find(({ entry }) => needsQuarantine(entry));
   if (first === undefined || held.some(hasCrashed)) return { lanes: others, retryInMs: Number.POSITIVE_INFINITY };
-  // One worker drains. The others step in later, in case that one cannot claim the job.
+  // The worker of rank 0 drains. The others step in later, in case it cannot claim the job.
   const waitMs = held.length === 0 ? 0 : first.seenMs + (rank === 0 ? 1 : 2) * QUARANTINE_MS - nowMs;
   if (waitMs > 0) return { lanes: rank === 0 ? [] : others, retryInMs: waitMs };
   return { ...(hasFreeSlot ? { alone: first } : {}), lanes: [], retryInMs: Number.POSITIVE_INFINITY };

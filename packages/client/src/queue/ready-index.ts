@@ -65,7 +65,10 @@ export class ReadyIndex {
     return this.#watch !== null;
   }
 
-  /** Returns the known entries of each lane in order, from the highest priority down to the first lane that has unknown ones. */
+  /**
+   * Returns the known entries of each lane in order, from the highest priority down to the first lane that was not read
+   * completely.
+   */
   lanes(): readonly (readonly Candidate[])[] {
     const all = [...this.#candidates.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     const cut = this.#lanes.findIndex(({ hasMore }) => hasMore);
@@ -92,7 +95,10 @@ export class ReadyIndex {
     if (isShort()) void this.#follow(revision);
   }
 
-  /** Adds an entry that this worker has probably just written. If it has not, the claim misses. */
+  /**
+   * Adds an entry that this worker has probably just written. If the write did not apply, claiming the entry fails
+   * harmlessly.
+   */
   insert(key: string, revision: number, entry: JobEntry): void {
     const seenMs = this.#scope.context.clock.monotonicMs();
     const lane = this.#lanes[PRIORITIES.indexOf(entry.priority ?? 'normal')] as Lane;
@@ -108,7 +114,7 @@ export class ReadyIndex {
     this.#pageExpiresMs = 0;
   }
 
-  /** Forgets what a live view knows, so that the next `refresh` reads the index from its start. */
+  /** Discards the live view, so that the next `refresh` reads the index from its start. */
   reset(): void {
     this.#watch?.abort();
     this.#watch = null;
@@ -154,14 +160,14 @@ export class ReadyIndex {
     this.#watch = watch;
     const options = { from: revision + 1, signal: watch.signal, isBackground: true };
     try {
-      let hasNews = false;
+      let shouldNotify = false;
       for await (const change of context.store.watch({ prefix: keys.index }, options)) {
         if (this.#watch !== watch || this.#candidates.size > MAX_LIVE_ENTRIES) break;
         this.#apply(change);
-        hasNews ||= change.type === 'put' || this.#candidates.size > 0;
+        shouldNotify ||= change.type === 'put' || this.#candidates.size > 0;
         // Jobs that were added together can be claimed together.
-        if (!change.isLast || !hasNews) continue;
-        hasNews = false;
+        if (!change.isLast || !shouldNotify) continue;
+        shouldNotify = false;
         this.#onChange();
       }
     } catch {

@@ -7,7 +7,7 @@ import { listAndWatch, type OnState, type State } from '../recipes/shared/list-a
 import { get, key, put } from '../store/operations.ts';
 import type { Lease } from '../store/types.ts';
 import { ClientError } from '../support/error.ts';
-import { endOf, type QueueKeys } from './keys.ts';
+import { folderEnd, type QueueKeys } from './keys.ts';
 
 /**
  * The value of a stopping worker's registration. Such a worker only finishes its jobs: it claims none and has no
@@ -34,7 +34,7 @@ export class Registration {
   readonly name: string;
   readonly lease: Lease;
   readonly held: HeldKey;
-  /** This worker's position among those that claim jobs, and their number. */
+  /** This worker's position among the workers that claim jobs. `size` is their count. */
   rank = 0;
   size = 1;
   readonly #context: RecipeContext;
@@ -46,7 +46,7 @@ export class Registration {
     this.#context = context;
     this.#keys = keys;
     this.lease = lease;
-    this.name = nameOf(lease);
+    this.name = toWorkerName(lease);
     this.held = new HeldKey(`${keys.workers}${this.name}`, createRevision, lease, [context.closing]);
   }
 
@@ -59,8 +59,8 @@ export class Registration {
     for (;;) {
       const lease = await grantLease(context, { signal, ttlMs });
       try {
-        const name = `${keys.workers}${nameOf(lease)}`;
-        const operations = [put(name, '', { lease }), put(`${keys.rounds}${nameOf(lease)}`, '0', { lease })];
+        const name = `${keys.workers}${toWorkerName(lease)}`;
+        const operations = [put(name, '', { lease }), put(`${keys.rounds}${toWorkerName(lease)}`, '0', { lease })];
         const { succeeded, revision, read } = await retryUntilAnswered(context, signal, (limits) =>
           context.store.txn([key(name).isAbsent()], operations, [get(name)], limits),
         );
@@ -117,7 +117,7 @@ export class Registration {
       listener.onChange();
     };
     // One span covers both registries. The legacy folder, which has the pause key, sorts right after the current one.
-    const span = { from: workers, to: endOf(legacy.workers) };
+    const span = { from: workers, to: folderEnd(legacy.workers) };
     listAndWatch(this.#context, span, { signal: this.#left.signal }, onState).catch((error: unknown) =>
       listener.onFailed(error),
     );
@@ -132,6 +132,6 @@ export class Registration {
   }
 }
 
-function nameOf({ id }: Lease): string {
+function toWorkerName({ id }: Lease): string {
   return BigInt.asUintN(64, id).toString(16);
 }

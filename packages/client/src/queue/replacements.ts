@@ -1,8 +1,8 @@
 /** Implements `add` with `replace`. Each call needs several requests. */
 import { type RecipeContext, retryUntilAnswered, unlessAborted } from '../recipes/shared/context.ts';
 import { QueueControl } from './control.ts';
-import { MAX_REMOVED, removalOf } from './lookup.ts';
-import { type AddRequest, groupOf, type Producer } from './producer.ts';
+import { MAX_REMOVED, mergeRemovals } from './lookup.ts';
+import { type AddRequest, groupKey, type Producer } from './producer.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 import { isUnchanged } from './transactions.ts';
 
@@ -32,7 +32,7 @@ export class Replacements {
    * not be coalesced.
    */
   async run(job: AddRequest, signal: AbortSignal, mayCoalesce: boolean): Promise<boolean> {
-    const names = [job.idKey, groupOf(job)].filter((name) => name !== null);
+    const names = [job.idKey, groupKey(job)].filter((name) => name !== null);
     const earlier = names.map((name) => this.#last.get(name));
     const [last] = earlier;
     if (mayCoalesce && last?.isOpen === true && last.job.key === job.key && earlier.every((other) => other === last)) {
@@ -64,11 +64,11 @@ export class Replacements {
       );
       if (waiting.length > MAX_REMOVED) {
         // The newest jobs stay until the replacement is stored.
-        const { conditions, operations } = removalOf(waiting.slice(MAX_REMOVED));
+        const { conditions, operations } = mergeRemovals(waiting.slice(MAX_REMOVED));
         await retryUntilAnswered(context, signal, (limits) => context.store.txn(conditions, operations, [], limits));
         continue;
       }
-      const removal = removalOf(waiting);
+      const removal = mergeRemovals(waiting);
       const conditions = [isUnchanged(idKey, entry), ...removal.conditions];
       if (await this.#producer.replace(job, { ...removal, conditions }, signal)) return waiting.length === 0;
     }

@@ -60,7 +60,7 @@ export interface Round {
 export class Rounds {
   readonly #scope: WorkerScope;
   readonly #admission: Admission;
-  /** Lists in which every claim missed. The next round deletes them. */
+  /** Claim lists in which every claim failed. The next round deletes them. */
   readonly #emptyLists: string[] = [];
   #number = 0;
   #hasReportedStop = false;
@@ -129,7 +129,7 @@ export class Rounds {
     });
   }
 
-  /** Each entry is claimed on its own, so that one that another worker has claimed does not fail the rest. */
+  /** Each entry is claimed independently, so that losing one to another worker does not fail the rest. */
   #claim(listKey: string, candidates: Round['candidates']): Operation {
     const { context, keys } = this.#scope;
     const isNotPaused = key(keys.paused).isAbsent();

@@ -9,15 +9,18 @@ import { startDuty, type WorkerScope, watchPuts } from './duty.ts';
 import { parseEntry, parseObject, putEntry } from './entries.ts';
 import { joinGroup, MAX_GROUP_LIMIT, type WakeUp } from './groups.ts';
 import { findExpedited, groupToJoin } from './overdue.ts';
-import { dueMsOf, sortKeyOf } from './sort-keys.ts';
+import { parseDueMs, sortKeyOf } from './sort-keys.ts';
 import { chunk, isUnchanged, pack } from './transactions.ts';
 
 /** Maximum delayed jobs per transaction. Each is a condition, and nesting needs the rest of the 128 operations. */
 const MAX_DELAYED = 64;
 const MAX_WAKE_UPS = 40;
-/** How far a read looks ahead, and so how often an idle scheduler reads. */
+/** How far ahead a read looks, which is also an idle scheduler's polling interval. */
 const LOOKAHEAD_MS = 60_000;
-/** The pause between two scans of a burst. It is at least twice a scan's time, so that the cost of a burst stays linear. */
+/**
+ * Minimum pause between two scans of a burst. The pause is also at least twice the scan's duration, so that the cost of
+ * a burst stays linear.
+ */
 const MIN_SCAN_PAUSE_MS = 500;
 
 export function startScheduler(scope: WorkerScope): void {
@@ -25,7 +28,7 @@ export function startScheduler(scope: WorkerScope): void {
   const { context, keys, registration } = scope;
   const alarm = startDuty(scope, () => scheduler.step());
   void watchPuts(scope, { prefix: keys.later }, registration.held.token, (change) =>
-    alarm.ringIn(change === null ? 0 : dueMsOf(sortKeyOf(change.key)) - context.clock.wallMs()),
+    alarm.ringIn(change === null ? 0 : parseDueMs(sortKeyOf(change.key)) - context.clock.wallMs()),
   );
   alarm.ring();
 }
@@ -53,7 +56,7 @@ class Scheduler {
       { cursor: this.#wakeUps, limit: MAX_WAKE_UPS },
     ]);
     const nowMs = context.clock.wallMs();
-    const dueMs = ({ key }: Entry): number => dueMsOf(sortKeyOf(key));
+    const dueMs = ({ key }: Entry): number => parseDueMs(sortKeyOf(key));
     const [delayed = [], wakeUps = []] = pages.map(({ entries }) => entries.filter((entry) => dueMs(entry) <= nowMs));
     if (delayed.length + wakeUps.length === 0) {
       return Math.min(toMs, ...pages.flatMap(({ entries }) => entries.map(dueMs))) - nowMs;
@@ -74,7 +77,7 @@ class Scheduler {
     if (startedMs < this.#nextScanMs) return;
     const expedited = await findExpedited(this.#scope, clock.wallMs());
     const pauseMs = Math.max(MIN_SCAN_PAUSE_MS, 2 * (clock.monotonicMs() - startedMs));
-    // After a conflict, the rest could overtake a job of its group.
+    // Stop at a conflict, or later jobs could overtake an earlier job of their group.
     for (const batch of chunk(expedited, MAX_DELAYED)) if (!(await this.#consume(batch, this.#promote(batch)))) break;
     this.#nextScanMs = clock.monotonicMs() + pauseMs;
   }
@@ -97,7 +100,7 @@ class Scheduler {
     return this.#consume(stored, await this.#admission.prepare(wakeUps, this.#scope.signal, MAX_GROUP_LIMIT));
   }
 
-  /** Commits the operations at most once, because it deletes the keys that asked for them. */
+  /** Commits the operations at most once, because the same transaction deletes the keys that triggered them. */
   async #consume(stored: readonly Entry[], operations: readonly Operation[]): Promise<boolean> {
     const { context, signal } = this.#scope;
     const conditions = stored.map((entry) => isUnchanged(entry.key, entry));

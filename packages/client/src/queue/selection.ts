@@ -1,13 +1,13 @@
 /**
- * Chooses the entries that a worker claims. Each ready job is in the share of one worker, so that claims rarely collide. Others
- * steal it when they have nothing else to do, or when it has waited too long (Q8).
+ * Chooses the entries that a worker claims. Ready jobs are sharded over the workers, so that claims rarely collide. A
+ * worker steals from other shards when it is idle, or when a job has waited too long (Q8).
  */
 import { SMALL_PAYLOAD_BYTES } from './entries.ts';
 import type { Candidate } from './ready-index.ts';
-import { ownerOf } from './sort-keys.ts';
+import { ownerRank } from './sort-keys.ts';
 import { MAX_BATCH_BYTES } from './transactions.ts';
 
-/** How long a worker with jobs in its own share leaves a job to its owner. */
+/** How long a worker with jobs in its own shard waits before it steals another worker's job. */
 const STEAL_AFTER_MS = 200;
 const MAX_STEAL_DELAY_MS = 300;
 
@@ -24,27 +24,27 @@ export interface SelectionContext {
   /** Whether the view shows other workers' claims as they happen. Waiting for them is then cheaper than colliding. */
   readonly isLive: boolean;
   readonly nowMs: number;
-  /** About the time that a worker needs to claim a job. */
+  /** Estimated time that a worker needs to claim a job. */
   readonly claimMs: number;
 }
 
 export interface Selection {
-  /** The first `free` of them start with the claim. */
+  /** The jobs to claim. The first `demand.free` of them start immediately. */
   readonly chosen: readonly Candidate[];
-  /** When another candidate becomes eligible. */
+  /** Time until another candidate becomes eligible. */
   readonly retryInMs: number;
 }
 
-/** `lanes`: as `ReadyIndex.lanes` returns them. */
+/** `lanes` is the result of `ReadyIndex.lanes`. */
 export function select(
   lanes: readonly (readonly Candidate[])[],
   demand: Demand,
   situation: SelectionContext,
 ): Selection {
   const { rank, size, isLive, nowMs, claimMs } = situation;
-  const distanceOf = ({ entry }: Candidate): number => (rank - ownerOf(entry.sortKey, size) + size) % size;
-  const waitMsOf = (candidate: Candidate): number => {
-    const distance = distanceOf(candidate);
+  const rankDistance = ({ entry }: Candidate): number => (rank - ownerRank(entry.sortKey, size) + size) % size;
+  const stealDelayMs = (candidate: Candidate): number => {
+    const distance = rankDistance(candidate);
     if (distance === 0) return 0;
     const liveMs = Math.min(MAX_STEAL_DELAY_MS, claimMs * Math.log2(1 + distance));
     // This has no cap, or all workers would compete for the same jobs whenever the store is slow. A free slot steals
@@ -57,29 +57,29 @@ export function select(
   for (const [at, lane] of lanes.entries()) {
     const others: Candidate[] = [];
     for (const candidate of lane) {
-      const waitMs = waitMsOf(candidate);
+      const waitMs = stealDelayMs(candidate);
       if (waitMs > 0) {
         others.push(candidate);
         retryInMs = Math.min(retryInMs, waitMs);
         continue;
       }
       const max = candidate.entry.isSuspect ? demand.free : demand.total;
-      if (chosen.length >= max) return { chosen: withinBytes(chosen), retryInMs };
+      if (chosen.length >= max) return { chosen: limitToBatchBytes(chosen), retryInMs };
       chosen.push(candidate);
     }
     if (others.length === 0) continue;
     // A job of a lower priority must not start while these wait.
     if (!isLive || lanes.slice(at + 1).some((lower) => lower.length > 0)) {
-      const nearest = others.sort((a, b) => distanceOf(a) - distanceOf(b));
+      const nearest = others.sort((a, b) => rankDistance(a) - rankDistance(b));
       const stolen = nearest.splice(0, Math.max(0, demand.free - chosen.length));
       chosen.push(...stolen);
     }
     if (others.length > 0) break;
   }
-  return { chosen: withinBytes(chosen), retryInMs };
+  return { chosen: limitToBatchBytes(chosen), retryInMs };
 }
 
-function withinBytes(chosen: readonly Candidate[]): readonly Candidate[] {
+function limitToBatchBytes(chosen: readonly Candidate[]): readonly Candidate[] {
   let bytes = 0;
   return chosen.filter(({ entry }, at) => {
     bytes += entry.bytes ?? SMALL_PAYLOAD_BYTES;

@@ -1,4 +1,6 @@
-/** A worker's concurrency slots, and the prefetched jobs that wait for one. They outlive its incarnations. */
+/**
+ * A worker's concurrency slots, and the prefetched jobs that wait for one. The slots outlive the worker's incarnations.
+ */
 import type { Clock } from '../support/clock.ts';
 import type { Attempts } from './attempts.ts';
 import type { JobEntry } from './entries.ts';
@@ -10,8 +12,8 @@ import type { Demand } from './selection.ts';
 /** A worker prefetches about this much work, so that short jobs share a transaction. */
 const PREFETCH_MS = 100;
 /**
- * With a slow store it prefetches more, because half of the prefetched jobs must last for the three requests that claim
- * the next ones.
+ * With a slow store, a worker prefetches this many rounds of work, because half of the prefetched jobs must last for
+ * the three requests that claim the next ones.
  */
 const PREFETCH_ROUNDS = 6;
 const MAX_PREFETCH_MS = 250;
@@ -19,7 +21,7 @@ const MAX_PREFETCH = 64;
 const PREFETCH_PER_SAMPLE = 4;
 /** Prefetched jobs that have not started after this time are released to other workers. */
 const RELEASE_MS = 500;
-/** The start of a job that its claim did not announce is recorded after this time. */
+/** If the claim did not record a job as started, its start is recorded once it has run this long. */
 const RECORD_START_MS = 100;
 /** Maximum jobs per claim. Their payloads are read in one transaction, which may have 128 operations. */
 const MAX_CLAIM = 100;
@@ -44,7 +46,10 @@ export class Slots<T> {
   /** Until when a quarantined job has the worker to itself. */
   #exclusiveUntilMs = 0;
   #averageMs = 0;
-  /** Jobs that have ended since the last release. Prefetching grows with it, because one short job proves little. */
+  /**
+   * Jobs finished since prefetched jobs were last released. The prefetch limit grows with this count, because one short
+   * job proves little.
+   */
   #samples = 0;
 
   constructor(
@@ -109,7 +114,7 @@ export class Slots<T> {
 
   add(jobs: readonly ClaimedJob[]): void {
     const sinceMs = this.#clock.monotonicMs();
-    // An announced job must start now (Q3).
+    // A job that its claim recorded as started must start now (Q3).
     const rank = ({ job }: HeldJob): number =>
       job.isAnnounced ? -1 : PRIORITIES.indexOf(job.entry.priority ?? 'normal');
     this.#prefetched.push(...jobs.map((job) => ({ job, sinceMs })));

@@ -60,22 +60,22 @@ export function timeOf(sortKey: string): number {
 }
 
 /** Returns when the job may start, or 0 if it need not wait. */
-export function dueMsOf(sortKey: string): number {
+export function parseDueMs(sortKey: string): number {
   return sortKey[TIME_DIGITS] === '_' ? timeOf(sortKey) : 0;
 }
 
 /**
- * Returns the rank of the worker whose share the job is in. Fibonacci hashing spreads a producer's jobs evenly, also when its
- * counter advances in steps.
+ * Returns the rank of the worker whose shard contains the job. Fibonacci hashing spreads a producer's jobs evenly, even
+ * if its counter advances by more than one per job.
  */
-export function ownerOf(sortKey: string, workers: number): number {
+export function ownerRank(sortKey: string, workers: number): number {
   const process = -PROCESS_DIGITS;
   const counter = Number.parseInt(sortKey.slice(process - COUNTER_DIGITS, process), 36);
   const hash = Math.imul(counter + Number.parseInt(sortKey.slice(process), 36), GOLDEN_RATIO_32) >>> 0;
   return Math.floor((hash / 2 ** 32) * workers);
 }
 
-/** Whether a job that moves from the sort key `from` to `to` does not have to wait longer for it. */
+/** Whether moving a job from the sort key `from` to `to` leaves it due no later than before. */
 export function isNoLater(to: string, from: string): boolean {
-  return timeOf(to) <= dueMsOf(from);
+  return timeOf(to) <= parseDueMs(from);
 }

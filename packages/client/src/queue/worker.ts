@@ -21,8 +21,8 @@ import { Slots } from './slots.ts';
 import type { SortKeyGenerator } from './sort-keys.ts';
 
 /**
- * Maximum workers of one store that register concurrently. A worker's start takes about ten requests. Without a limit, those of a
- * thousand workers time out behind each other and delay the keep-alives, so that the workers lose their leases and start again.
+ * Maximum workers of one store that register concurrently. Starting a worker takes about ten requests. Without a limit,
+ * a thousand starting workers cause timeouts and delay the keep-alives, so that they lose their leases and start again.
  */
 const MAX_REGISTERING = 16;
 const registering = new WeakMap<RecipeContext['store'], Semaphore>();

@@ -12,9 +12,9 @@ const USAGE = "votes.cast('payments', { observer: 'web-1', sequence: 1, forMs: 5
 
 /** Shares the votes of a `sharedBreaker` between processes. Each vote is a key whose lease expires with it. */
 export function breakerVotes(context: RecipeContext): BreakerVotes {
-  const prefixOf = (target: string): string => `breakers/${encodeSegment(target, 'The target')}/`;
-  const keyOf = (target: string, observer: string): string =>
-    prefixOf(target) + encodeSegment(observer, 'The observer');
+  const targetPrefix = (target: string): string => `breakers/${encodeSegment(target, 'The target')}/`;
+  const voteKey = (target: string, observer: string): string =>
+    targetPrefix(target) + encodeSegment(observer, 'The observer');
   const timeoutError = (): ClientError =>
     new ClientError('Timeout', 'unknown', 'No member responded in time. The vote may not count.');
   return {
@@ -23,20 +23,20 @@ export function breakerVotes(context: RecipeContext): BreakerVotes {
         if (typeof given?.forMs !== 'number')
           throw wrongArgument('The vote', given, '{ observer, sequence, forMs }', USAGE);
         const { observer, sequence, forMs } = given;
-        const key = keyOf(target, observer);
+        const key = voteKey(target, observer);
         const lease = await grantLease(context, { ttlMs: forMs, isRenewed: false, signal });
         const vote = put(key, JSON.stringify({ sequence, forMs }), { lease });
         await retryUntilAnswered(context, signal, (limits) => context.store.txn([], [vote], [], limits));
       }),
-    withdraw: async (target, observer) => void (await context.store.delete(keyOf(target, observer))),
+    withdraw: async (target, observer) => void (await context.store.delete(voteKey(target, observer))),
     watch: (target, listener) => {
       checkFunction(listener, 'The second argument of watch');
       const released = new AbortController();
-      const seen = new SeenVotes(context, prefixOf(target).length);
+      const seen = new SeenVotes(context, targetPrefix(target).length);
       const onState = (state: State): void => listener(seen.update(state));
       void listAndWatch(
         context,
-        { prefix: prefixOf(target) },
+        { prefix: targetPrefix(target) },
         { signal: released.signal, isBackground: true },
         onState,
       ).catch(

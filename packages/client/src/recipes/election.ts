@@ -80,20 +80,20 @@ export function leader(
 ): AsyncIterable<Leader | null> {
   checkName(name, 'An election');
   checkOptions('leader', options, ['signal']);
-  return leaders(name, watchStates(context, { prefix: `${name}/` }, options.signal));
+  return watchLeaders(name, watchStates(context, { prefix: `${name}/` }, options.signal));
 }
 
-async function* leaders(name: string, states: AsyncIterable<State>): AsyncGenerator<Leader | null, void, void> {
+async function* watchLeaders(name: string, states: AsyncIterable<State>): AsyncGenerator<Leader | null, void, void> {
   let last: Leader | null | undefined;
   for await (const state of states) {
-    const next = leaderOf(name, state);
+    const next = findLeader(name, state);
     if (last !== undefined && last?.token === next?.token && last?.value === next?.value) continue;
     last = next;
     yield next;
   }
 }
 
-function leaderOf(name: string, candidates: State): Leader | null {
+function findLeader(name: string, candidates: State): Leader | null {
   let first: { readonly createRevision: number; readonly text: string } | null = null;
   for (const entry of candidates.values()) {
     if (!isDirectChild(name, entry.key)) continue;

@@ -7,7 +7,7 @@ import type { HealthProbe } from './shared/health-probe.ts';
 import { LatestValue } from './shared/latest-value.ts';
 import { listAndWatch, type State } from './shared/list-and-watch.ts';
 
-/** The keys of all registered services begin with this. */
+/** The key prefix of all registered services. */
 export const SERVICES_PREFIX = 'services/';
 /** How often a list that retains missing services is re-evaluated. */
 const RECHECK_MS = 1_000;
@@ -51,7 +51,7 @@ class Services extends Map<string, Entry> {
   readonly #probe: HealthProbe;
   readonly #registered: State;
 
-  /** `previous` has the services to retain although they may be missing, until they have had time to register again. */
+  /** `previous` holds services that stay listed even if missing, until they have had time to register again. */
   constructor(probe: HealthProbe, previous: Iterable<readonly [string, Entry]>, registered: State) {
     super([...previous, ...registered]);
     this.#probe = probe;
@@ -84,8 +84,8 @@ async function* followServices(
     for (;;) {
       next ??= states.next();
       const isComplete = shown.size === registered.size;
-      const soon = isComplete ? [] : [clock.sleep(RECHECK_MS, ended.signal, true)];
-      const change = await Promise.race([next, ...soon]);
+      const recheck = isComplete ? [] : [clock.sleep(RECHECK_MS, ended.signal, true)];
+      const change = await Promise.race([next, ...recheck]);
       if (change !== undefined) {
         if (change.done === true) return;
         registered = change.value;

@@ -1,6 +1,6 @@
 /**
- * Converts legacy jobs to the current layout, only as many as the worker is about to claim. So legacy workers still find the others.
- * A job keeps its sort key, and with it its order among newer jobs.
+ * Converts legacy jobs to the current layout, but only as many as the worker is about to claim, so that legacy workers
+ * still find the rest. A job keeps its sort key, and so its order among newer jobs.
  */
 
 import { retryUntilAnswered } from '../../recipes/shared/context.ts';
@@ -10,23 +10,23 @@ import type { Alarm } from '../alarm.ts';
 import { FolderCursor, readPages } from '../cursor.ts';
 import { type WorkerScope, watchPuts } from '../duty.ts';
 import { createJob, type JobEntry, putEntry, putWaiting } from '../entries.ts';
-import { endOf } from '../keys.ts';
+import { folderEnd } from '../keys.ts';
 import type { Lanes } from '../quarantine.ts';
 import type { ReadyIndex } from '../ready-index.ts';
-import { dueMsOf, ownerOf, sortKeyOf, timeOf } from '../sort-keys.ts';
+import { parseDueMs, ownerRank, sortKeyOf, timeOf } from '../sort-keys.ts';
 import { isUnchanged, MAX_BATCH_BYTES, pack, readAtomically, takeBatch, when } from '../transactions.ts';
 import { FirstLayout } from './first-layout.ts';
 import { type LegacyJob, parseLegacyJob } from './format.ts';
 import { startLegacyAdmission } from './groups.ts';
 
 const MAX_PAGE = 256;
-/** How far a read looks ahead, and so how often an idle worker reads. */
+/** How far ahead a read looks, which is also an idle worker's polling interval. */
 const LOOKAHEAD_MS = 60_000;
 /** The priority of each of `LegacyKeys.lanes`, from 0 for high. */
 const LANE_RANKS = [0, 1, 1, 2];
 const NORMAL_RANK = 1;
 
-/** A legacy job, and what removes it from its layout. */
+/** A legacy job, with the operation that removes it from its layout. */
 export interface Convertible {
   readonly job: LegacyJob;
   readonly sortKey: string;
@@ -43,9 +43,12 @@ export class LegacyConverter {
   readonly #first: FirstLayout;
   /** When the second layout may have a ready job, by the wall clock. */
   #readyMs = 0;
-  /** The time of its oldest ready job of normal priority. */
+  /** Timestamp of the second layout's oldest ready job of normal priority. */
   #oldestMs = Number.POSITIVE_INFINITY;
-  /** For each layout with more ready jobs, the last one that was converted. Later jobs of the index must wait for those. */
+  /**
+   * Position of the last converted job in each layout that has more ready jobs. Index entries beyond it must wait until
+   * those are converted.
+   */
   #barriers: string[] = [];
   /** The size of the largest job of the last batch. */
   #jobBytes = MAX_BATCH_BYTES / 8;
@@ -60,11 +63,11 @@ export class LegacyConverter {
     this.#first = new FirstLayout(scope, alarm.ring);
     const admission = startLegacyAdmission(scope);
     // Adjacent folders share a watch.
-    for (const span of [{ from: wakeups, to: endOf(due) }, { prefix: high }, { from: low, to: endOf(next) }]) {
+    for (const span of [{ from: wakeups, to: folderEnd(due) }, { prefix: high }, { from: low, to: folderEnd(next) }]) {
       void watchPuts(scope, span, scope.registration.held.token, (change) => {
         if (change === null || change.key.startsWith(wakeups)) admission.ring();
         if (change?.key.startsWith(wakeups) !== true)
-          this.#expectAt(change === null ? 0 : dueMsOf(sortKeyOf(change.key)));
+          this.#expectAt(change === null ? 0 : parseDueMs(sortKeyOf(change.key)));
       });
     }
   }
@@ -83,18 +86,18 @@ export class LegacyConverter {
         front === undefined ? Number.POSITIVE_INFINITY : timeOf(front),
       );
       const batch = this.#first.take(count, frontMs);
-      const last = batch.findLast(({ sortKey }) => dueMsOf(sortKey) === 0);
-      if (batch.length === count && last !== undefined) this.#barriers.push(orderOf(NORMAL_RANK, last.sortKey));
+      const last = batch.findLast(({ sortKey }) => parseDueMs(sortKey) === 0);
+      if (batch.length === count && last !== undefined) this.#barriers.push(toOrderKey(NORMAL_RANK, last.sortKey));
       await this.#write(batch);
     }
     this.#alarm.ringIn(this.#readyMs - clock.wallMs());
   }
 
-  /** Removes the candidates that would overtake a legacy job. `lanes`: from the highest priority down. */
+  /** Filters out the candidates that would overtake a legacy job. `lanes` is ordered by descending priority. */
   beforeUnconverted(lanes: Lanes): Lanes {
     if (this.#barriers.length === 0) return lanes;
     return lanes.map((lane, rank) =>
-      lane.filter(({ entry }) => this.#barriers.every((barrier) => orderOf(rank, entry.sortKey) <= barrier)),
+      lane.filter(({ entry }) => this.#barriers.every((barrier) => toOrderKey(rank, entry.sortKey) <= barrier)),
     );
   }
 
@@ -118,20 +121,20 @@ export class LegacyConverter {
     const found = pages.flatMap(({ entries }, at) =>
       entries.map(({ key }) => ({ key, sortKey: sortKeyOf(key), rank: LANE_RANKS[at] ?? 0 })),
     );
-    this.#readyMs = Math.min(this.#readyMs, ...found.map(({ sortKey }) => dueMsOf(sortKey)));
-    const ready = found.filter(({ sortKey }) => dueMsOf(sortKey) <= nowMs);
+    this.#readyMs = Math.min(this.#readyMs, ...found.map(({ sortKey }) => parseDueMs(sortKey)));
+    const ready = found.filter(({ sortKey }) => parseDueMs(sortKey) <= nowMs);
     this.#oldestMs = Math.min(
       ...ready.filter(({ rank }) => rank === NORMAL_RANK).map(({ sortKey }) => timeOf(sortKey)),
     );
-    const isOthers = ({ sortKey }: { readonly sortKey: string }): number =>
-      Number(ownerOf(sortKey, registration.size) !== registration.rank);
-    ready.sort((a, b) => a.rank - b.rank || isOthers(a) - isOthers(b) || (a.sortKey < b.sortKey ? -1 : 1));
+    const shardOrder = ({ sortKey }: { readonly sortKey: string }): number =>
+      Number(ownerRank(sortKey, registration.size) !== registration.rank);
+    ready.sort((a, b) => a.rank - b.rank || shardOrder(a) - shardOrder(b) || (a.sortKey < b.sortKey ? -1 : 1));
     const chosen = ready.slice(0, Math.min(count, Math.ceil((8 * MAX_BATCH_BYTES) / this.#jobBytes)));
     if (chosen.length === 0) return [];
     if (ready.length > chosen.length || pages.some(({ more }) => more)) {
       this.#barriers.push(
         chosen
-          .map(({ rank, sortKey }) => orderOf(rank, sortKey))
+          .map(({ rank, sortKey }) => toOrderKey(rank, sortKey))
           .sort()
           .at(-1) as string,
       );
@@ -140,7 +143,7 @@ export class LegacyConverter {
     const read = await readAtomically(context, signal, reads);
     const stored = read.flatMap(({ entries }) => entries);
     this.#jobBytes = Math.max(1, ...stored.map(({ bytes }) => bytes.length));
-    return stored.map(convertibleOf);
+    return stored.map(toConvertible);
   }
 
   async #write(jobs: Convertible[]): Promise<void> {
@@ -157,7 +160,7 @@ export class LegacyConverter {
     }
   }
 
-  /** `entry`: null if the job is not ready afterwards. */
+  /** The returned `entry` is null if the job is not ready after the conversion. */
   #convert({ job, sortKey, conditions, removal }: Convertible): {
     readonly operation: Operation;
     readonly entry: JobEntry | null;
@@ -175,7 +178,7 @@ export class LegacyConverter {
     );
     const entry: JobEntry = {
       ...created,
-      // The legacy keys of a group have its full name.
+      // Legacy keys contain the full group name, never a hashed one.
       group: job.key === undefined ? undefined : encodeURIComponent(job.key),
       turn,
       attempt,
@@ -183,7 +186,7 @@ export class LegacyConverter {
       isSuspect: crashes === undefined ? undefined : true,
       hasError: error === undefined ? undefined : true,
     };
-    const isReady = dueMsOf(sortKey) <= context.clock.wallMs();
+    const isReady = parseDueMs(sortKey) <= context.clock.wallMs();
     const operations = [
       removal,
       payload,
@@ -194,11 +197,11 @@ export class LegacyConverter {
   }
 }
 
-function orderOf(rank: number, sortKey: string): string {
+function toOrderKey(rank: number, sortKey: string): string {
   return `${rank}${sortKey}`;
 }
 
-function convertibleOf(stored: Entry): Convertible {
+function toConvertible(stored: Entry): Convertible {
   const { key, bytes } = stored;
   const job = parseLegacyJob(stored);
   return {

@@ -24,7 +24,7 @@ const PARTS = ['value', 'progress', 'claim', 'delay'] as const;
 interface Progress {
   readonly attempt: number;
   readonly error: string;
-  /** The time that a long delay still lasts after the current tick. */
+  /** The remainder of a long delay after the current tick. */
   readonly leftMs: number;
 }
 
@@ -33,13 +33,13 @@ export interface FirstLayoutJob {
   readonly prefix: string;
   readonly value: Entry;
   readonly isClaimed: boolean;
-  /** The remaining delay. null: a short one that only its lease knows. */
+  /** The remaining delay, or null for a short delay that is stored only as the TTL of its lease. */
   readonly waitMs: number | null;
-  /** Hold while the job is as it was read. */
+  /** Conditions that hold while the job is unchanged since it was read. */
   readonly conditions: readonly Condition[];
 }
 
-/** Returns null if there is no such job. `prefix`: `queues/NAME/jobs/ID/`. */
+/** Returns null if the job does not exist. `prefix` is `queues/NAME/jobs/ID/`. */
 export function parseFirstLayoutJob(folder: string, prefix: string, state: State): FirstLayoutJob | null {
   const [value, progress, claim, delay] = PARTS.map((part) => state.get(`${prefix}${part}`));
   if (value === undefined) return null;
@@ -69,7 +69,7 @@ export class FirstLayout {
   readonly loaded: Promise<void>;
   readonly #scope: WorkerScope;
   #state: State = new Map();
-  /** The jobs that were not looked at since the last listing, newest first. */
+  /** Prefixes of the jobs not yet visited since the last listing, newest first. */
   #remaining: string[] = [];
   #hasChanged = false;
 
@@ -90,7 +90,7 @@ export class FirstLayout {
     return this.#state.size > 0;
   }
 
-  /** Returns the oldest jobs that nobody runs, with sort keys that sort before all others from `frontMs` on. */
+  /** Returns the oldest unclaimed jobs. Their sort keys precede all others with a timestamp of `frontMs` or later. */
   take(count: number, frontMs: number): Convertible[] {
     const { context, keys, sortKeys } = this.#scope;
     const batch: Convertible[] = [];

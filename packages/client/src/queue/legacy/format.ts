@@ -13,7 +13,7 @@
 import { type Operation, put } from '../../store/operations.ts';
 import type { Entry, Span } from '../../store/types.ts';
 import type { Payload } from '../entries.ts';
-import { dueMsOf, sortKeyOf } from '../sort-keys.ts';
+import { parseDueMs, sortKeyOf } from '../sort-keys.ts';
 
 export interface LegacyJob extends Payload {
   /** The name of the job's group slot. `turn` is the stored field name. */
@@ -37,7 +37,7 @@ export class LegacyKeys {
   /** The jobs of the first layout (`first-layout.ts`). */
   readonly first: string;
 
-  /** `root`: the folder of the queue, with its name encoded. */
+  /** `root` is the queue's folder, which contains the encoded name. */
   constructor(name: string, root: string) {
     this.due = `${root}due/`;
     this.next = `${root}next/`;
@@ -71,7 +71,7 @@ export class LegacyKeys {
   /** Stores a job that has no slot. `text` is the JSON of a `LegacyJob`. */
   add(sortKey: string, { key, priority }: Pick<LegacyJob, 'key' | 'priority'>, text: string | Uint8Array): Operation[] {
     // A delayed job joins its group when it is due.
-    if (key === undefined || dueMsOf(sortKey) > 0) return [put(this.waiting({ priority }, sortKey), text)];
+    if (key === undefined || parseDueMs(sortKey) > 0) return [put(this.waiting({ priority }, sortKey), text)];
     return this.join(sortKey, key, text);
   }
 

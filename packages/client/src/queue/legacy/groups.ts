@@ -6,7 +6,7 @@ import type { Entry, RangeResult, Span } from '../../store/types.ts';
 import type { Alarm } from '../alarm.ts';
 import { startDuty, type WorkerScope } from '../duty.ts';
 import { parseSlotsInUse } from '../groups.ts';
-import { endOf } from '../keys.ts';
+import { folderEnd } from '../keys.ts';
 import { sortKeyOf } from '../sort-keys.ts';
 import { isUnchanged } from '../transactions.ts';
 import { parseLegacyJob } from './format.ts';
@@ -14,17 +14,17 @@ import { parseLegacyJob } from './format.ts';
 const WAKE_UPS_PER_READ = 100;
 const GROUPS_IN_FLIGHT = 30;
 
-/** Returns the alarm to ring after each wake-up. */
+/** Returns the alarm to ring whenever a wake-up is written. */
 export function startLegacyAdmission(scope: WorkerScope): Alarm {
   const { wakeups } = scope.keys.legacy;
   let from = wakeups;
   const alarm = startDuty(scope, async () => {
     const isFromStart = from === wakeups;
-    const { entries, more } = await read(scope, { from, to: endOf(wakeups) }, WAKE_UPS_PER_READ);
+    const { entries, more } = await read(scope, { from, to: folderEnd(wakeups) }, WAKE_UPS_PER_READ);
     const found = [...new Set(entries.map((entry) => entry.key.slice(wakeups.length, entry.key.lastIndexOf('/'))))];
     const groups = found.slice(0, GROUPS_IN_FLIGHT);
     // Round-robin: each read continues after the last group, so that busy groups cannot starve those later in the alphabet.
-    from = more || found.length > groups.length ? endOf(`${wakeups}${groups.at(-1)}/`) : wakeups;
+    from = more || found.length > groups.length ? folderEnd(`${wakeups}${groups.at(-1)}/`) : wakeups;
     if (entries.length === 0) return isFromStart ? Number.POSITIVE_INFINITY : 'again';
     const committed = await Promise.all(groups.map((group) => admit(scope, group)));
     return committed.includes(true) ? 'again' : 0;
@@ -49,13 +49,13 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
     read(scope, { prefix: backlog }, 1),
   ]);
   const conditions = [isUnchanged(slotsKey, slots), isUnchanged(markerKey, marker)];
-  // The current layout has the group, and leaves a wake-up when it is done.
+  // The current layout owns the group, and writes a wake-up when it has drained it.
   if (slots !== null && parseSlotsInUse(slots.text) !== null)
     return commit(scope, conditions, [del({ prefix: wakeups })]);
   const before = slots?.text.split(',') ?? [];
   const ends = await Promise.all(before.map((sortKey) => get(scope, `${wakeups}${sortKey}`)));
   const inUse = before.filter((_, at) => ends[at] === null);
-  // The end of each of these jobs will be another wake-up.
+  // Each of these jobs writes another wake-up when it finishes.
   conditions.push(...inUse.map((sortKey) => key(`${wakeups}${sortKey}`).isAbsent()));
   const operations: Operation[] = [];
   const [first] = waiting.entries;
@@ -71,7 +71,7 @@ async function admit(scope: WorkerScope, group: string): Promise<boolean> {
       hasFreeSlot = inUse.push(sortKey) < atOnce && waiting.more;
       conditions.push(isUnchanged(first.key, first));
       operations.push(del(first.key), put(legacy.waiting(job, sortKey), JSON.stringify(job)));
-      // The wake-up that announced the job would be mistaken for its end.
+      // The wake-up written when the job was added would be mistaken for its completion.
       if (hasFreeSlot) operations.push(del(`${wakeups}${sortKey}`), legacy.putWakeUp(group, 'more'));
       // Otherwise the wake-up of a job that arrives meanwhile would be deleted, although there is room for it.
       else if (inUse.length < atOnce) conditions.push(isBacklogUnchanged);

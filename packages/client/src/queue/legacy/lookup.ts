@@ -31,10 +31,11 @@ export class LegacyLookup {
         operations: [del({ prefix: old.prefix })],
       });
     }
-    // Most jobs are where they were added.
+    // Fast path: most jobs are still under the key at which they were added.
     const added = await this.#store.get(`${ids}${encodeURIComponent(id)}`);
     const likely = await Promise.all(legacy.lanes.map((lane) => this.#store.get(`${lane}${added.entry?.text ?? id}`)));
-    // In the order in which jobs move, so that one that moves meanwhile is still found.
+    // Folders are scanned in the order in which jobs pass through them, so that a job that moves meanwhile is still
+    // found.
     const folders = [legacy.due, legacy.backlog, legacy.next, legacy.high, legacy.low];
     for (const entries of [
       likely.flatMap(({ entry }) => entry ?? []),
@@ -47,7 +48,7 @@ export class LegacyLookup {
           conditions: [isUnchanged(stored.key, stored)],
           operations: [del(stored.key), ...legacy.releaseSlot(job)],
         };
-        return this.#waitingJob(viewOf(job, sortKeyOf(stored.key)), job, removal);
+        return this.#waitingJob(toJobView(job, sortKeyOf(stored.key)), job, removal);
       }
     }
     return null;
@@ -59,26 +60,26 @@ export class LegacyLookup {
     const list = async (folder: string): Promise<JobView[]> => {
       const views: JobView[] = [];
       for await (const stored of this.#scan(folder, limit)) {
-        if (views.push(viewOf(parseLegacyJob(stored), sortKeyOf(stored.key))) === limit) break;
+        if (views.push(toJobView(parseLegacyJob(stored), sortKeyOf(stored.key))) === limit) break;
       }
       return views;
     };
-    const [oldest, backlog, ...fronts] = await Promise.all([
+    const [firstLayoutJobs, backlog, ...fronts] = await Promise.all([
       this.#firstLayout(first),
       list(backlogFolder),
       ...lanes.map(list),
     ]);
-    const unclaimed = oldest.filter(({ isClaimed }) => !isClaimed).map((job) => firstLayoutView(job, nowMs));
+    const unclaimed = firstLayoutJobs.filter(({ isClaimed }) => !isClaimed).map((job) => firstLayoutView(job, nowMs));
     return { front: [...unclaimed, ...fronts.flat()], backlog };
   }
 
   async running(): Promise<JobView[]> {
     const { claims, first } = this.#keys.legacy;
-    const [{ entries }, oldest] = await Promise.all([this.#store.range({ prefix: claims }), this.#firstLayout(first)]);
+    const [{ entries }, firstLayoutJobs] = await Promise.all([this.#store.range({ prefix: claims }), this.#firstLayout(first)]);
     // The first layout counts an attempt when it starts.
-    const claimed = oldest
+    const claimed = firstLayoutJobs
       .filter(({ isClaimed }) => isClaimed)
-      .map(({ job }) => viewOf({ ...job, attempt: (job.attempt ?? 1) - 1 }, ''));
+      .map(({ job }) => toJobView({ ...job, attempt: (job.attempt ?? 1) - 1 }, ''));
     return [...claimed, ...parseLegacyClaims(entries)];
   }
 
@@ -110,7 +111,7 @@ export class LegacyLookup {
   }
 }
 
-/** `stored`: all keys of the second layout's claim lists. */
+/** `stored` must contain all keys of the second layout's claim lists. */
 export function parseLegacyClaims(stored: readonly Entry[]): JobView[] {
   const byKey = new Map(stored.map((entry) => [entry.key, entry]));
   return stored
@@ -118,17 +119,17 @@ export function parseLegacyClaims(stored: readonly Entry[]): JobView[] {
     .flatMap((list) =>
       list.json<LegacyClaimList>().flatMap(([sortKey, job], position) => {
         if (byKey.has(markerKey(list.key, position))) return [];
-        return [{ ...viewOf(job, sortKey), progress: byKey.get(progressKey(list.key, position))?.json() }];
+        return [{ ...toJobView(job, sortKey), progress: byKey.get(progressKey(list.key, position))?.json() }];
       }),
     );
 }
 
-function viewOf({ id, key, priority, value, attempt = 0, error }: LegacyJob, sortKey: string): JobView {
+function toJobView({ id, key, priority, value, attempt = 0, error }: LegacyJob, sortKey: string): JobView {
   return { id, key, priority, value, attempt, error, sortKey };
 }
 
 /** This layout stores no times. Its ready jobs are listed as due now, and before all others. */
 function firstLayoutView({ job, value, waitMs }: FirstLayoutJob, nowMs: number): JobView {
   const sortKey = waitMs === 0 ? `${formatTime(nowMs)}+` : `${formatTime(nowMs + (waitMs ?? 1))}_`;
-  return { ...viewOf(job, sortKey), order: waitMs === 0 ? `+${formatTime(value.createRevision)}` : undefined };
+  return { ...toJobView(job, sortKey), order: waitMs === 0 ? `+${formatTime(value.createRevision)}` : undefined };
 }

@@ -9,7 +9,7 @@ import { encodeName, parseObject } from '../entries.ts';
 import type { LegacyClaimList, LegacyJob } from './format.ts';
 import { scanFolder } from './scan.ts';
 
-/** `found`: a claim list and the keys below it. The list does not say which jobs started, so all are charged. */
+/** Takes a claim list and the keys below it. The list does not record which jobs started, so each loses an attempt. */
 export async function requeueLegacyClaims(
   scope: WorkerScope,
   { entries, revision }: RangeResult,

@@ -1,18 +1,21 @@
 /** Reads a folder of a legacy layout, whose values are whole jobs of any size. */
 import type { Entry, RangeResult, Span } from '../../store/types.ts';
-import { endOf } from '../keys.ts';
+import { folderEnd } from '../keys.ts';
 
-/** The size of the first page. The following ones are as long as their jobs allow, because a store counts the whole folder for each. */
+/**
+ * The size of the first page. Later pages grow as far as the job sizes allow, because the store counts the whole folder
+ * on every read.
+ */
 const FIRST_PAGE = 100;
 const PAGE_BYTES = 2_000_000;
 
-/** Yields the folder's entries in order. `expected`: how many the caller needs at most. */
+/** Yields the folder's entries in order. `expected` is the maximum number that the caller needs. */
 export async function* scanFolder(
   readPage: (span: Span, limit: number) => Promise<RangeResult>,
   folder: string,
   expected = FIRST_PAGE,
 ): AsyncGenerator<Entry, void, void> {
-  const to = endOf(folder);
+  const to = folderEnd(folder);
   let from = folder;
   for (let limit = Math.min(expected, FIRST_PAGE); ; ) {
     const { entries, more } = await readPage({ from, to }, limit);

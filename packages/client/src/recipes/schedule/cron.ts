@@ -32,7 +32,7 @@ export function cronTimetable(pattern: string, timeZone = 'UTC'): Timetable {
   };
 }
 
-/** Returns infinity after the last time of a pattern with a year. */
+/** Returns infinity if the pattern has no further occurrence, which can happen if it names a year. */
 function localTimeAfter(cron: Cron, ms: number): number {
   // oxlint-disable-next-line no-restricted-globals -- The library takes a Date. No clock is read.
   return cron.nextRun(new Date(ms))?.getTime() ?? Number.POSITIVE_INFINITY;

@@ -17,7 +17,7 @@ import { type Ownership } from '../shared/waiter.ts';
 /** The initial backoff after a failed run. The backoff is capped at the time until the next run. */
 const FIRST_RETRY_MS = 1_000;
 /**
- * Stored as the time of the last run while a run is in progress. Read as a timestamp, as older versions do, it makes
+ * Stored in place of the last run's time while a run is in progress. Older versions read it as a timestamp, which makes
  * the next run due.
  */
 const UNFINISHED = 0;
@@ -70,9 +70,9 @@ export interface Timetable {
   readonly definition: string;
   /** Whether a new schedule runs immediately. */
   readonly startsImmediately: boolean;
-  /** Waits until the run after the one that started at `lastMs` is due, and resolves with its due time. */
+  /** Given the start of the last run, waits until the next run is due, and resolves with its due time. */
   wait(lastMs: number, clock: Clock, signal: AbortSignal): Promise<number>;
-  /** Returns the time until the next run, if one starts now. */
+  /** Returns the time until the next run, assuming that a run starts now. */
   nextInMs(nowMs: number): number;
 }
 
@@ -155,7 +155,9 @@ class ScheduleRunner {
     await clock.sleep(backoffDelayMs(policy, this.#retries++, clock.random()), signal);
   }
 
-  /** A fenced write has failed, so the term is lost. This waits for its signal to say so. */
+  /**
+   * A fenced write has failed, so the term is lost. Waits until the term's signal is aborted, or for one retry delay.
+   */
   async #waitAfterLostTerm(signal: AbortSignal): Promise<void> {
     await this.#context.clock.sleep(FIRST_RETRY_MS, signal);
   }

@@ -1,6 +1,9 @@
-/** Converts between instants and the local times of a time zone. A local time is the instant at which clocks in UTC show it. */
+/**
+ * Converts between instants and the local times of a time zone. A local time is represented as the UTC timestamp with
+ * the same date and time of day.
+ */
 
-/** No zone's offset exceeds this, and none changes twice within twice this time. */
+/** No zone's UTC offset exceeds this window, and no zone has two transitions within two windows. */
 const WINDOW_MS = 24 * 3_600_000;
 const OFFSET = /GMT([+-])(\d+):(\d+)(?::(\d+))?/;
 
@@ -25,7 +28,10 @@ export class TimeZone {
     return Math.max(instantMs + newOffsetMs, atMs - 1 + oldOffsetMs);
   }
 
-  /** Returns the first instant at which the local time has been reached. For a skipped time, that is the jump. */
+  /**
+   * Returns the first instant at which the local time has been reached. For a skipped local time, that is the
+   * transition.
+   */
   firstInstant(localMs: number): number {
     const { atMs, oldOffsetMs, newOffsetMs } = this.#findTransition(localMs - WINDOW_MS, localMs + WINDOW_MS);
     return localMs - oldOffsetMs < atMs ? localMs - oldOffsetMs : Math.max(atMs, localMs - newOffsetMs);

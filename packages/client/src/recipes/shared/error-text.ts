@@ -1,13 +1,13 @@
 /** Converts thrown values to strings of bounded length. */
 
-/** Databases quote whole statements in their errors. */
+/** Errors can be very long, because databases quote whole statements in them. */
 export const MAX_ERROR_LENGTH = 10_000;
 const MAX_CAUSES = 5;
 
 /** Never throws, whatever the value is. */
 export function errorText(error: unknown): string {
   try {
-    return truncate(messageOf(error));
+    return truncate(extractMessage(error));
   } catch {
     return 'an error without a message';
   }
@@ -26,7 +26,7 @@ export function errorDetails(error: unknown): string | undefined {
   return stacks.length === 0 ? undefined : truncate(stacks.join('\nCaused by: '));
 }
 
-function messageOf(error: unknown): string {
+function extractMessage(error: unknown): string {
   if (typeof error !== 'object' || error === null) return String(error);
   const { message, errors } = error as { readonly message?: unknown; readonly errors?: unknown };
   if (typeof message === 'string' && message !== '') return message;

@@ -37,11 +37,11 @@ export async function listAndWatch(
 ): Promise<void> {
   const { store, clock } = context;
   const backoff = new Backoff(clock);
-  let begin = known;
+  let initial = known;
   while (!signal.aborted) {
     try {
-      const { state, revision } = begin ?? (await readAll(context, span, signal));
-      begin = undefined;
+      const { state, revision } = initial ?? (await readAll(context, span, signal));
+      initial = undefined;
       onState(state, revision, null);
       let changes: Change[] = [];
       for await (const change of store.watch(span, { from: revision + 1, signal, isBackground })) {
